@@ -12,14 +12,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     writeln!(io::stdout(), "cargo::rerun-if-changed={LIBRARY}")?;
     let library = Path::new(LIBRARY);
     let mut paths = Vec::new();
-    for topic in names(library)? {
+    for topic in visible_entries(library)? {
         if topic == "src" || !library.join(&topic).is_dir() {
             continue;
         }
         // Subdirectories hold the failures that `check` saved, which are not part of the library.
-        let files = names(&library.join(&topic))?.into_iter();
+        let files = visible_entries(&library.join(&topic))?.into_iter();
         let files = files.map(|file| format!("{topic}/{file}"));
-        paths.extend(files.filter(|path| is_text(&library.join(path))));
+        paths.extend(files.filter(|path| is_text_file(&library.join(path))));
     }
     paths.sort();
 
@@ -28,12 +28,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         writeln!(list, "    library_file!({path:?}),")?;
     }
     list.push(']');
-    let out = env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?;
-    Ok(fs::write(Path::new(&out).join("library.rs"), list)?)
+    let out_dir = env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?;
+    Ok(fs::write(Path::new(&out_dir).join("library.rs"), list)?)
 }
 
-/// Returns the names in a directory, except hidden ones such as `.DS_Store`.
-fn names(directory: &Path) -> io::Result<Vec<String>> {
+/// Returns the names of the entries in a directory, except hidden ones such as `.DS_Store`.
+fn visible_entries(directory: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(directory)? {
         names.extend(entry?.file_name().into_string());
@@ -42,6 +42,6 @@ fn names(directory: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-fn is_text(path: &Path) -> bool {
+fn is_text_file(path: &Path) -> bool {
     fs::read_to_string(path).is_ok()
 }

@@ -1,7 +1,8 @@
 //! Bare event loops, the baselines of the benchmark.
 //!
 //! Each loop has only a priority queue, time in `u64` nanoseconds, a seeded generator and a fingerprint. It has no
-//! protocol layers, network model, counters or faults, so the difference from a simulator is that simulator's overhead.
+//! protocol layers, network model, counters or faults. The extra time that a simulator takes is therefore that
+//! simulator's overhead.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -37,7 +38,8 @@ impl PriorityQueue for EventQueue {
     }
 }
 
-/// A minimal, independent implementation of the same design. Regressions in the engine do not affect this baseline.
+/// A minimal timing wheel with the same design as [`EventQueue`]. It shares no logic with the engine, so regressions in
+/// the engine do not affect this baseline.
 impl PriorityQueue for Wheel {
     #[inline]
     fn push(&mut self, entry: QueueEntry) {

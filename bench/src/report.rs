@@ -48,8 +48,8 @@ impl Cell {
         (nodes >= 1e5).then(|| median(self.samples.iter().map(growth).collect()))
     }
 
-    /// Returns the memory growth after setup, in bytes per message in flight at the peak, or `None` if there are too
-    /// few messages for a reliable value.
+    /// Returns the memory per in-flight message in bytes: the growth after setup, divided by `pending_max`. Returns
+    /// `None` if there are too few messages for a reliable value.
     pub fn bytes_in_flight(&self, pending_max: u64) -> Option<f64> {
         let growth =
             |s: &Sample| s.bytes_peak.saturating_sub(s.bytes_ready) as f64 / pending_max as f64;
@@ -98,7 +98,8 @@ impl Results {
         bare.min_by(|a, b| median(a.ns()).total_cmp(&median(b.ns())))
     }
 
-    /// Returns the peak number of messages in flight. Falls back to the other subjects' counts if this one has none.
+    /// Returns the peak number of messages in flight. If the subject of `cell` does not report this number, returns the
+    /// largest one that another subject reported for the same workload.
     pub fn pending_max(&self, cell: &Cell) -> u64 {
         let of = |cell: &Cell| cell.samples.iter().map(|s| s.pending_max).max();
         let own = of(cell).filter(|own| *own > 0);
@@ -190,7 +191,7 @@ impl Results {
         let ticks = (1..=names.len()).map(|index| index as f64).collect();
         let x = Axis::linear("workload").with_ticks(ticks);
         let y = Axis::log("CPU time per delivery").with_unit(Unit::Nanoseconds);
-        let mut chart = Chart::of_series(
+        let mut chart = Chart::from_series(
             "CPU time per delivered message",
             x,
             y,

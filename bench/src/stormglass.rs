@@ -5,7 +5,7 @@ use std::fmt;
 
 use protocols::gossip::{Fanout, Push};
 use protocols::link::AssumedLink;
-use protocols::multicast::property::{Promises, checker};
+use protocols::multicast::property::{Guarantees, checker};
 use protocols::multicast::{Basic, Broadcast, Eager, Multicast, Originator, Relaying};
 use protocols::raft::{Raft, ReadMode, Settings};
 use protocols::replicated_log::LogRequest;
@@ -55,7 +55,7 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
         }
         Load::Eager { nodes } => {
             let program = |_| {
-                Eager::<u32>::new(Originator::AtOnce, Relaying::On)
+                Eager::<u32>::new(Originator::Immediate, Relaying::On)
                     .over(Basic::<_, Perfect>::new())
                     .over(AssumedLink::new())
             };
@@ -135,7 +135,7 @@ fn with_leader(nodes: u32, commands: u32) -> Setup {
         duration: FaultDuration::Until(ELECTED),
     };
     setup.faults = (1..nodes).map(NodeId).map(slow).collect();
-    setup.counted_faults = 1;
+    setup.fault_count = 1;
     setup
 }
 
@@ -143,9 +143,9 @@ fn with_leader(nodes: u32, commands: u32) -> Setup {
 fn attach_checkers<P, G>(sim: &mut Sim<'_, P>, nodes: u32)
 where
     P: Node<Offers = Multicast<u32, G>>,
-    G: Promises,
+    G: Guarantees,
 {
-    for property in G::PROMISED {
+    for property in G::GUARANTEED {
         let checker =
             checker(property.name, nodes).expect("every guaranteed property has a checker");
         sim.watch(checker, SimDuration::MAX);
@@ -173,7 +173,7 @@ fn finish<P: Node>(sim: &mut Sim<'_, P>) -> RunStats {
     let outcome = sim.run();
     RunStats {
         deliveries: outcome.counters.received,
-        pending_max: outcome.counters.pending_max,
+        pending_max: outcome.counters.peak_pending,
         fingerprint: outcome.fingerprint,
     }
 }

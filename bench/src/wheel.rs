@@ -12,7 +12,7 @@ const SLOTS: usize = 1 << BITS;
 const LEVELS: usize = 64_usize.div_ceil(BITS as usize);
 /// Maximum size of a slot that is sorted directly. Larger slots cascade to lower levels.
 const SORTED_MAX: usize = 32;
-/// Length of `bottom` above which an insertion spills entries back into the wheel.
+/// Maximum length of `bottom`. If an insertion exceeds it, the later entries move back into the wheel.
 const BOTTOM_MAX: usize = 2 * SORTED_MAX + 64;
 
 pub struct Wheel {
@@ -132,8 +132,9 @@ impl Wheel {
         if keep == self.bottom.len() {
             return;
         }
-        // An entry's slot depends on the horizon, so lowering the horizon requires reinserting every entry. Entries with
-        // equal times keep their order. This is rare: it happens only when many entries are pushed before the horizon.
+        // An entry's slot depends on the horizon, so lowering the horizon requires reinserting every entry. Entries
+        // with equal times keep their order. Reinsertion is rare: it happens only when many new entries are due at or
+        // before the horizon.
         let later: Vec<QueueEntry> = self.bottom.drain(keep..).collect();
         let mut all = Vec::new();
         while self.levels != 0 {

@@ -70,7 +70,7 @@ pub struct Cli {
     pub quiet: bool,
 }
 
-/// Subcommands that users may guess, each with a hint that names the real one.
+/// Subcommand names that users may try by mistake, each with a hint about the correct command.
 const COMMAND_HINTS: [(&str, &str); 12] = [
     ("judge", "use `stormglass check-history FILE`"),
     (
@@ -104,7 +104,7 @@ const COMMAND_HINTS: [(&str, &str); 12] = [
     ),
 ];
 
-/// Flags that users may guess, each with a hint that names the real one.
+/// Flags that users may try by mistake, each with a hint about the correct usage.
 const FLAG_HINTS: [(&str, &str, &str); 4] = [
     (
         "run",
@@ -118,8 +118,8 @@ const FLAG_HINTS: [(&str, &str, &str); 4] = [
     ),
     (
         "plot",
-        "--why",
-        "`stormglass export RUN --to svg --why 9` draws the causal history of an event",
+        "--causes-of",
+        "`stormglass export RUN --to svg --causes-of 9` draws the causal history of an event",
     ),
     (
         "view",
@@ -144,8 +144,8 @@ pub fn exit_with_error(error: clap::Error) -> ! {
         text(ContextKind::InvalidArg),
         text(ContextKind::InvalidValue),
     );
-    let matches_flag = |(command, wrong, _): &&(&str, &str, &str)| {
-        usage.contains(&format!(" {command} ")) && flag == *wrong
+    let matches_flag = |(command, mistaken_flag, _): &&(&str, &str, &str)| {
+        usage.contains(&format!(" {command} ")) && flag == *mistaken_flag
     };
     if let Some((.., hint)) = FLAG_HINTS.iter().find(matches_flag) {
         exit_with_message(hint);
@@ -169,7 +169,7 @@ fn exit_with_message(error: &str) -> ! {
     exit(Exit::Usage.code())
 }
 
-/// Returns the program version and the model version. Runs are identical within one model version.
+/// Returns the program version and the model version. Builds with the same model version produce identical runs.
 fn version() -> &'static str {
     static VERSION: LazyLock<String> = LazyLock::new(|| {
         format!(
@@ -186,7 +186,7 @@ pub enum Command {
     /// Run scenarios, check their assertions and explain any violation
     #[command(arg_required_else_help = true)]
     Run(RunArgs),
-    /// Search for failures over many seeds and random faults, and shrink each one
+    /// Search for failures over many seeds and random faults, and shrink each failure
     #[command(arg_required_else_help = true)]
     Check(CheckArgs),
     /// Shrink a failing run to a minimal scenario that reproduces it
@@ -200,7 +200,7 @@ pub enum Command {
     /// Sweep several scenarios with the same parameters and seeds, and plot them together
     #[command(arg_required_else_help = true)]
     Compare(CompareArgs),
-    /// Plot sweep results as curves, distributions or heat maps
+    /// Plot sweep results as line charts, distributions or heat maps
     #[command(arg_required_else_help = true)]
     Plot(PlotArgs),
     /// Write an HTML report of sweep results or of a directory of runs
@@ -254,13 +254,13 @@ pub enum Command {
 /// Command-line overrides of a scenario file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct OverrideArgs {
-    /// Set a parameter: `-p n=10` (an expression over the parameters)
+    /// Set a parameter to a value or an expression: `-p n=10`, `-p k=n-1`
     #[arg(short, long = "param", value_name = "NAME=VALUE")]
     pub params: Vec<String>,
     /// Set any field: `--set network.loss=0.2`, `--set 'faults[0].node=5'`
     #[arg(long, value_name = "PATH=RON")]
     pub set: Vec<String>,
-    /// Remove a fault or another list item: `--without 'faults[1]'`; the other items keep their indexes
+    /// Remove a fault or another list item: `--without 'faults[1]'`. The other items keep their indexes.
     #[arg(long, value_name = "PATH")]
     pub without: Vec<String>,
     /// Override the seed

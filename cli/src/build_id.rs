@@ -15,8 +15,9 @@ static BUILD_ID: OnceLock<String> = OnceLock::new();
 /// Read buffer size, in bytes.
 const BUFFER_SIZE: usize = 1 << 18;
 
-/// Returns a hash of the running executable. Call it before the runs start, because the file may be rebuilt meanwhile.
-/// If the file is unreadable, prints a warning and returns a value that matches no stored result.
+/// Returns a hash of the running executable. Call this function before the runs start, because the executable may be
+/// rebuilt while they are in progress. If the executable is unreadable, prints a warning and returns a value that
+/// matches no stored result.
 pub fn build_id(out: Console) -> &'static str {
     BUILD_ID.get_or_init(|| match hash_executable() {
         Ok(build) => build,
@@ -30,19 +31,19 @@ pub fn build_id(out: Console) -> &'static str {
     })
 }
 
-/// Prints a note if another build wrote this file of a run directory.
+/// Prints a note if `file` belongs to a run that a different build produced.
 pub fn note_if_other_build(out: Console, file: &Path) {
-    if run_directory::build_of(file).is_some_and(|producer| producer != build_id(out)) {
+    if run_directory::read_build_id(file).is_some_and(|producer| producer != build_id(out)) {
         out.note("note: this run was made by another build; run it again for current results");
     }
 }
 
 fn hash_executable() -> io::Result<String> {
-    hash(File::open(std::env::current_exe()?)?)
+    checksum_and_length(File::open(std::env::current_exe()?)?)
 }
 
 /// Returns the checksum and length of a file, in hexadecimal.
-fn hash(mut file: impl Read) -> io::Result<String> {
+fn checksum_and_length(mut file: impl Read) -> io::Result<String> {
     let mut hasher = crc32fast::Hasher::new();
     let (mut buffer, mut length) = (vec![0; BUFFER_SIZE], 0);
     loop {
@@ -65,7 +66,8 @@ mod tests {
     /// Uses the standard CRC-32 check value.
     #[test]
     fn build_id_is_checksum_and_length() {
-        let build_id = hash(&b"123456789"[..]).expect("a slice is readable");
+        let build_id =
+            checksum_and_length(&b"123456789"[..]).expect("reading from a slice should not fail");
         assert_eq!(build_id, "cbf43926-9");
     }
 }

@@ -13,10 +13,10 @@ use crate::exit::Exit;
 /// Arguments of `stormglass check-history`.
 #[derive(Clone, Debug, Args)]
 pub struct CheckHistoryArgs {
-    /// Operation history in EDN or JSON, as Jepsen and Porcupine write it
+    /// Operation history in Jepsen or Porcupine format (EDN or JSON)
     #[arg(value_name = "HISTORY")]
     pub history: PathBuf,
-    /// Sequential model of the object; keys are checked independently
+    /// Sequential model of the object. Each key is checked independently.
     #[arg(long, value_name = "MODEL", default_value = "register")]
     pub model: Model,
     /// Initial value of every register [default: nil]
@@ -25,7 +25,7 @@ pub struct CheckHistoryArgs {
     /// Meaning of a value with two elements, such as `[1 2]` [default: inferred]
     #[arg(long, value_name = "MEANING")]
     pub pairs: Option<Pairs>,
-    /// Approximate memory limit of the search; reaching it makes the result inconclusive
+    /// Approximate memory limit. The result is inconclusive if the search reaches it.
     #[arg(long, value_name = "SIZE", default_value = "1GiB", value_parser = crate::args::parse_size)]
     pub memory: u64,
 }
@@ -33,7 +33,7 @@ pub struct CheckHistoryArgs {
 /// The meaning of a value with two elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Pairs {
-    /// A key and its value, as `jepsen.independent` writes them
+    /// A key and its value, as in `jepsen.independent`
     KeyValue,
     /// A single value
     Value,
@@ -42,7 +42,7 @@ pub enum Pairs {
 /// The sequential model of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Model {
-    /// read, write, append, cas; get, put with a key
+    /// read, write, append and cas; keyed registers also support get and put
     #[value(alias = "kv")]
     Register,
     /// enqueue, dequeue
@@ -54,7 +54,7 @@ pub enum Model {
 }
 
 /// Reads a history file of at most 256 MiB.
-fn read(path: &Path) -> io::Result<String> {
+fn read_history_file(path: &Path) -> io::Result<String> {
     const MAX_FILE_SIZE: u64 = 256 << 20;
     let mut file = File::open(path)?.take(MAX_FILE_SIZE + 1);
     let mut text = String::new();
@@ -70,7 +70,7 @@ fn read(path: &Path) -> io::Result<String> {
 /// Checks a history.
 pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Exit {
     let path = args.history.display();
-    let text = match read(&args.history) {
+    let text = match read_history_file(&args.history) {
         Ok(text) => text,
         Err(_) if args.history.is_dir() => {
             out.eprintln(format_args!(
@@ -99,8 +99,8 @@ pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Exit {
         model,
         initial: args.initial.clone(),
         pairs: args.pairs.map(|pairs| match pairs {
-            Pairs::KeyValue => history::Pairs::KeyValue,
-            Pairs::Value => history::Pairs::Value,
+            Pairs::KeyValue => history::PairMeaning::KeyValue,
+            Pairs::Value => history::PairMeaning::Value,
         }),
         memory: args.memory,
     };
@@ -117,25 +117,25 @@ pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Exit {
 }
 
 fn format_verdict(result: &HistoryReport) -> (String, Exit) {
-    let s = |count: usize| if count == 1 { "" } else { "s" };
+    let plural = |count: usize| if count == 1 { "" } else { "s" };
     let (operations, keys) = (result.operations, result.keys);
     let size = format!(
         "{operations} operation{} on {keys} object{}",
-        s(operations),
-        s(keys)
+        plural(operations),
+        plural(keys)
     );
     if let Some(violation) = &result.violation {
-        let of = match violation.key.as_str() {
+        let key_suffix = match violation.key.as_str() {
             "" => String::new(),
             key => format!(" of {key}"),
         };
         let context = violation.context.join("\n       ");
         let mut text = format!(
-            "FAIL   not linearizable: {size}\n  ✘ the history{of}: {}\n  why  {context}\n",
+            "FAIL   not linearizable: {size}\n  ✘ the history{key_suffix}: {}\n  why  {context}\n",
             violation.description
         );
-        if let Some(value) = &violation.unwritten {
-            let option = crate::plan::quoted(value);
+        if let Some(value) = &violation.unwritten_value {
+            let option = crate::plan::shell_quote(value);
             text += &format!(
                 "  hint {value} was never written; if it is the initial value, add `--initial {option}`\n"
             );
@@ -152,11 +152,11 @@ fn format_verdict(result: &HistoryReport) -> (String, Exit) {
             Exit::Inconclusive,
         ),
         [] => (format!("PASS   linearizable: {size}\n"), Exit::Success),
-        undecided => {
-            let count = undecided.len();
+        inconclusive_keys => {
+            let count = inconclusive_keys.len();
             let text = format!(
                 "?      inconclusive for {count} of {keys} object{}: the search reached its step limit or `--memory`\n",
-                s(keys)
+                plural(keys)
             );
             (text, Exit::Inconclusive)
         }

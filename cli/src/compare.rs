@@ -1,7 +1,7 @@
 //! `stormglass compare`: sweeps several protocols with the same parameters and seeds.
 //!
-//! Each scenario is a separate, resumable sweep. A run's seed depends only on its point and repetition, so differences
-//! are computed from paired runs (common random numbers).
+//! Each scenario is a separate, resumable sweep. A run's seed depends only on its grid point and repetition, so all
+//! protocols get the same seeds. Differences are computed between runs with the same seed (common random numbers).
 
 use std::collections::BTreeMap;
 use std::iter::once;
@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use clap::Args;
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use scenarios::registry::Registry;
-use scenarios::sweep::{RunRow, SweepAssertionResult, SweepVerdict, fitted};
+use scenarios::sweep::{RunRow, SweepAssertionResult, SweepVerdict, describe_fit};
 use stats::Mean;
 use viz::results::{ChartSpec, Results};
 
@@ -18,8 +18,10 @@ use crate::args::{OverrideArgs, parse_integer, parse_positive};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::plot;
-use crate::sweep::{CompletedSweep, SweepArgs, complete};
-use crate::sweep_table::{assertion_results, exit_for_sweep, fit_lines, interval, number};
+use crate::sweep::{CompletedSweep, SweepArgs, run_to_completion};
+use crate::sweep_table::{
+    exit_for_sweep, format_assertion_results, format_fit, format_interval, format_number,
+};
 
 /// Arguments of `stormglass compare`.
 #[derive(Clone, Debug, Args)]
@@ -51,8 +53,8 @@ pub struct CompareArgs {
     /// Number of parallel jobs [default: number of CPUs]
     #[arg(short, long, value_name = "N", value_parser = parse_positive)]
     pub jobs: Option<usize>,
-    /// Directory of the run directories
-    #[arg(long, value_name = "DIR", default_value = "runs")]
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
     /// Use a dark theme
     #[arg(long)]
@@ -68,7 +70,7 @@ pub struct CompareArgs {
 /// Runs the sweeps, prints the comparison and writes the chart.
 pub fn compare(out: Console, registry: &Registry, args: &CompareArgs) -> Exit {
     let args = CompareArgs {
-        y: plot::column(registry, &args.y),
+        y: plot::column_name(registry, &args.y),
         ..args.clone()
     };
     run_comparison(out, registry, &args).unwrap_or_else(|exit| exit)
@@ -82,17 +84,17 @@ fn run_comparison(out: Console, registry: &Registry, args: &CompareArgs) -> Resu
             file: file.clone(),
             sweep: args.sweep.clone(),
             seeds: Some(args.seeds.clone()),
-            measure: vec![metric(&args.y).to_owned()],
-            overriding: OverrideArgs {
+            measure: vec![metric_name(&args.y).to_owned()],
+            overrides: OverrideArgs {
                 params: args.params.clone(),
                 seed: Some(args.seed),
                 ..OverrideArgs::default()
             },
             jobs: args.jobs,
-            out: args.runs.clone(),
+            runs_dir: args.runs.clone(),
             ..SweepArgs::default()
         };
-        sweeps.push(complete(out, registry, &sweep, &args.x)?);
+        sweeps.push(run_to_completion(out, registry, &sweep, &args.x)?);
     }
     let scale = if args.linear {
         ChartSpec::new(&args.x, &args.y)
@@ -100,70 +102,73 @@ fn run_comparison(out: Console, registry: &Registry, args: &CompareArgs) -> Resu
         ChartSpec::new(&args.x, &args.y).log()
     };
     let spec = ChartSpec { fit: true, ..scale };
-    let read = sweeps.iter().map(|sweep| Results::read(&sweep.dir));
-    let results: Vec<Results> = read
+    let loaded_results = sweeps.iter().map(|sweep| Results::read(&sweep.dir));
+    let results: Vec<Results> = loaded_results
         .collect::<Result<_, _>>()
         .map_err(|error| plot::report_error(out, registry, &error))?;
     let chart = viz::results::compare(&results, &spec)
         .map_err(|error| plot::report_error(out, registry, &error))?;
-    let names = viz::results::names(&results);
+    let names = viz::results::sweep_labels(&results);
     let protocols = sweeps.iter().zip(names);
     let protocols: Vec<ProtocolResults> = protocols
         .map(|(sweep, name)| ProtocolResults::new(sweep, name, args))
         .collect();
-    out.print(tables(&protocols, args));
+    out.print(format_tables(&protocols, args));
     for protocol in &protocols {
-        let fit = fitted(
+        let fit = describe_fit(
             &protocol.name,
             &column_label(&args.y),
             &args.x,
             &protocol.means(),
         );
-        out.print(fit.map_or(String::new(), |fit| fit_lines(&fit)));
+        out.print(fit.map_or(String::new(), |fit| format_fit(&fit)));
     }
     out.print("\n");
     for (sweep, protocol) in sweeps.iter().zip(&protocols) {
-        out.print(unmet(sweep, &protocol.name, out));
+        out.print(format_unmet_assertions(sweep, &protocol.name, out));
     }
     for sweep in &sweeps {
         out.print(format_args!("saved      {}\n", sweep.dir.display()));
     }
-    let plot_exit = plot::write(out, &chart, args.dark, &args.output, args.force);
-    let worst = sweeps
+    let plot_exit = plot::write_chart(out, &chart, args.dark, &args.output, args.force);
+    let exits = sweeps
         .iter()
         .map(|sweep| exit_for_sweep(&sweep.rows, &sweep.assertions));
-    Ok(worst.fold(plot_exit, Exit::worst))
+    Ok(exits.fold(plot_exit, Exit::worst))
 }
 
-/// Describes the assertions that one protocol failed.
-fn unmet(sweep: &CompletedSweep, name: &str, out: Console) -> String {
+/// Describes the runs and assertions that failed in one protocol's sweep.
+fn format_unmet_assertions(sweep: &CompletedSweep, name: &str, out: Console) -> String {
     let failed = |row: &&RunRow| row.get("verdict").as_deref() != Some("pass");
     let mut text = match sweep.rows.iter().filter(failed).count() {
         0 => String::new(),
         failed => format!(
             "{name}: {failed} of {} runs did not pass\n{}",
             sweep.rows.len(),
-            sweep.unmet
+            sweep.unmet_assertions
         ),
     };
     let unmet = sweep
         .assertions
         .iter()
-        .filter(|one| one.verdict != SweepVerdict::Held);
+        .filter(|result| result.verdict != SweepVerdict::Held);
     let unmet: Vec<SweepAssertionResult> = unmet
-        .map(|one| SweepAssertionResult {
+        .map(|result| SweepAssertionResult {
             fits: Vec::new(),
-            ..one.clone()
+            ..result.clone()
         })
         .collect();
     if !unmet.is_empty() {
-        text.push_str(&format!("{name}\n{}", assertion_results(&unmet, out)));
+        text.push_str(&format!(
+            "{name}\n{}",
+            format_assertion_results(&unmet, out)
+        ));
     }
     text
 }
 
 /// Returns the metric of a column: `delivery_latency` for `delivery_latency_ns_p99`.
-fn metric(column: &str) -> &str {
+fn metric_name(column: &str) -> &str {
     column.split("_ns").next().unwrap_or(column)
 }
 
@@ -183,7 +188,7 @@ impl ProtocolResults {
             let (Some(x), Some(y)) = (row.number(&args.x), row.number(&args.y)) else {
                 continue;
             };
-            let index = points.iter().position(|(known, _)| *known == x);
+            let index = points.iter().position(|(point_x, _)| *point_x == x);
             let index = index.unwrap_or_else(|| {
                 points.push((x, PairedValues::new()));
                 points.len() - 1
@@ -199,14 +204,14 @@ impl ProtocolResults {
     fn means(&self) -> Vec<(f64, f64)> {
         let mean = |(x, runs): &(f64, PairedValues)| {
             let runs: Vec<f64> = runs.values().copied().collect();
-            Some((*x, Mean::of(&runs)?.value))
+            Some((*x, Mean::from_samples(&runs)?.value))
         };
         self.points.iter().filter_map(mean).collect()
     }
 
-    fn at(&self, x: f64) -> Option<&PairedValues> {
-        let found = self.points.iter().find(|(known, _)| *known == x);
-        found.map(|(_, runs)| runs)
+    fn values_at(&self, x: f64) -> Option<&PairedValues> {
+        let point = self.points.iter().find(|(point_x, _)| *point_x == x);
+        point.map(|(_, runs)| runs)
     }
 }
 
@@ -217,42 +222,44 @@ fn pairing_key(row: &RunRow) -> (String, String) {
 }
 
 /// Tabulates the means, and the paired differences from the first protocol.
-fn tables(protocols: &[ProtocolResults], args: &CompareArgs) -> String {
+fn format_tables(protocols: &[ProtocolResults], args: &CompareArgs) -> String {
     let mut xs: Vec<f64> = protocols
         .iter()
         .flat_map(|protocol| protocol.points.iter().map(|(x, _)| *x))
         .collect();
     xs.sort_by(f64::total_cmp);
     xs.dedup();
-    let (first, others) = protocols
+    let (baseline, others) = protocols
         .split_first()
-        .expect("clap requires at least two files");
-    let value = |mean: Option<Mean>| number(mean.map(|mean| mean.value), 1.0);
+        .expect("clap should require at least two files");
+    let value = |mean: Option<Mean>| format_number(mean.map(|mean| mean.value), 1.0);
     let mut means = new_table(once(&args.x).chain(protocols.iter().map(|protocol| &protocol.name)));
     let mut differences =
         new_table(once(&args.x).chain(others.iter().map(|protocol| &protocol.name)));
     for x in xs {
         let mean = |protocol: &ProtocolResults| {
-            let runs: Vec<f64> = protocol.at(x)?.values().copied().collect();
-            Mean::of(&runs)
+            let runs: Vec<f64> = protocol.values_at(x)?.values().copied().collect();
+            Mean::from_samples(&runs)
         };
         let difference = |protocol: &ProtocolResults| {
-            let (own, other) = (protocol.at(x)?, first.at(x)?);
-            let pairs = own.iter().filter_map(|(key, y)| Some(*y - other.get(key)?));
-            Mean::of(&pairs.collect::<Vec<f64>>())
+            let (values, baseline_values) = (protocol.values_at(x)?, baseline.values_at(x)?);
+            let pairs = values
+                .iter()
+                .filter_map(|(key, y)| Some(*y - baseline_values.get(key)?));
+            Mean::from_samples(&pairs.collect::<Vec<f64>>())
         };
-        let x_cell = || once(number(Some(x), 1.0));
+        let x_cell = || once(format_number(Some(x), 1.0));
         means.add_row(x_cell().chain(protocols.iter().map(|protocol| value(mean(protocol)))));
         let difference = others.iter().map(difference);
-        let cells =
-            difference.map(|difference| format!("{} {}", value(difference), interval(difference)));
+        let cells = difference
+            .map(|difference| format!("{} {}", value(difference), format_interval(difference)));
         differences.add_row(x_cell().chain(cells));
     }
     let (means, differences) = (render_table(&mut means), render_table(&mut differences));
     format!(
         "{}\n\n{means}\ndifference from {} on the same seeds, with the 95% confidence interval\n\n{differences}\n",
         column_label(&args.y),
-        first.name
+        baseline.name
     )
 }
 

@@ -33,14 +33,14 @@ pub struct Console {
 impl Console {
     /// Determines the color and verbosity settings.
     pub fn new(color: ColorChoice, quiet: bool) -> Console {
-        let set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+        let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
         // A Windows console interprets escape sequences only after they have been enabled.
         let supports_ansi = anstyle_query::windows::enable_ansi_colors().unwrap_or(true);
-        let use_color = |terminal: bool| match color {
+        let use_color = |is_terminal: bool| match color {
             ColorChoice::Always => true,
             ColorChoice::Never => false,
-            ColorChoice::Auto if set("NO_COLOR") => false,
-            ColorChoice::Auto => (terminal && supports_ansi) || set("CLICOLOR_FORCE"),
+            ColorChoice::Auto if is_set("NO_COLOR") => false,
+            ColorChoice::Auto => (is_terminal && supports_ansi) || is_set("CLICOLOR_FORCE"),
         };
         Console {
             color: use_color(io::stdout().is_terminal()),
@@ -50,7 +50,8 @@ impl Console {
         }
     }
 
-    /// Makes a closed pipe end the program successfully. Only for commands whose exit code is not a verdict.
+    /// Returns a copy that exits with code 0 when standard output is a closed pipe. Use it only for commands whose exit
+    /// code is not a verdict.
     pub const fn exiting_on_closed_pipe(self) -> Console {
         Console {
             exits_on_closed_pipe: true,
@@ -59,7 +60,7 @@ impl Console {
     }
 
     /// Returns a copy that writes results without colors.
-    pub const fn plain(self) -> Console {
+    pub const fn without_color(self) -> Console {
         Console {
             color: false,
             ..self
@@ -92,13 +93,13 @@ impl Console {
 
     /// Writes to standard output. A closed pipe is ignored, and any other error exits with code 74.
     pub fn print(self, text: impl Display) {
-        self.write_bytes(escaped(text.to_string(), self.color).as_bytes());
+        self.write_bytes(escape_control_characters(text.to_string(), self.color).as_bytes());
     }
 
     /// Writes binary data to standard output.
     pub fn write_bytes(self, bytes: &[u8]) {
-        let written = io::stdout().lock().write_all(bytes);
-        match written.and_then(|()| io::stdout().lock().flush()) {
+        let result = io::stdout().lock().write_all(bytes);
+        match result.and_then(|()| io::stdout().lock().flush()) {
             Ok(()) => (),
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
                 if self.exits_on_closed_pipe {
@@ -116,11 +117,11 @@ impl Console {
 
     /// Writes a warning or an error.
     pub fn eprintln(self, text: impl Display) {
-        // A closed standard error cannot be reported.
+        // If standard error is closed, there is nowhere to report the failure.
         let _ = writeln!(
             io::stderr().lock(),
             "{}",
-            escaped(text.to_string(), self.color_errors)
+            escape_control_characters(text.to_string(), self.color_errors)
         );
     }
 
@@ -137,9 +138,9 @@ impl Console {
     }
 }
 
-/// Escapes control characters and bidirectional overrides as JSON does, so that untrusted text cannot
-/// control the terminal. With `color`, sequences that only set a color or intensity pass through.
-fn escaped(text: String, color: bool) -> String {
+/// Escapes control characters and bidirectional overrides as JSON does, so that untrusted text cannot control the
+/// terminal. If `color` is true, keeps the escape sequences that only set a color or intensity.
+fn escape_control_characters(text: String, color: bool) -> String {
     let is_safe = |c: char| matches!(c, '\n' | '\t') || is_printable(c);
     if text.chars().all(is_safe) {
         return text;
@@ -209,7 +210,7 @@ impl Style {
 }
 
 /// Joins `pieces` with spaces and wraps them at `width` characters.
-pub fn wrapped<'a>(pieces: impl IntoIterator<Item = &'a str>, width: usize) -> String {
+pub fn wrap_words<'a>(pieces: impl IntoIterator<Item = &'a str>, width: usize) -> String {
     let (mut lines, mut line) = (Vec::new(), String::new());
     for piece in pieces {
         if !line.is_empty() && line.chars().count() + 1 + piece.chars().count() > width {
@@ -232,10 +233,13 @@ mod tests {
     fn control_characters_and_bidi_overrides_are_escaped() {
         let text = "\u{1b}[32ma\u{202e}b\u{2066}\n";
         assert_eq!(
-            escaped(text.to_owned(), true),
+            escape_control_characters(text.to_owned(), true),
             "\u{1b}[32ma\\u202eb\\u2066\n"
         );
-        assert_eq!(escaped("\u{1b}[32m".to_owned(), false), "\\u001b[32m");
+        assert_eq!(
+            escape_control_characters("\u{1b}[32m".to_owned(), false),
+            "\\u001b[32m"
+        );
         // Clear the screen, conceal text, set the window title, overwrite the line, and an 8-bit CSI.
         for attack in [
             "\u{1b}[2J",
@@ -244,7 +248,11 @@ mod tests {
             "a\rb",
             "\u{9b}2J",
         ] {
-            assert!(escaped(attack.to_owned(), true).chars().all(is_printable));
+            assert!(
+                escape_control_characters(attack.to_owned(), true)
+                    .chars()
+                    .all(is_printable)
+            );
         }
         assert_eq!(sanitize("a\u{1b}[2J\n"), "a\\u{1b}[2J\\u{a}");
         assert_eq!(sanitize("später"), "später");

@@ -17,16 +17,16 @@ use crate::view::{LoadedRun, load_run};
 pub struct DiffArgs {
     /// A run directory, or `latest`
     pub first: String,
-    /// The run to compare it with
+    /// The second run
     pub second: String,
-    /// Directory of the run directories
-    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
-    pub out: PathBuf,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
 }
 
-/// Prints the first difference between two runs that a node can observe.
+/// Prints the first event at which two runs differ, ignoring timing.
 pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Exit {
-    let load = |run| load_run(out, registry, &args.out, run).map(|(loaded, _)| loaded);
+    let load = |run| load_run(out, registry, &args.runs_dir, run).map(|(loaded_run, _)| loaded_run);
     let runs = load(&args.first).and_then(|first| Ok((first, load(&args.second)?)));
     let (first, second) = match runs {
         Ok(runs) => runs,
@@ -36,7 +36,11 @@ pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Exit {
         }
     };
     let traces = [&first.playback.trace, &second.playback.trace];
-    let mut text = format!("{}\n{}\n\n", title(out, &first), title(out, &second));
+    let mut text = format!(
+        "{}\n{}\n\n",
+        format_title(out, &first),
+        format_title(out, &second)
+    );
     text.push_str(&match first_difference(traces[0], traces[1]) {
         None if traces[0] == traces[1] => "the runs are the same\n".to_owned(),
         None => "every node has the same events in both runs; only the times differ\n".to_owned(),
@@ -46,16 +50,17 @@ pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Exit {
     Exit::Success
 }
 
-fn title(out: Console, loaded: &LoadedRun) -> String {
-    let word = |name: &str| sanitize(loaded.result[name].as_str().unwrap_or_default()).into_owned();
-    let variant = match loaded.result["variant"].as_str() {
+fn format_title(out: Console, loaded_run: &LoadedRun) -> String {
+    let word =
+        |name: &str| sanitize(loaded_run.result[name].as_str().unwrap_or_default()).into_owned();
+    let variant = match loaded_run.result["variant"].as_str() {
         Some(variant) => format!("/{}", sanitize(variant)),
         None => String::new(),
     };
     let name = out.style(Style::Bold, format!("{}{variant}", word("scenario")));
     format!(
         "{name}   seed {}   {}",
-        loaded.result["seed"],
+        loaded_run.result["seed"],
         word("verdict")
     )
 }
@@ -67,29 +72,29 @@ fn format_difference(
     pair: [Option<&TraceEvent>; 2],
     runs: [&str; 2],
 ) -> String {
-    let node = pair.iter().flatten().map(|record| record.node).next();
+    let node = pair.iter().flatten().map(|event| event.node).next();
     let location = match node {
         Some(node) if node != NodeId::ALL => format!("node {}", node.0),
         _ => "a cluster-wide fault".to_owned(),
     };
     let mut text = format!("the first difference is at {location}, times in ms\n");
-    for ((word, trace), record) in ["first ", "second"].into_iter().zip(traces).zip(pair) {
-        text.push_str(&match record {
-            Some(record) => format!(
+    for ((word, trace), event) in ["first ", "second"].into_iter().zip(traces).zip(pair) {
+        text.push_str(&match event {
+            Some(event) => format!(
                 "{word} {:>6} {}\n",
-                record.id,
-                format_event(out, trace, record)
+                event.id,
+                format_event(out, trace, event)
             ),
             None => format!("{word}        no further events\n"),
         });
     }
-    for (run, record) in runs.into_iter().zip(pair) {
-        if let Some(record) = record {
+    for (run, event) in runs.into_iter().zip(pair) {
+        if let Some(event) = event {
             text.push_str(&format!(
                 "explain    {} explain {}#{}\n",
-                crate::plan::program(),
-                crate::plan::quoted(run),
-                record.id
+                crate::plan::program_name(),
+                crate::plan::shell_quote(run),
+                event.id
             ));
         }
     }

@@ -47,7 +47,7 @@ impl Exit {
         }
     }
 
-    /// Returns the more severe status. An I/O error outranks any verdict, because its output is missing.
+    /// Returns the more severe status. An I/O error outranks any verdict, because some results were not written.
     pub fn worst(self, other: Exit) -> Exit {
         const ORDER: [Exit; 11] = [
             Exit::Success,
@@ -62,7 +62,7 @@ impl Exit {
             Exit::Interrupted,
             Exit::Terminated,
         ];
-        let rank = |exit| ORDER.iter().position(|known| *known == exit);
+        let rank = |exit| ORDER.iter().position(|candidate| *candidate == exit);
         if rank(other) > rank(self) {
             other
         } else {

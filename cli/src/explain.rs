@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenarios::bundle::is_bundle;
-use scenarios::format::{Code, MetricKind, MetricUnit, similar};
+use scenarios::format::{Code, MetricKind, MetricUnit, closest_match};
 use scenarios::library::LibraryFile;
 use scenarios::marks;
 use scenarios::registry::Registry;
@@ -14,7 +14,7 @@ use scenarios::run_directory;
 use sim_core::kernel::property::PropertyKind;
 use sim_core::trace::causes;
 
-use crate::console::{Console, wrapped};
+use crate::console::{Console, wrap_words};
 use crate::exit::Exit;
 use crate::list;
 use crate::reference::Reference;
@@ -26,28 +26,28 @@ use crate::trace::{format_event, load_trace, missing_event_message};
 pub struct ExplainArgs {
     /// A search term (`consensus`), a run (`latest`, a directory, a bundle), an event (`latest#19`), a field
     /// (`scenario.network.loss`), an error code (`S110`), a protocol, a property or a metric
-    pub what: String,
-    /// Directory of the run directories
-    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
-    pub out: PathBuf,
+    pub query: String,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
 }
 
 /// Prints the explanation of a query.
 pub fn explain(out: Console, registry: &Registry, args: &ExplainArgs) -> Exit {
-    let query = args.what.as_str();
-    let explained = if let Some((run, event)) = query.rsplit_once('#') {
+    let query = args.query.as_str();
+    let explanation = if let Some((run, event)) = query.rsplit_once('#') {
         explain_event(out, args, run, event)
     } else if query == "latest"
         || is_bundle(Path::new(query))
         || Path::new(query).join(run_directory::REPORT).exists()
     {
-        show::report(out, &show_args(args, query))
-    } else if let Some(code) = code(query) {
+        show::read_report(out, &show_args(args, query))
+    } else if let Some(code) = explain_error_code(query) {
         code.map_err(|error| (error, Exit::Usage))
     } else {
         explain_name(registry, query).map_err(|error| (error, Exit::Usage))
     };
-    match explained {
+    match explanation {
         Ok(text) => {
             out.print(text);
             Exit::Success
@@ -62,12 +62,12 @@ pub fn explain(out: Console, registry: &Registry, args: &ExplainArgs) -> Exit {
 fn show_args(args: &ExplainArgs, run: &str) -> ShowArgs {
     ShowArgs {
         run: run.to_owned(),
-        out: args.out.clone(),
+        runs_dir: args.runs_dir.clone(),
     }
 }
 
 /// Explains an error code. Returns `None` if the query does not look like one.
-fn code(query: &str) -> Option<Result<String, String>> {
+fn explain_error_code(query: &str) -> Option<Result<String, String>> {
     let number = query.strip_prefix(['S', 's', 'W', 'w'])?;
     if number.is_empty() || !number.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
@@ -78,7 +78,7 @@ fn code(query: &str) -> Option<Result<String, String>> {
             "unknown error code {query}; known codes: {known}"
         )));
     };
-    let about = code.explanation();
+    let info = code.explanation();
     let example = |text: &str| {
         text.lines()
             .map(|line| format!("    {line}\n"))
@@ -86,10 +86,10 @@ fn code(query: &str) -> Option<Result<String, String>> {
     };
     Some(Ok(format!(
         "{code}: {}\n\n{}\n\nincorrect\n{}correct\n{}",
-        about.title,
-        wrapped(about.text.split_whitespace(), 100),
-        example(about.wrong),
-        example(about.right)
+        info.title,
+        wrap_words(info.text.split_whitespace(), 100),
+        example(info.wrong),
+        example(info.right)
     )))
 }
 
@@ -127,11 +127,12 @@ const TERMS: [(&str, &str); 15] = [
     ),
     (
         "within",
-        "`eventually agreement within 1s`: the deadline for each obligation, counted from the event that creates it, such as a \
-         broadcast. A temporary fault that fires before the deadline expires restarts it from the end of that fault, and so does \
-         the global stabilization time. A fault that never fires, fires later, or recurs forever extends nothing. A \
-         partition fires when it blocks its first message. If an \
-         obligation was pending when the last fault ended, the report shows how long it took from then.",
+        "`eventually agreement within 1s`: the time limit for each obligation, counted from the event that creates \
+            the obligation, such as a broadcast. If a temporary fault occurs before the deadline, the time limit \
+            starts again when the fault ends. It also starts again at the global stabilization time. A fault does not \
+            extend the deadline if it never fires, fires after the deadline, or recurs forever. A partition fires when \
+            it blocks its first message. If an obligation was pending when the last fault ended, the report shows how \
+            much longer it remained pending.",
     ),
     (
         "for",
@@ -140,7 +141,7 @@ const TERMS: [(&str, &str); 15] = [
     ),
     (
         "sometimes",
-        "`sometimes relay_saved_a_node`: the mark is recorded, or the property is exercised, at least once. \
+        "`sometimes delivered_via_relay`: the mark is recorded, or the property is exercised, at least once. \
             Otherwise the run is inconclusive.",
     ),
     (
@@ -150,7 +151,7 @@ const TERMS: [(&str, &str); 15] = [
     (
         "after",
         "`success_ratio after 20s >= 0.9`: the metric over the part of the run after this time. For a metric that \
-            describes a state, such as `residue`, its final value.",
+            describes a state, such as `residue`, this is the final value.",
     ),
     (
         "before",
@@ -163,176 +164,183 @@ const TERMS: [(&str, &str); 15] = [
     (
         "recovery",
         "`recovery(success_ratio >= 0.9) <= 3s`: the condition holds again within this time after the last fault, \
-            and keeps holding. It is evaluated over windows of one tenth of that time. A window in which calls are \
-            pending and none completes is not recovered.",
+            and keeps holding. The condition is evaluated over windows of one tenth of that time. A window does not \
+            count as recovered if calls are pending and none completes.",
     ),
 ];
 
-/// Maximum number of same-named fields that are explained in full.
+/// Maximum number of fields with the same name that are explained in full.
 const MAX_FIELDS: usize = 3;
 
-/// Explains a field, protocol, property, metric or mark, or searches for the query if it names none.
+/// Explains a field, protocol, property, metric or mark. Falls back to a full-text search if nothing has that name.
 fn explain_name(registry: &Registry, query: &str) -> Result<String, String> {
     let reference = Reference::new(registry);
-    let full = format!("scenario.{query}");
+    let full_path = format!("scenario.{query}");
     let is_path = query == "scenario" || query.starts_with("scenario.");
-    let field = reference.describe_path(if is_path { query } else { &full });
-    let found: Vec<String> = [
+    let field = reference.describe_path(if is_path { query } else { &full_path });
+    let explanations: Vec<String> = [
         registry
             .entries()
             .iter()
             .find(|entry| entry.info().name == query)
-            .map(|entry| list::protocol(*entry, &reference)),
-        properties(registry, query),
-        metric(registry, query),
-        mark(registry, query),
-        word(query),
+            .map(|entry| list::describe_protocol(*entry, &reference)),
+        explain_properties(registry, query),
+        explain_metric(registry, query),
+        explain_mark(registry, query),
+        explain_term(query),
         field,
     ]
     .into_iter()
     .flatten()
     .collect();
-    if !found.is_empty() {
-        let mut text = found.join("\n");
+    if !explanations.is_empty() {
+        let mut text = explanations.join("\n");
         if query.ends_with("expect") {
             let grammar = Code::S132.explanation().text;
-            text.push_str(&format!("\n{}\n", wrapped(grammar.split_whitespace(), 100)));
+            text.push_str(&format!(
+                "\n{}\n",
+                wrap_words(grammar.split_whitespace(), 100)
+            ));
         }
         return Ok(text);
     }
-    // The name of an option is enough: `Crash`, `LogNormal`.
-    let options = options(&reference, query);
+    // An option can be named without its path: `Crash`, `LogNormal`.
+    let options = explain_options(&reference, query);
     if !options.is_empty() {
         return Ok(options.join("\n") + &example_scenarios(registry, &reference, query));
     }
-    // The last segment of a path is enough, unless many fields share it.
-    let called = |path: &&str| path.rsplit('.').next() == Some(query);
+    // A field can be named by the last segment of its path, unless more than `MAX_FIELDS` fields share that segment.
+    let has_name = |path: &&str| path.rsplit('.').next() == Some(query);
     let fields: Vec<String> = reference
         .paths()
-        .filter(called)
-        .filter(|path| reference.is_first(path))
+        .filter(has_name)
+        .filter(|path| reference.is_canonical(path))
         .filter_map(|path| reference.describe_path(path))
         .collect();
     if (1..=MAX_FIELDS).contains(&fields.len()) {
         return Ok(fields.join("\n"));
     }
     if is_path {
-        let near = similar(query, reference.paths())
-            .map(|near| format!(" (did you mean `{near}`?)"))
+        let suggestion = closest_match(query, reference.paths())
+            .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
         return Err(format!(
-            "unknown scenario field `{query}`{near}; `stormglass explain scenario` lists all fields"
+            "unknown scenario field `{query}`{suggestion}; `stormglass explain scenario` lists all fields"
         ));
     }
     if let Some(results) = search::search(registry, &reference, query) {
         return Ok(results);
     }
-    let promises = list::property_listings(registry);
+    let listings = list::property_listings(registry);
     let names = registry
         .entries()
         .iter()
         .map(|entry| entry.info().name)
-        .chain(promises.iter().map(|property| property.about.name))
-        .chain(registry.metrics().into_iter().map(|about| about.name))
+        .chain(listings.iter().map(|property| property.info.name))
+        .chain(registry.metrics().into_iter().map(|info| info.name))
         .chain(reference.paths());
-    let near = similar(query, names)
-        .map(|near| format!(" (did you mean `{near}`?)"))
+    let suggestion = closest_match(query, names)
+        .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
         .unwrap_or_default();
     Err(format!(
-        "nothing matches `{query}`{near}; try one of these:\n  a search term   consensus\n  a field         scenario.network.loss\n  \
+        "nothing matches `{query}`{suggestion}; try one of these:\n  a search term   consensus\n  a field         scenario.network.loss\n  \
          an error code   S110\n  a protocol      EagerMulticast\n  a property      agreement, RB4\n  a metric        messages\n  \
          a run           latest\n  an event        latest#19"
     ))
 }
 
 /// Explains every option with this name. Identical options of several protocols are printed once.
-fn options(reference: &Reference, name: &str) -> Vec<String> {
-    let mut told: Vec<(String, String, Vec<String>)> = Vec::new();
+fn explain_options(reference: &Reference, name: &str) -> Vec<String> {
+    let mut explanations: Vec<(String, String, Vec<String>)> = Vec::new();
     for path in reference.option_paths(name) {
         let Some(text) = reference.describe_path(&path) else {
             continue;
         };
-        let about = text.replacen(&path, "", 1);
-        match told.iter_mut().find(|(_, known, _)| *known == about) {
+        let text_without_path = text.replacen(&path, "", 1);
+        match explanations
+            .iter_mut()
+            .find(|(_, known, _)| *known == text_without_path)
+        {
             Some((.., others)) => others.push(path),
-            None => told.push((text, about, Vec::new())),
+            None => explanations.push((text, text_without_path, Vec::new())),
         }
     }
-    let told = told.into_iter().map(|(text, _, others)| {
+    let explanations = explanations.into_iter().map(|(text, _, others)| {
         let names = others.iter().map(|path| {
-            let inside = path.strip_prefix("scenario.protocol.").unwrap_or(path);
-            inside.split('.').next().unwrap_or_default()
+            let relative_path = path.strip_prefix("scenario.protocol.").unwrap_or(path);
+            relative_path.split('.').next().unwrap_or_default()
         });
         let names: Vec<&str> = names.collect();
         match names.is_empty() {
             true => text,
             false => {
                 let names = names.join(", ");
-                let names = wrapped(names.split(' '), 84).replace('\n', &format!("\n{:12}", ""));
+                let names = wrap_words(names.split(' '), 84).replace('\n', &format!("\n{:12}", ""));
                 format!("{text}\n  also in   {names}\n")
             }
         }
     });
-    told.collect()
+    explanations.collect()
 }
 
-/// Names the library scenarios that use this option, if there are at most two.
+/// Lists the built-in scenarios that use the option `name`. Returns an empty string if no scenario or more than two use
+/// it.
 fn example_scenarios(registry: &Registry, reference: &Reference, name: &str) -> String {
     let fields = reference.option_paths(name);
     let fields = fields.iter().filter_map(|path| path.rsplit('.').nth(1));
-    let written: Vec<String> = fields.map(|field| format!("{field}: {name}")).collect();
-    let has = |text: &str| {
-        written
-            .iter()
-            .any(|written| text.contains(written.as_str()))
-    };
-    let files = registry.library().iter().filter(|file| has(file.text));
-    let names: Vec<&str> = files.filter_map(LibraryFile::scenario).collect();
+    let usages: Vec<String> = fields.map(|field| format!("{field}: {name}")).collect();
+    let uses_option = |text: &str| usages.iter().any(|usages| text.contains(usages.as_str()));
+    let files = registry
+        .library()
+        .iter()
+        .filter(|file| uses_option(file.text));
+    let names: Vec<&str> = files.filter_map(LibraryFile::scenario_name).collect();
     match names.as_slice() {
-        [one] => format!("  see       the scenario {one}\n"),
-        [one, other] => format!("  see       the scenarios {one} and {other}\n"),
+        [name_a] => format!("  see       the scenario {name_a}\n"),
+        [name_a, name_b] => format!("  see       the scenarios {name_a} and {name_b}\n"),
         // A common option needs no example.
         _ => String::new(),
     }
 }
 
-/// Explains the properties with this name or label. The labels of regular consensus and of the single-writer register
-/// resolve to their stronger variants.
-fn properties(registry: &Registry, name: &str) -> Option<String> {
-    let upper = name.to_uppercase();
-    let weaker = [("ONAR", "NNAR"), ("C", "UC")];
-    let stronger = weaker.iter().find_map(|(weak, strong)| {
-        let number = upper.strip_prefix(weak)?;
+/// Explains the properties with this name or label. A label of regular consensus (`C1`) or of the single-writer
+/// register (`ONAR1`) falls back to the label of the stronger abstraction (`UC1`, `NNAR1`).
+fn explain_properties(registry: &Registry, name: &str) -> Option<String> {
+    let uppercase_name = name.to_uppercase();
+    let label_aliases = [("ONAR", "NNAR"), ("C", "UC")];
+    let stronger_label = label_aliases.iter().find_map(|(weak, strong)| {
+        let number = uppercase_name.strip_prefix(weak)?;
         number
             .parse::<u8>()
             .ok()
             .map(|number| format!("{strong}{number}"))
     });
-    properties_by_label(registry, name).or_else(|| properties_by_label(registry, &stronger?))
+    explain_properties_by_label(registry, name)
+        .or_else(|| explain_properties_by_label(registry, &stronger_label?))
 }
 
-fn properties_by_label(registry: &Registry, name: &str) -> Option<String> {
+fn explain_properties_by_label(registry: &Registry, name: &str) -> Option<String> {
     let text: Vec<String> = list::property_listings(registry)
         .iter()
         .filter(|property| {
-            let numbered = |number: &&str| number.eq_ignore_ascii_case(name);
-            property.about.name == name || property.numbers.iter().any(numbered)
+            let matches_label = |number: &&str| number.eq_ignore_ascii_case(name);
+            property.info.name == name || property.labels.iter().any(matches_label)
         })
         .map(|property| {
-            let (about, word) = (&property.about, property.operator());
-            let (kind, within) = match about.kind {
+            let (info, word) = (&property.info, property.operator());
+            let (kind, within) = match info.kind {
                 PropertyKind::Safety => ("safety", ""),
                 PropertyKind::Liveness => ("liveness", " within 1s"),
             };
-            let numbers = match property.numbers.as_slice() {
+            let numbers = match property.labels.as_slice() {
                 [] => String::new(),
                 numbers => format!(" ({})", numbers.join(", ")),
             };
             format!(
                 "{}{numbers}, {kind}\n  {}\n  assertion   \"{word} {}{within}\"\n  protocols   {}\n",
-                about.name,
-                about.description,
-                about.name,
+                info.name,
+                info.description,
+                info.name,
                 property.protocols.join(", ")
             )
         })
@@ -341,9 +349,9 @@ fn properties_by_label(registry: &Registry, name: &str) -> Option<String> {
 }
 
 /// Explains one of the [`TERMS`].
-fn word(query: &str) -> Option<String> {
+fn explain_term(query: &str) -> Option<String> {
     let (name, text) = TERMS.iter().find(|(name, _)| *name == query)?;
-    let text = wrapped(text.split_whitespace(), 96).replace('\n', "\n  ");
+    let text = wrap_words(text.split_whitespace(), 96).replace('\n', "\n  ");
     let of = match *name {
         "inconclusive" => "a result in reports",
         "chaos" => "a flag of `check`",
@@ -354,33 +362,33 @@ fn word(query: &str) -> Option<String> {
 }
 
 /// Explains a mark and lists the protocols that record it.
-fn mark(registry: &Registry, name: &str) -> Option<String> {
-    let of_protocols = registry.entries().iter().flat_map(|entry| {
+fn explain_mark(registry: &Registry, name: &str) -> Option<String> {
+    let protocol_marks = registry.entries().iter().flat_map(|entry| {
         let of = entry.info().name;
         entry.marks().iter().map(move |mark| (of, mark))
     });
     let common = marks::COMMON.iter().map(|mark| ("any protocol", mark));
-    let called: Vec<_> = of_protocols
+    let matching_marks: Vec<_> = protocol_marks
         .chain(common)
         .filter(|(_, mark)| mark.name == name)
         .collect();
-    let query = called.first()?.1.description;
-    let of: Vec<&str> = called.iter().map(|(of, _)| *of).collect();
+    let description = matching_marks.first()?.1.description;
+    let of: Vec<&str> = matching_marks.iter().map(|(of, _)| *of).collect();
     let of = of.join(", ");
     Some(format!(
-        "{name}, a mark of {of}: {query}\n  assertion   \"sometimes {name}\"\n"
+        "{name}, a mark of {of}: {description}\n  assertion   \"sometimes {name}\"\n"
     ))
 }
 
 /// Explains a metric.
-fn metric(registry: &Registry, name: &str) -> Option<String> {
-    let about = registry
+fn explain_metric(registry: &Registry, name: &str) -> Option<String> {
+    let info = registry
         .metrics()
         .into_iter()
-        .find(|about| about.name == name)?;
-    let (name, query) = (about.name, about.description);
-    if about.kind == MetricKind::Gauge {
-        let bound = match about.unit {
+        .find(|info| info.name == name)?;
+    let (name, query) = (info.name, info.description);
+    if info.kind == MetricKind::Gauge {
+        let bound = match info.unit {
             MetricUnit::Size => "64KiB",
             _ => "100",
         };
@@ -388,7 +396,7 @@ fn metric(registry: &Registry, name: &str) -> Option<String> {
             "{name}, a gauge\n  {query}\n  assertion   \"max({name}) <= {bound}\", or with min or mean\n"
         ));
     }
-    if about.kind == MetricKind::Distribution {
+    if info.kind == MetricKind::Distribution {
         return Some(format!(
             "{name}, a distribution\n  {query}\n  assertion   \"p99({name}) <= 100ms\"\n  statistics  min, mean, max, p1 .. p99, p999 (nearest-rank percentiles)\n"
         ));
@@ -398,7 +406,7 @@ fn metric(registry: &Registry, name: &str) -> Option<String> {
     ))
 }
 
-/// Returns the causal history of an event, oldest first, followed by the report of any violation that it caused.
+/// Returns the causal history of an event, oldest first, followed by the report of any violation that the event caused.
 fn explain_event(
     out: Console,
     args: &ExplainArgs,
@@ -409,20 +417,20 @@ fn explain_event(
     let event: u64 = event
         .parse()
         .map_err(|_| usage(format!("`{event}` is not an event number")))?;
-    let (header, trace, _) = load_trace(out, &args.out, run)?;
-    let past = causes::causal_chain(&trace, event);
-    if past.is_empty() {
+    let (header, trace, _) = load_trace(out, &args.runs_dir, run)?;
+    let history = causes::causal_chain(&trace, event);
+    if history.is_empty() {
         return Err(usage(missing_event_message(&trace, event)));
     }
     let mut text = format!(
         "{}  seed {}  causal history of event {event}, oldest first, times in ms\n",
         header.name, header.seed
     );
-    for record in past {
+    for trace_event in history {
         text.push_str(&format!(
             "{:>6} {}\n",
-            record.id,
-            format_event(out, &trace, record)
+            trace_event.id,
+            format_event(out, &trace, trace_event)
         ));
     }
     text.push_str(&show::violations_at_event(&show_args(args, run), event));

@@ -13,7 +13,7 @@ use sim_core::kernel::canonical::StableHasher;
 use sim_core::trace::{
     Trace, TraceEvent, causes, csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz,
 };
-use viz::lanes::{self, SpaceTimeDiagram};
+use viz::space_time::{self, SpaceTimeDiagram};
 
 use crate::build_id::note_if_other_build;
 use crate::bundle::default_file_stem;
@@ -21,9 +21,9 @@ use crate::console::Console;
 use crate::event_filter::EventFilter;
 use crate::exit::Exit;
 use crate::plot::{PNG_SCALE, theme};
-use crate::show::violations;
+use crate::show::read_violations;
 use crate::trace::{classify_io_error, load_trace, missing_event_message, stream_trace};
-use crate::view::{load_resolved_scenario, roles, run_dir_of};
+use crate::view::{containing_run_dir, load_resolved_scenario, roles};
 use crate::write::check_overwrite;
 
 /// Arguments of `stormglass export`.
@@ -36,8 +36,8 @@ pub struct ExportArgs {
     #[arg(long, value_name = "FORMAT")]
     pub to: ExportFormat,
     #[command(flatten)]
-    pub selection: EventFilter,
-    /// Export all events; by default, a diagram of a failed run shows only the causes of the violation
+    pub filter: EventFilter,
+    /// Export all events. By default, a diagram of a failed run shows only the causes of the violation.
     #[arg(long, conflicts_with = "why")]
     pub all: bool,
     /// Use a dark theme for `svg` and `png`
@@ -46,8 +46,8 @@ pub struct ExportArgs {
     /// Output file, or `-` for standard output [default: named after the run]
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// Directory of the run directories
-    #[arg(long, value_name = "DIR", default_value = "runs")]
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
     /// Overwrite a file that Stormglass did not create
     #[arg(long)]
@@ -112,13 +112,13 @@ impl ExportFormat {
 /// Exports a run.
 pub fn export(out: Console, registry: &Registry, args: &ExportArgs) -> Exit {
     // Streaming formats read the trace in chunks, so its length does not matter.
-    let exported = match args.to {
-        ExportFormat::Jsonl | ExportFormat::Csv if args.selection.why.is_none() => {
+    let result = match args.to {
+        ExportFormat::Jsonl | ExportFormat::Csv if args.filter.why.is_none() => {
             export_streaming(out, args)
         }
         _ => export_loaded(out, registry, args),
     };
-    match exported {
+    match result {
         Ok(()) => Exit::Success,
         Err((error, exit)) => {
             out.eprintln(format_args!("error: {error}"));
@@ -128,18 +128,18 @@ pub fn export(out: Console, registry: &Registry, args: &ExportArgs) -> Exit {
 }
 
 fn export_streaming(out: Console, args: &ExportArgs) -> Result<(), (String, Exit)> {
-    let opened = open_trace(&args.runs, &args.run).map_err(classify_io_error)?;
-    note_if_other_build(out, &opened.path);
-    let mut target = Target::open(out, args, &opened.path)?;
+    let trace_file = open_trace(&args.runs, &args.run).map_err(classify_io_error)?;
+    note_if_other_build(out, &trace_file.path);
+    let mut target = Target::open(out, args, &trace_file.path)?;
     target.write(header_line(args.to))?;
-    let (any, unrecorded) = stream_trace(
+    let (has_matches, unrecorded) = stream_trace(
         out,
-        opened,
-        &args.selection,
-        |rows, piece, record| write_row(rows, args.to, piece, record),
+        trace_file,
+        &args.filter,
+        |rows, chunk, trace_event| write_row(rows, args.to, chunk, trace_event),
         |rows| target.write(rows.as_bytes()),
     )?;
-    note_omissions(out, any, unrecorded);
+    note_omissions(out, has_matches, unrecorded);
     target.finish()
 }
 
@@ -151,41 +151,42 @@ fn export_loaded(
     let (header, mut trace, path) = load_trace(out, &args.runs, &args.run)?;
     let scenario = load_resolved_scenario(
         registry,
-        &run_dir_of(&args.runs, &path).join(run_directory::RESOLVED),
+        &containing_run_dir(&args.runs, &path).join(run_directory::RESOLVED),
     );
     trace.roles = roles(scenario.as_ref());
-    let (events, title) = events(out, args, &header, &trace)?;
+    let (events, title) = candidate_events(out, args, &header, &trace)?;
     let selected: Vec<&TraceEvent> = events
         .into_iter()
-        .filter(|record| args.selection.matches(&trace, record))
+        .filter(|trace_event| args.filter.matches(&trace, trace_event))
         .collect();
     let bytes = render(out, args, &header, &trace, &selected, title)?;
     let mut target = Target::open(out, args, &path)?;
     target.write(&bytes)?;
-    note_omissions(out, !selected.is_empty(), trace.left_out);
+    note_omissions(out, !selected.is_empty(), trace.unrecorded_events);
     target.finish()
 }
 
-/// Returns the candidate events and their description: a causal history, or the whole run.
-fn events<'t>(
+/// Returns the events to export before filtering, and a title for them. The result is either the causal history of one
+/// event or the whole run.
+fn candidate_events<'t>(
     out: Console,
     args: &ExportArgs,
     header: &TraceHeader,
     trace: &'t Trace,
 ) -> Result<(Vec<&'t TraceEvent>, String), (String, Exit)> {
-    let violations = violations(&args.runs, &args.run);
-    let first = violations.iter().map(|violation| violation.event);
-    let first = first
+    let violations = read_violations(&args.runs, &args.run);
+    let first_violation = violations.iter().map(|violation| violation.event);
+    let first_violation = first_violation
         .filter(|event| args.to.is_diagram() && !args.all && trace.get(*event).is_some())
         .min();
-    let Some(event) = args.selection.why.or(first) else {
-        return Ok((trace.records.iter().collect(), header.name.clone()));
+    let Some(event) = args.filter.why.or(first_violation) else {
+        return Ok((trace.events.iter().collect(), header.name.clone()));
     };
     if trace.get(event).is_none() {
         return Err((missing_event_message(trace, event), Exit::Usage));
     }
-    if args.selection.why.is_none() {
-        out.note("note: this shows the causes of the violation (--all shows the whole run)");
+    if args.filter.why.is_none() {
+        out.note("note: showing only the causes of the violation (--all shows the whole run)");
     }
     let matching = violations
         .iter()
@@ -196,8 +197,8 @@ fn events<'t>(
         .chain(related)
         .flat_map(|event| causes::causal_chain(trace, event))
         .collect();
-    history.sort_by_key(|record| record.id);
-    history.dedup_by_key(|record| record.id);
+    history.sort_by_key(|trace_event| trace_event.id);
+    history.dedup_by_key(|trace_event| trace_event.id);
     Ok((
         history,
         format!("{}: causal history of event {event}", header.name),
@@ -213,15 +214,17 @@ fn render(
     title: String,
 ) -> Result<Vec<u8>, (String, Exit)> {
     let count = selected.len();
-    let hint =
-        "filter them with --why, --nodes, --kinds, --from and --until, or use `stormglass view`";
-    let too_many = |limit: &str| {
+    let hint = "filter them with --causes-of, --nodes, --kinds, --from and --until, or use `stormglass view`";
+    let too_many_events_error = |limit: &str| {
         let error = format!("{count} events are too many for {limit}: {hint}");
         Err((error, Exit::Usage))
     };
     let text = match args.to {
-        ExportFormat::Svg | ExportFormat::Png if count > lanes::EVENTS_MAX => {
-            return too_many(&format!("an image, which fits {}", lanes::EVENTS_MAX));
+        ExportFormat::Svg | ExportFormat::Png if count > space_time::EVENTS_MAX => {
+            return too_many_events_error(&format!(
+                "an image, which fits {}",
+                space_time::EVENTS_MAX
+            ));
         }
         ExportFormat::Svg | ExportFormat::Png => {
             let events = selected.to_vec();
@@ -237,8 +240,8 @@ fn render(
         }
         ExportFormat::Mermaid => {
             let text = mermaid::render(trace, selected);
-            if text.len() > mermaid::BYTES_MAX {
-                return too_many("Mermaid's text limit");
+            if text.len() > mermaid::MAX_BYTES {
+                return too_many_events_error("Mermaid's text limit");
             }
             text
         }
@@ -247,15 +250,15 @@ fn render(
                 out,
                 "Graphviz takes minutes to lay out",
                 count,
-                dot::EVENTS_MAX,
+                dot::MAX_EVENTS,
             );
             dot::render(trace, selected)
         }
         ExportFormat::Shiviz => {
             note_if_too_many(out, "ShiViz cannot clearly show", count, shiviz::EVENTS_MAX);
-            let is_selected = |record: &TraceEvent| {
+            let is_selected = |trace_event: &TraceEvent| {
                 selected
-                    .binary_search_by_key(&record.id, |one| one.id)
+                    .binary_search_by_key(&trace_event.id, |candidate| candidate.id)
                     .is_ok()
             };
             shiviz::render(trace, is_selected)
@@ -269,8 +272,8 @@ fn render(
         }
         ExportFormat::Jsonl | ExportFormat::Csv => {
             let mut rows = String::from_utf8_lossy(header_line(args.to)).into_owned();
-            for record in selected {
-                write_row(&mut rows, args.to, trace, record);
+            for trace_event in selected {
+                write_row(&mut rows, args.to, trace, trace_event);
             }
             rows
         }
@@ -278,10 +281,10 @@ fn render(
     Ok(text.into_bytes())
 }
 
-fn note_if_too_many(out: Console, problem: &str, count: usize, limit: usize) {
+fn note_if_too_many(out: Console, warning: &str, count: usize, limit: usize) {
     if count > limit {
         out.note(format_args!(
-            "note: {problem} {count} events (filter them with --why, --nodes, --kinds, --from and --until)"
+            "note: {warning} {count} events (filter them with --causes-of, --nodes, --kinds, --from and --until)"
         ));
     }
 }
@@ -294,22 +297,22 @@ const fn header_line(format: ExportFormat) -> &'static [u8] {
     }
 }
 
-fn write_row(rows: &mut String, format: ExportFormat, trace: &Trace, record: &TraceEvent) {
+fn write_row(rows: &mut String, format: ExportFormat, trace: &Trace, trace_event: &TraceEvent) {
     // Writing to a String cannot fail.
     let _ = match format {
-        ExportFormat::Csv => csv::write(rows, trace, record),
-        _ => jsonl::write(rows, trace, record).map(|()| rows.push('\n')),
+        ExportFormat::Csv => csv::write(rows, trace, trace_event),
+        _ => jsonl::write(rows, trace, trace_event).map(|()| rows.push('\n')),
     };
 }
 
-/// Prints a note about events that the export lacks.
-fn note_omissions(out: Console, any: bool, unrecorded: u64) {
-    if !any {
+/// Prints a note if no event matched or if the trace is incomplete.
+fn note_omissions(out: Console, has_matches: bool, unrecorded: u64) {
+    if !has_matches {
         out.note("note: no event matches");
     }
     if unrecorded > 0 {
         out.note(format_args!(
-            "note: {unrecorded} more events were not recorded (`stormglass run --trace full` records all)"
+            "note: {unrecorded} more events were not recorded (use `stormglass run --trace full` to record them)"
         ));
     }
 }
@@ -367,7 +370,7 @@ fn default_output(args: &ExportArgs, trace: &Path) -> PathBuf {
     let input = Path::new(&args.run);
     let name = match input.file_stem() {
         Some(stem) if input.is_file() || is_bundle(input) => stem.to_string_lossy().into_owned(),
-        _ => default_file_stem(&args.runs, &run_dir_of(&args.runs, trace)),
+        _ => default_file_stem(&args.runs, &containing_run_dir(&args.runs, trace)),
     };
     format!("{name}.{}", args.to.extension()).into()
 }

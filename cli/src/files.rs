@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use scenarios::format::{Sources, similar};
+use scenarios::format::{Sources, closest_match};
 use scenarios::library::LibraryFile;
 use scenarios::registry::Registry;
 
@@ -18,18 +18,18 @@ const MAX_FILE_SIZE: u64 = 64 << 20;
 ///
 /// # Errors
 /// Returns a message with the path that could not be read.
-pub fn find(registry: &Registry, paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
-    let mut found = Vec::new();
+pub fn find_scenario_files(registry: &Registry, paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
+    let mut scenario_files = Vec::new();
     for path in paths {
         if path.is_dir() {
-            walk(path, &mut found)?
+            collect_scenario_files(path, &mut scenario_files)?
         } else {
-            let library_file = in_library(registry, path).filter(|_| !path.exists());
-            found.push(library_file.map_or_else(|| path.clone(), |file| file.path.into()));
+            let library_file = find_in_library(registry, path).filter(|_| !path.exists());
+            scenario_files.push(library_file.map_or_else(|| path.clone(), |file| file.path.into()));
         }
     }
-    let mut unique = Vec::with_capacity(found.len());
-    for path in found {
+    let mut unique = Vec::with_capacity(scenario_files.len());
+    for path in scenario_files {
         if !unique.contains(&path) {
             unique.push(path);
         }
@@ -38,17 +38,20 @@ pub fn find(registry: &Registry, paths: &[PathBuf]) -> Result<Vec<PathBuf>, Stri
 }
 
 /// Returns the built-in scenario with this name.
-pub fn in_library<'a>(registry: &'a Registry, path: &Path) -> Option<&'a LibraryFile> {
+pub fn find_in_library<'a>(registry: &'a Registry, path: &Path) -> Option<&'a LibraryFile> {
     let name = path.to_str()?;
-    registry.library().iter().find(|file| file.is_called(name))
+    registry
+        .library()
+        .iter()
+        .find(|file| file.matches_name(name))
 }
 
 /// Returns the data files of the built-in scenarios.
 pub fn library_sources(registry: &Registry) -> Sources {
     let mut sources = Sources::new();
     let files = registry.library().iter();
-    for graph in files.filter(|file| file.scenario().is_none()) {
-        sources.add(graph.path, graph.text);
+    for data_file in files.filter(|file| file.scenario_name().is_none()) {
+        sources.add(data_file.path, data_file.text);
     }
     sources
 }
@@ -62,7 +65,7 @@ pub fn no_scenarios_message(paths: &[PathBuf]) -> String {
     format!("no scenario files (*.ron) found in {}", paths.join(", "))
 }
 
-fn walk(dir: &Path, found: &mut Vec<PathBuf>) -> Result<(), String> {
+fn collect_scenario_files(dir: &Path, scenario_files: &mut Vec<PathBuf>) -> Result<(), String> {
     let with_path = |error: io::Error| format!("{}: {error}", dir.display());
     let entries: Result<Vec<_>, _> = fs::read_dir(dir).map_err(with_path)?.collect();
     let mut paths: Vec<PathBuf> = entries
@@ -73,36 +76,39 @@ fn walk(dir: &Path, found: &mut Vec<PathBuf>) -> Result<(), String> {
     // Sort, because directory order depends on the file system.
     paths.sort();
     for path in paths {
-        // Symbolic links can form cycles, and the resolved scenarios of runs are not inputs.
-        let resolved = path
+        // Skip symbolic links, which can form cycles, and the resolved scenarios in run directories, which are
+        // outputs.
+        let is_resolved_scenario = path
             .file_name()
             .is_some_and(|name| name == scenarios::run_directory::RESOLVED);
-        if path.is_symlink() || resolved {
+        if path.is_symlink() || is_resolved_scenario {
             continue;
         } else if path.is_dir() {
-            // `check` runs saved failures with their scenario, so they are skipped unless their directory is named.
+            // Skip saved failures unless their directory is given explicitly. `check` runs them together with their
+            // scenario.
             if path
                 .extension()
                 .is_some_and(|extension| extension == FAILURES_EXTENSION)
             {
                 continue;
             }
-            walk(&path, found)?;
+            collect_scenario_files(&path, scenario_files)?;
         } else if path.extension().is_some_and(|extension| extension == "ron") {
-            found.push(path);
+            scenario_files.push(path);
         }
     }
     Ok(())
 }
 
-/// Reads a file, a built-in scenario if no such file exists, or standard input for `-`.
+/// Reads a scenario from `path`, or from standard input if `path` is `-`. Falls back to a built-in scenario if the file
+/// does not exist.
 ///
 /// # Errors
-/// Returns `Content` for an invalid file and `System` for an I/O error.
+/// Returns [`ReadError::InvalidContent`] for an invalid file and [`ReadError::Io`] for an I/O error.
 pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, ReadError> {
     let mut bytes = Vec::new();
     let name = path.display();
-    let read = if path.as_os_str() == "-" {
+    let read_result = if path.as_os_str() == "-" {
         io::stdin()
             .lock()
             .take(MAX_FILE_SIZE + 1)
@@ -110,39 +116,39 @@ pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, ReadErr
     } else {
         fs::File::open(path).and_then(|file| file.take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes))
     };
-    match (read, in_library(registry, path)) {
+    match (read_result, find_in_library(registry, path)) {
         (Ok(_), _) => (),
         (Err(error), library_file) if error.kind() == io::ErrorKind::NotFound => {
-            let absent = || ReadError::Content(not_found_message(registry, path));
+            let not_found_error = || ReadError::InvalidContent(not_found_message(registry, path));
             return library_file
                 .map(|file| file.text.to_owned())
-                .ok_or_else(absent);
+                .ok_or_else(not_found_error);
         }
-        (Err(error), _) => return Err(ReadError::System(format!("{name}: {error}"))),
+        (Err(error), _) => return Err(ReadError::Io(format!("{name}: {error}"))),
     }
     if bytes.len() as u64 > MAX_FILE_SIZE {
-        return Err(ReadError::Content(format!(
+        return Err(ReadError::InvalidContent(format!(
             "{name}: larger than {} MiB",
             MAX_FILE_SIZE >> 20
         )));
     }
     String::from_utf8(bytes).map_err(|error| {
-        let before = error.utf8_error().valid_up_to();
+        let valid_len = error.utf8_error().valid_up_to();
         let bytes = error.as_bytes();
-        let line = bytes[..before]
+        let line = bytes[..valid_len]
             .iter()
             .filter(|byte| **byte == b'\n')
             .count()
             + 1;
-        let start = bytes[..before]
+        let start = bytes[..valid_len]
             .iter()
             .rposition(|byte| *byte == b'\n')
-            .map_or(0, |at| at + 1);
-        let column = String::from_utf8_lossy(&bytes[start..before])
+            .map_or(0, |index| index + 1);
+        let column = String::from_utf8_lossy(&bytes[start..valid_len])
             .chars()
             .count()
             + 1;
-        ReadError::Content(format!(
+        ReadError::InvalidContent(format!(
             "{name}:{line}:{column}: invalid UTF-8 (save the file as UTF-8)"
         ))
     })
@@ -156,7 +162,7 @@ fn not_found_message(registry: &Registry, path: &Path) -> String {
         return format!("{name}: there is no such file (did you mean `{with_extension}`?)");
     }
     let files = registry.library().iter();
-    let scenarios: Vec<_> = files.filter_map(LibraryFile::scenario).collect();
+    let scenarios: Vec<_> = files.filter_map(LibraryFile::scenario_name).collect();
     if let Some((scenario, variant)) = name.split_once('/')
         && scenarios.contains(&scenario)
         && !variant.contains(['.', '/'])
@@ -168,7 +174,7 @@ fn not_found_message(registry: &Registry, path: &Path) -> String {
     if scenarios.is_empty() || name.contains(['.', '/']) {
         return format!("{name}: there is no such file");
     }
-    let suggestion = similar(&name, scenarios);
+    let suggestion = closest_match(&name, scenarios);
     let suggestion = suggestion.map_or_else(String::new, |suggestion| {
         format!(" (did you mean `{suggestion}`?)")
     });
@@ -181,7 +187,7 @@ fn not_found_message(registry: &Registry, path: &Path) -> String {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadError {
     /// The content is invalid (exit code 2).
-    Content(String),
+    InvalidContent(String),
     /// An I/O error (exit code 74).
-    System(String),
+    Io(String),
 }

@@ -1,4 +1,4 @@
-//! Ctrl-C handling: the first one lets the current run finish, and the second one exits.
+//! Ctrl-C handling. The first Ctrl-C lets the current run finish, and the second exits immediately.
 
 use std::ops::ControlFlow;
 use std::process::exit;
@@ -13,43 +13,44 @@ use signal_hook::flag;
 use crate::console::{ColorChoice, Console};
 use crate::exit::Exit;
 
-/// Polling interval for the flag. Windows has no way to block until `signal-hook` receives a signal.
+/// Interval at which the signal flag is polled. Windows has no way to block until `signal-hook` receives a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-static LISTENING: Once = Once::new();
-static RECEIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
-static REQUESTED: AtomicBool = AtomicBool::new(false);
+static INSTALL_ONCE: Once = Once::new();
+static SIGNAL_RECEIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
+static STOP_REQUESTED: AtomicBool = AtomicBool::new(false);
 
-/// Installs the Ctrl-C handler. With `immediately`, the first Ctrl-C already exits.
-pub fn listen(immediately: bool) {
-    LISTENING.call_once(|| {
-        // Handlers run in order of registration, so the shutdown sees only an earlier signal.
+/// Installs the Ctrl-C handler. If `exit_immediately` is true, the first Ctrl-C exits.
+pub fn install_handler(exit_immediately: bool) {
+    INSTALL_ONCE.call_once(|| {
+        // Handlers run in order of registration. The shutdown handler runs before the one that sets the flag, so it
+        // exits only on the second signal.
         let code = Exit::Interrupted.code();
-        let registered = flag::register_conditional_shutdown(SIGINT, code, RECEIVED.clone())
-            .and_then(|_| flag::register(SIGINT, RECEIVED.clone()));
+        let registered = flag::register_conditional_shutdown(SIGINT, code, SIGNAL_RECEIVED.clone())
+            .and_then(|_| flag::register(SIGINT, SIGNAL_RECEIVED.clone()));
         // Without a handler, Ctrl-C keeps its default behavior.
         if registered.is_ok() {
-            thread::spawn(move || watch(immediately));
+            thread::spawn(move || wait_for_signal(exit_immediately));
         }
     });
 }
 
-fn watch(immediately: bool) {
-    while !RECEIVED.load(Ordering::Relaxed) {
+fn wait_for_signal(exit_immediately: bool) {
+    while !SIGNAL_RECEIVED.load(Ordering::Relaxed) {
         thread::park_timeout(POLL_INTERVAL);
     }
     let out = Console::new(ColorChoice::Never, false);
-    if immediately {
+    if exit_immediately {
         out.eprintln("interrupted");
         exit(Exit::Interrupted.code());
     }
     out.eprintln("interrupted: finishing this run; press Ctrl-C again to abort");
-    REQUESTED.store(true, Ordering::Relaxed);
+    STOP_REQUESTED.store(true, Ordering::Relaxed);
 }
 
 /// Returns true once Ctrl-C has been pressed.
 pub fn is_requested() -> bool {
-    REQUESTED.load(Ordering::Relaxed)
+    STOP_REQUESTED.load(Ordering::Relaxed)
 }
 
 /// Returns `Break` after Ctrl-C. Used as a progress callback.

@@ -2,7 +2,7 @@
 //!
 //! ```no_run
 //! // The built-in protocols. Add a custom one with `.with::<MyProtocol>()`.
-//! stormglass::main(stormglass::shipped())
+//! stormglass::main(stormglass::builtin_registry())
 //! ```
 //!
 //! `stormglass new protocol NAME` generates such a program, with a small protocol, a scenario and a test. This crate
@@ -68,7 +68,7 @@ pub use macros::payload;
 pub use scenarios::registry::Registry;
 pub use scenarios::testing;
 #[cfg(feature = "shipped")]
-pub use shipped::shipped;
+pub use shipped::builtin_registry;
 
 /// Imports for a module that implements a protocol and its specification.
 pub mod prelude {
@@ -77,8 +77,9 @@ pub mod prelude {
         FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo,
     };
     pub use scenarios::format::{
-        built, delay_distribution, flag, list, node, nodes, number, one_named, one_of, probability,
-        signed, signed_time, size, structure, text, time, time_above_zero, whole,
+        constructor, delay_distribution, flag, integer, list, node, nodes, number, one_of,
+        one_of_named, positive_time, probability, signed_integer, signed_time, size, structure,
+        text, time,
     };
     pub use scenarios::port_spec::{MetricSpec, PortSpec, PropertySpec};
     pub use scenarios::protocol_spec::ProtocolSpec;
@@ -130,33 +131,33 @@ pub fn main(registry: &Registry) -> ! {
 fn parse_and_run(registry: &Registry) -> ! {
     let cli = Cli::try_parse().unwrap_or_else(|error| args::exit_with_error(error));
     let out = Console::new(cli.color, cli.quiet);
-    let code = panics::catch_internal_errors(out, || dispatch(out, registry, &cli.command));
+    let code = panics::catch_internal_errors(out, || parse_command(out, registry, &cli.command));
     exit(code.code())
 }
 
-/// Returns the runs whose stored report or trace a command presents, each with its runs directory.
-fn stored_runs(dispatch: &Command) -> Vec<(&Path, &str)> {
-    let (root, runs): (&Path, Vec<&str>) = match dispatch {
-        Command::Show(args) => (&args.out, vec![&args.run]),
-        Command::Trace(args) => (&args.out, vec![&args.run]),
+/// Returns the saved runs that a command reads, as pairs of `--runs-dir` and run name.
+fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
+    let (root, runs): (&Path, Vec<&str>) = match command {
+        Command::Show(args) => (&args.runs_dir, vec![&args.run]),
+        Command::Trace(args) => (&args.runs_dir, vec![&args.run]),
         Command::Export(args) => (&args.runs, vec![&args.run]),
-        Command::Diff(args) => (&args.out, vec![&args.first, &args.second]),
+        Command::Diff(args) => (&args.runs_dir, vec![&args.first, &args.second]),
         Command::View(args) => (&args.runs, args.run.iter().map(String::as_str).collect()),
         Command::Explain(args) => {
             let run = args
-                .what
+                .query
                 .rsplit_once('#')
-                .map_or(&*args.what, |(run, _)| run);
-            (&args.out, vec![run])
+                .map_or(&*args.query, |(run, _)| run);
+            (&args.runs_dir, vec![run])
         }
         _ => return Vec::new(),
     };
     runs.into_iter().map(|run| (root, run)).collect()
 }
 
-fn dispatch(out: Console, registry: &Registry, command: &Command) -> Exit {
+fn parse_command(out: Console, registry: &Registry, command: &Command) -> Exit {
     for (root, run) in stored_runs(command) {
-        bundle::verify(out, registry, root, run);
+        bundle::verify_bundle(out, registry, root, run);
     }
     match command {
         Command::Run(args) => run::run(out, registry, args),

@@ -22,12 +22,15 @@ mod tests {
     #[test]
     fn scenario_names_are_unique() {
         for file in FILES {
-            let Some(name) = file.scenario() else {
+            let Some(name) = file.scenario_name() else {
                 continue;
             };
-            let matching: Vec<_> = FILES.iter().filter(|one| one.is_called(name)).collect();
+            let matching: Vec<_> = FILES
+                .iter()
+                .filter(|other| other.matches_name(name))
+                .collect();
             assert_eq!(matching, [file]);
-            assert!(!file.about().is_empty(), "{name}");
+            assert!(!file.summary().is_empty(), "{name}");
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::reference::Reference;
 #[derive(Clone, Debug, Args)]
 pub struct ListArgs {
     /// Category to list
-    pub what: Category,
+    pub category: Category,
     /// Show full descriptions, parameter types and defaults
     #[arg(short, long)]
     pub verbose: bool,
@@ -71,33 +71,33 @@ pub fn list(out: Console, registry: &Registry, args: &ListArgs) -> Exit {
             .unwrap_or(if verbose { WIDTH } else { u16::MAX }),
         wrap: verbose,
     };
-    let text = match args.what {
-        Category::Protocols => protocols(registry, &reference, layout),
-        Category::Properties => properties(registry, layout),
-        Category::Links => reference.options("scenario.links", verbose),
-        Category::Faults => faults(&reference, layout),
-        Category::Delays => reference.options("scenario.network.latency", verbose),
-        Category::Topologies => reference.options("scenario.topology", verbose),
-        Category::Metrics => layout.table(
+    let text = match args.category {
+        Category::Protocols => format_protocols(registry, &reference, layout),
+        Category::Properties => format_properties(registry, layout),
+        Category::Links => reference.format_options("scenario.links", verbose),
+        Category::Faults => format_faults(&reference, layout),
+        Category::Delays => reference.format_options("scenario.network.latency", verbose),
+        Category::Topologies => reference.format_options("scenario.topology", verbose),
+        Category::Metrics => layout.render(
             ["NAME", "DESCRIPTION"],
             registry
                 .metrics()
                 .into_iter()
-                .map(|about| [about.name, about.description]),
+                .map(|info| [info.name, info.description]),
         ),
-        Category::Marks => marks(registry, layout),
-        Category::Scenarios => scenarios(registry),
-        Category::Formats => formats(layout),
+        Category::Marks => format_marks(registry, layout),
+        Category::Scenarios => format_scenarios(registry),
+        Category::Formats => format_export_formats(layout),
     };
     out.print(text);
     Exit::Success
 }
 
 /// Lists the built-in scenarios by directory, each with its description.
-fn scenarios(registry: &Registry) -> String {
+fn format_scenarios(registry: &Registry) -> String {
     let files = registry.library().iter();
     let scenarios: Vec<_> = files
-        .filter_map(|file| Some((file.scenario()?, file)))
+        .filter_map(|file| Some((file.scenario_name()?, file)))
         .collect();
     let width = scenarios.iter().map(|(name, _)| name.len()).max();
     let Some(width) = width else {
@@ -105,11 +105,11 @@ fn scenarios(registry: &Registry) -> String {
     };
     let (mut text, mut directory) = (String::new(), "");
     for (name, file) in scenarios {
-        if directory != file.folder() {
-            directory = file.folder();
+        if directory != file.directory() {
+            directory = file.directory();
             text.push_str(&format!("{directory}\n"));
         }
-        text.push_str(&format!("  {name:<width$}  {}\n", file.about()));
+        text.push_str(&format!("  {name:<width$}  {}\n", file.summary()));
     }
     text.push_str(
         "\n`stormglass run NAME` runs a scenario, and `stormglass new scenario --copy NAME` copies it.\n",
@@ -118,73 +118,78 @@ fn scenarios(registry: &Registry) -> String {
 }
 
 /// Lists the marks of all protocols, followed by the marks of the shared layers.
-fn marks(registry: &Registry, layout: TableLayout) -> String {
+fn format_marks(registry: &Registry, layout: TableLayout) -> String {
     let mut rows: Vec<[String; 3]> = Vec::new();
     for entry in registry.entries() {
-        let of = entry.info().name;
+        let protocol_name = entry.info().name;
         for mark in entry.marks() {
-            let same = |row: &&mut [String; 3]| row[0] == mark.name && row[2] == mark.description;
-            match rows.iter_mut().find(same) {
-                Some(row) => row[1].push_str(&format!(", {of}")),
-                None => rows.push([mark.name, of, mark.description].map(str::to_owned)),
+            let is_same_mark =
+                |row: &&mut [String; 3]| row[0] == mark.name && row[2] == mark.description;
+            match rows.iter_mut().find(is_same_mark) {
+                Some(row) => row[1].push_str(&format!(", {protocol_name}")),
+                None => rows.push([mark.name, protocol_name, mark.description].map(str::to_owned)),
             }
         }
     }
     let common = marks::COMMON.iter();
     rows.extend(common.map(|mark| [mark.name, "any", mark.description].map(str::to_owned)));
-    layout.table(["NAME", "PROTOCOLS", "DESCRIPTION"], rows)
+    layout.render(["NAME", "PROTOCOLS", "DESCRIPTION"], rows)
 }
 
 /// Lists the export formats with their help texts.
-fn formats(layout: TableLayout) -> String {
-    let forms = ExportFormat::value_variants().iter();
-    let rows = forms
+fn format_export_formats(layout: TableLayout) -> String {
+    let export_formats = ExportFormat::value_variants().iter();
+    let rows = export_formats
         .filter_map(ExportFormat::to_possible_value)
-        .map(|form| {
-            let what = form.get_help().map(ToString::to_string);
-            [form.get_name().to_owned(), what.unwrap_or_default()]
+        .map(|export_format| {
+            let description = export_format.get_help().map(ToString::to_string);
+            [
+                export_format.get_name().to_owned(),
+                description.unwrap_or_default(),
+            ]
         });
-    layout.table(["NAME", "DESCRIPTION"], rows)
+    layout.render(["NAME", "DESCRIPTION"], rows)
 }
 
-fn protocols(registry: &Registry, reference: &Reference, layout: TableLayout) -> String {
+fn format_protocols(registry: &Registry, reference: &Reference, layout: TableLayout) -> String {
     let rows = registry.entries().iter().map(|entry| {
-        let about = entry.info();
+        let info = entry.info();
         let row = [
-            about.name,
-            about.description,
+            info.name,
+            info.description,
             entry.required_links().name(),
-            &about.messages.to_string(),
-            about.source,
+            &info.messages.to_string(),
+            info.source,
         ];
         row.map(str::to_owned)
     });
     if !layout.wrap {
-        let rows = rows.map(|[name, what, needs, messages, _]| [name, what, needs, messages]);
-        let text = layout.table(["NAME", "DESCRIPTION", "LINKS", "MESSAGES"], rows);
-        let more = "`stormglass explain NAME` shows the parameters of one protocol, and `-v` those of all.";
-        return format!("{text}\n{more}\n");
+        let rows = rows
+            .map(|[name, description, links, messages, _]| [name, description, links, messages]);
+        let text = layout.render(["NAME", "DESCRIPTION", "LINKS", "MESSAGES"], rows);
+        let hint = "`stormglass explain NAME` shows the parameters of one protocol. Add `-v` to list them for all protocols.";
+        return format!("{text}\n{hint}\n");
     }
-    let head = [
+    let header = [
         "NAME",
         "DESCRIPTION",
         "LINKS",
         "MESSAGES (no faults)",
         "SOURCE",
     ];
-    let mut text = layout.table(head, rows);
+    let mut text = layout.render(header, rows);
     for entry in registry.entries() {
         text.push('\n');
-        text.push_str(&protocol(*entry, reference));
+        text.push_str(&describe_protocol(*entry, reference));
     }
     text
 }
 
-/// Lists the kinds of fault, with their fields in verbose mode.
-fn faults(reference: &Reference, layout: TableLayout) -> String {
-    let mut text = layout.table(
+/// Lists the kinds of fault. In verbose mode, also describes their fields.
+fn format_faults(reference: &Reference, layout: TableLayout) -> String {
+    let mut text = layout.render(
         ["NAME", "DESCRIPTION", "STARTS", "ENDS"],
-        reference.faults(),
+        reference.fault_rows(),
     );
     if layout.wrap {
         text.push('\n');
@@ -194,15 +199,17 @@ fn faults(reference: &Reference, layout: TableLayout) -> String {
 }
 
 /// Describes one protocol: its layers, operations, marks and parameters.
-pub fn protocol(entry: &dyn RegistryEntry, reference: &Reference) -> String {
-    let about = entry.info();
-    let path = format!("scenario.protocol.{}", about.name);
-    let signature = reference.signature("scenario.protocol", about.name);
-    let asked = format!("{path}.do");
-    let operations = reference.get(&asked).map_or(&[][..], |doc| &doc.options);
+pub fn describe_protocol(entry: &dyn RegistryEntry, reference: &Reference) -> String {
+    let info = entry.info();
+    let path = format!("scenario.protocol.{}", info.name);
+    let signature = reference.signature("scenario.protocol", info.name);
+    let operations_path = format!("{path}.do");
+    let operations = reference
+        .get(&operations_path)
+        .map_or(&[][..], |doc| &doc.options);
     let operations: Vec<String> = operations
         .iter()
-        .map(|operation| reference.signature(&asked, operation))
+        .map(|operation| reference.signature(&operations_path, operation))
         .collect();
     let marks: String = entry
         .marks()
@@ -211,80 +218,86 @@ pub fn protocol(entry: &dyn RegistryEntry, reference: &Reference) -> String {
         .collect();
     format!(
         "{signature}: {}   ({})\n  layers     {}\n  operations {}\n{marks}{}",
-        about.description,
-        about.source,
-        about.layers.join(" over "),
+        info.description,
+        info.source,
+        info.layers.join(" over "),
         operations.join(", "),
-        reference.arguments(&path),
+        reference.format_arguments(&path),
     )
 }
 
 /// A property and the protocols that offer it.
 pub struct PropertyListing {
     /// Name, kind and definition.
-    pub about: PropertyInfo,
-    /// All of its labels in the literature, such as `RB4`.
-    pub numbers: Vec<&'static str>,
-    /// Names of the protocols that offer it.
+    pub info: PropertyInfo,
+    /// The property's labels in the literature, such as `RB4`.
+    pub labels: Vec<&'static str>,
+    /// Names of the protocols that offer the property.
     pub protocols: Vec<&'static str>,
 }
 
 impl PropertyListing {
-    /// Returns the temporal operator that asserts it.
+    /// Returns the temporal operator that asserts the property.
     pub const fn operator(&self) -> &'static str {
-        match self.about.kind {
+        match self.info.kind {
             PropertyKind::Safety => "always",
             PropertyKind::Liveness => "eventually",
         }
     }
 }
 
-/// Returns all properties by name. Those with the same name and definition are merged.
+/// Returns all properties, sorted by name. Properties with the same name and definition are merged.
 pub fn property_listings(registry: &Registry) -> Vec<PropertyListing> {
-    let mut known: BTreeMap<(&str, &str), PropertyListing> = BTreeMap::new();
+    let mut listings: BTreeMap<(&str, &str), PropertyListing> = BTreeMap::new();
     for entry in registry.entries() {
-        for about in entry.properties() {
-            let property = known
-                .entry((about.name, about.description))
+        for info in entry.properties() {
+            let property = listings
+                .entry((info.name, info.description))
                 .or_insert_with(|| PropertyListing {
-                    about,
-                    numbers: vec![],
+                    info,
+                    labels: vec![],
                     protocols: vec![],
                 });
-            if !about.number.is_empty() && !property.numbers.contains(&about.number) {
-                property.numbers.push(about.number);
+            if !info.number.is_empty() && !property.labels.contains(&info.number) {
+                property.labels.push(info.number);
             }
             property.protocols.push(entry.info().name);
         }
     }
-    known.into_values().collect()
+    listings.into_values().collect()
 }
 
-fn properties(registry: &Registry, layout: TableLayout) -> String {
-    let all = property_listings(registry);
+fn format_properties(registry: &Registry, layout: TableLayout) -> String {
+    let listings = property_listings(registry);
     let row = |property: &PropertyListing| {
-        let numbers = match layout.wrap {
-            true => property.numbers.join(", "),
-            false => property.about.number.to_owned(),
+        let labels = match layout.wrap {
+            true => property.labels.join(", "),
+            false => property.info.number.to_owned(),
         };
         [
-            property.about.name,
+            property.info.name,
             property.operator(),
-            &numbers,
-            property.about.description,
+            &labels,
+            property.info.description,
         ]
         .map(str::to_owned)
     };
-    let rows = all.iter().map(row);
+    let rows = listings.iter().map(row);
     if !layout.wrap {
-        return layout.table(["NAME", "OPERATOR", "LABEL", "DEFINITION"], rows);
+        return layout.render(["NAME", "OPERATOR", "LABEL", "DEFINITION"], rows);
     }
-    let with_protocols = rows
-        .zip(&all)
-        .map(|([name, word, numbers, meaning], property)| {
-            [name, word, numbers, property.protocols.join(", "), meaning]
-        });
-    layout.table(
+    let with_protocols =
+        rows.zip(&listings)
+            .map(|([name, operator, labels, definition], property)| {
+                [
+                    name,
+                    operator,
+                    labels,
+                    property.protocols.join(", "),
+                    definition,
+                ]
+            });
+    layout.render(
         ["NAME", "OPERATOR", "LABEL", "PROTOCOLS", "DEFINITION"],
         with_protocols,
     )
@@ -309,23 +322,23 @@ struct TableLayout {
 
 impl TableLayout {
     /// Formats a table without borders or trailing spaces.
-    fn table<const N: usize, T: ToString>(
+    fn render<const N: usize, T: ToString>(
         self,
-        head: [&str; N],
+        header: [&str; N],
         rows: impl IntoIterator<Item = [T; N]>,
     ) -> String {
         let rows = rows.into_iter().map(|row| row.map(|cell| cell.to_string()));
         if self.wrap {
-            self.wrapped(head, rows)
+            self.render_wrapped(header, rows)
         } else {
-            let head = head.map(str::to_owned);
-            self.truncated(&once(head).chain(rows).collect::<Vec<_>>())
+            let header = header.map(str::to_owned);
+            self.render_truncated(&once(header).chain(rows).collect::<Vec<_>>())
         }
     }
 
-    fn wrapped<const N: usize>(
+    fn render_wrapped<const N: usize>(
         self,
-        head: [&str; N],
+        header: [&str; N],
         rows: impl Iterator<Item = [String; N]>,
     ) -> String {
         let mut table = Table::new();
@@ -333,13 +346,17 @@ impl TableLayout {
             .load_style(presets::NOTHING)
             .set_content_arrangement(ContentArrangement::Dynamic)
             .set_width(self.width)
-            .set_header(head);
+            .set_header(header);
         // Words are never split, so that names can be searched for and copied.
-        let longest = |text: &str| text.split(' ').map(|word| word.chars().count()).max();
-        let mut widths = head.map(longest);
+        let longest_word = |text: &str| {
+            text.split(' ')
+                .map(|operator| operator.chars().count())
+                .max()
+        };
+        let mut widths = header.map(longest_word);
         for row in rows {
             for (width, cell) in widths.iter_mut().zip(&row) {
-                *width = longest(cell).max(*width);
+                *width = longest_word(cell).max(*width);
             }
             table.add_row(row);
         }
@@ -353,15 +370,15 @@ impl TableLayout {
     }
 
     /// Truncates the widest columns to fit. The first column holds names and is never truncated.
-    fn truncated<const N: usize>(self, rows: &[[String; N]]) -> String {
+    fn render_truncated<const N: usize>(self, rows: &[[String; N]]) -> String {
         let mut widths = [0; N];
         for row in rows {
             for (width, cell) in widths.iter_mut().zip(row) {
                 *width = cell.chars().count().max(*width);
             }
         }
-        let room = usize::from(self.width).saturating_sub(usize::from(GAP) * (N - 1));
-        while widths.iter().sum::<usize>() > room {
+        let available_width = usize::from(self.width).saturating_sub(usize::from(GAP) * (N - 1));
+        while widths.iter().sum::<usize>() > available_width {
             match widths[1..].iter_mut().max() {
                 Some(widest) if *widest > MIN_COLUMN_WIDTH => *widest -= 1,
                 _ => break,
@@ -372,8 +389,8 @@ impl TableLayout {
             let mut line = String::new();
             for (cell, width) in row.iter().zip(widths) {
                 let cell = if cell.chars().count() > width {
-                    let kept: String = cell.chars().take(width - 1).collect();
-                    format!("{}…", kept.trim_end())
+                    let prefix: String = cell.chars().take(width - 1).collect();
+                    format!("{}…", prefix.trim_end())
                 } else {
                     cell.clone()
                 };
@@ -398,9 +415,9 @@ mod tests {
                 ["b", "short"],
             ]
         };
-        let render = |width, wrap| TableLayout { width, wrap }.table(["NAME", "WHAT"], rows());
-        let cut = "NAME        WHAT\nfirst_name  a word, and m…\nb           short\n";
-        assert_eq!(render(26, false), cut);
+        let render = |width, wrap| TableLayout { width, wrap }.render(["NAME", "WHAT"], rows());
+        let truncated_table = "NAME        WHAT\nfirst_name  a word, and m…\nb           short\n";
+        assert_eq!(render(26, false), truncated_table);
         assert!(render(26, true).lines().count() > 3);
         assert_eq!(render(80, false), render(80, true));
     }

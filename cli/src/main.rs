@@ -8,5 +8,5 @@ use stormglass::Registry;
 
 fn main() {
     let registry = Registry::new().with_library(library::FILES);
-    stormglass::main(&registry.and(stormglass::shipped()))
+    stormglass::main(&registry.and(stormglass::builtin_registry()))
 }

@@ -25,7 +25,7 @@ use crate::exit::Exit;
 use crate::files;
 use crate::trace::classify_io_error;
 
-/// Number of points per curve.
+/// Number of points per series.
 const POINTS: u64 = 120;
 
 /// File name of the table in a run directory.
@@ -34,13 +34,13 @@ const CSV_FILE: &str = "over-time.csv";
 type CommandError = (String, Exit);
 
 /// Builds the chart, and writes a table of the values into each run directory.
-pub fn chart(
+pub fn build_chart(
     registry: &Registry,
     root: &Path,
     runs: &[String],
     requested: &[String],
 ) -> Result<Chart, CommandError> {
-    let (mut all, mut shades, mut notes) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut values, mut shades, mut notes) = (Vec::new(), Vec::new(), Vec::new());
     let mut axis: Option<(String, Unit)> = None;
     let mut names = Vec::new();
     for run in runs {
@@ -48,22 +48,24 @@ pub fn chart(
             run_directory::read(root, run, run_directory::RESOLVED).map_err(classify_io_error)?;
         let mut sources = files::library_sources(registry);
         let source = sources.add(path.display().to_string(), text);
-        let reading = read(&sources, source, &Overrides::default(), registry.entries());
-        let Some(mut scenario) = reading.scenario else {
+        let read_result = read(&sources, source, &Overrides::default(), registry.entries());
+        let Some(mut scenario) = read_result.scenario else {
             let message =
                 "cannot read this scenario (was it run by a program with other protocols?)";
             return Err((format!("{}: {message}", path.display()), Exit::Usage));
         };
-        let terms = parse_metrics(&scenario, requested)?;
-        let measured = terms.iter().map(|(term, _)| term.metric.clone());
-        scenario.measure.extend(measured);
+        let expressions = parse_metrics(&scenario, requested)?;
+        let metric_names = expressions
+            .iter()
+            .map(|(expression, _)| expression.metric.clone());
+        scenario.measure.extend(metric_names);
         names.push(format!("{}, seed {}", scenario.name, scenario.seed));
         let options = RunOptions {
             time_series: true,
             skip_explanations: true,
             ..RunOptions::default()
         };
-        // The faults of several runs would overlap, so they are not shown.
+        // Faults are shaded only for a single run, because the faults of several runs would overlap.
         let is_single_run = runs.len() == 1;
         let mut events = FaultEvents::default();
         let outcome = if is_single_run {
@@ -74,9 +76,9 @@ pub fn chart(
             run::run(&scenario, options)
         };
         let mut columns = Vec::new();
-        for (text, (term, info)) in requested.iter().zip(&terms) {
-            let points = points(&outcome, term, info);
-            let unit = unit(info, &points);
+        for (text, (expression, info)) in requested.iter().zip(&expressions) {
+            let points = sample_points(&outcome, expression, info);
+            let unit = chart_unit(info, &points);
             let (label, known) = axis.get_or_insert_with(|| (text.replace('_', " "), unit.clone()));
             if *known != unit {
                 let error =
@@ -94,9 +96,9 @@ pub fn chart(
                 _ => text.clone(),
             };
             columns.push((column, points.clone()));
-            all.push(Series::new(&name, Shape::Curve, points));
+            values.push(Series::new(&name, Shape::Curve, points));
         }
-        // The chart does not depend on whether the table can be written.
+        // Ignore write errors, because the chart does not depend on the CSV file.
         let _ = fs::write(path.with_file_name(CSV_FILE), to_csv(&columns));
         if is_single_run {
             (shades, notes) = fault_intervals(&scenario, &events, outcome.metrics.virtual_time_ns);
@@ -114,7 +116,7 @@ pub fn chart(
         shades,
         notes,
         subtitle: names.join("; "),
-        ..Chart::from_series(&title, time, y_axis, all)
+        ..Chart::from_series(&title, time, y_axis, values)
     })
 }
 
@@ -123,14 +125,14 @@ fn parse_metrics(
     scenario: &Scenario,
     requested: &[String],
 ) -> Result<Vec<(MetricExpr, MetricInfo)>, CommandError> {
-    let known: Vec<MetricInfo> = metrics::all(scenario.protocol.metrics()).collect();
-    let term =
+    let known: Vec<MetricInfo> = metrics::available_metrics(scenario.protocol.metrics()).collect();
+    let expression =
         |text: &String| MetricExpr::parse(text, &known).map_err(|error| (error, Exit::Usage));
-    requested.iter().map(term).collect()
+    requested.iter().map(expression).collect()
 }
 
-/// Returns time series for the trace viewer: the requested metrics, and those that assertions evaluate over time. Turns
-/// off the scenario's trace.
+/// Returns time series for the trace viewer: the requested metrics, plus every metric that an assertion checks over
+/// time. Disables tracing in `scenario`.
 pub fn time_series(
     scenario: &mut Scenario,
     requested: &[String],
@@ -138,12 +140,16 @@ pub fn time_series(
     let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
     let mut names = requested.to_vec();
     names.extend(enabled.filter_map(|assertion| match &assertion.kind {
-        AssertionKind::Metric { term, window, .. }
-            if *window != TimeWindow::Whole || term.statistic.is_some() =>
-        {
-            Some(term.to_string())
+        AssertionKind::Metric {
+            expr: expression,
+            window,
+            ..
+        } if *window != TimeWindow::WholeRun || expression.statistic.is_some() => {
+            Some(expression.to_string())
         }
-        AssertionKind::Recovery { term, .. } => Some(term.to_string()),
+        AssertionKind::Recovery {
+            expr: expression, ..
+        } => Some(expression.to_string()),
         _ => None,
     }));
     let mut seen = BTreeSet::new();
@@ -151,76 +157,78 @@ pub fn time_series(
     if names.is_empty() {
         return Ok(Vec::new());
     }
-    let terms = parse_metrics(scenario, &names)?;
+    let expressions = parse_metrics(scenario, &names)?;
     scenario.trace = Level::Off;
-    let measured = terms.iter().map(|(term, _)| term.metric.clone());
-    scenario.measure.extend(measured);
+    let metric_names = expressions
+        .iter()
+        .map(|(expression, _)| expression.metric.clone());
+    scenario.measure.extend(metric_names);
     let options = RunOptions {
         time_series: true,
         skip_explanations: true,
         ..RunOptions::default()
     };
     let run = run::run(scenario, options);
-    let series = |(name, (term, info)): (String, (MetricExpr, MetricInfo))| {
-        let points = points(&run, &term, &info);
+    let series = |(name, (expression, info)): (String, (MetricExpr, MetricInfo))| {
+        let points = sample_points(&run, &expression, &info);
         view::MetricSeries {
             name,
-            unit: unit(&info, &points),
+            unit: chart_unit(&info, &points),
             points: points.into_iter().map(|point| (point.x, point.y)).collect(),
         }
     };
-    Ok(names.into_iter().zip(terms).map(series).collect())
+    Ok(names.into_iter().zip(expressions).map(series).collect())
 }
 
-/// Returns the metric's value at the middle of each interval. The shorter last interval is omitted, because it would
-/// distort rates.
-fn points(run: &Run, term: &MetricExpr, info: &MetricInfo) -> Vec<Point> {
+/// Returns one point per time interval, placed at the middle of the interval. The last interval is omitted if it is
+/// shorter than the others, because it would distort rates.
+fn sample_points(run: &Run, expression: &MetricExpr, info: &MetricInfo) -> Vec<Point> {
     let length = SimDuration::from_nanos(run.metrics.virtual_time_ns / POINTS);
-    let mut begin = SimTime::ZERO;
-    let mut all = Vec::new();
+    let mut start = SimTime::ZERO;
+    let mut values = Vec::new();
     for (end, metrics) in run.time_series.windows(SimTime::ZERO, length) {
-        let (x, duration) = (midpoint(begin, end), end.since(begin));
-        begin = end;
+        let (x, duration) = (midpoint(start, end), end.since(start));
+        start = end;
         if duration >= length {
-            let y = value(&metrics, term, info, duration);
-            all.push(Point::exact(x, y.unwrap_or(f64::NAN)));
+            let y = window_value(&metrics, expression, info, duration);
+            values.push(Point::exact(x, y.unwrap_or(f64::NAN)));
         }
     }
-    all
+    values
 }
 
 /// Converts counts to rates per second, and leaves other values unchanged.
-fn value(
+fn window_value(
     metrics: &Metrics,
-    term: &MetricExpr,
+    expression: &MetricExpr,
     info: &MetricInfo,
     duration: SimDuration,
 ) -> Option<f64> {
-    let metric_value = metrics.figure(term)?;
+    let metric_value = metrics.evaluate(expression)?;
     Some(match metric_value {
-        MetricValue::Whole(_) if is_count(info) => {
-            metric_value.number() * 1e9 / MetricValue::Whole(duration.as_nanos().max(1)).number()
+        MetricValue::Integer(_) if is_count(info) => {
+            metric_value.to_f64() * 1e9 / MetricValue::Integer(duration.as_nanos().max(1)).to_f64()
         }
-        metric_value => metric_value.number(),
+        metric_value => metric_value.to_f64(),
     })
 }
 
 fn is_count(info: &MetricInfo) -> bool {
     info.kind == MetricKind::Scalar
-        && info.course == Windowing::Delta
+        && info.windowing == Windowing::Delta
         && info.unit == MetricUnit::Number
 }
 
-fn midpoint(begin: SimTime, end: SimTime) -> f64 {
-    MetricValue::Whole(begin.as_nanos().midpoint(end.as_nanos())).number()
+fn midpoint(start: SimTime, end: SimTime) -> f64 {
+    MetricValue::Integer(start.as_nanos().midpoint(end.as_nanos())).to_f64()
 }
 
-fn unit(info: &MetricInfo, points: &[Point]) -> Unit {
+fn chart_unit(info: &MetricInfo, points: &[Point]) -> Unit {
     let is_ratio = |name: &str| name.ends_with("ratio") || name == "residue";
     match info.unit {
         MetricUnit::Time => Unit::Nanoseconds,
         MetricUnit::Size => Unit::Bytes,
-        MetricUnit::Number if is_ratio(info.name) && !points.iter().any(|it| it.y > 1.0) => {
+        MetricUnit::Number if is_ratio(info.name) && !points.iter().any(|point| point.y > 1.0) => {
             Unit::Fraction
         }
         MetricUnit::Number if is_count(info) => Unit::Named("per second".to_owned()),
@@ -253,42 +261,43 @@ fn to_csv(columns: &[(String, Vec<Point>)]) -> String {
 struct FaultEvents(Vec<(SimTime, TraceEventKind)>);
 
 impl TraceSink for FaultEvents {
-    fn write_chunk(&mut self, records: &[TraceEvent], _: &[String]) -> ControlFlow<()> {
-        let events = records.iter().filter(|record| {
+    fn write_chunk(&mut self, chunk: &[TraceEvent], _: &[String]) -> ControlFlow<()> {
+        let events = chunk.iter().filter(|event| {
             matches!(
-                record.what,
+                event.kind,
                 TraceEventKind::Fault(_)
                     | TraceEventKind::Crash(_)
-                    | TraceEventKind::Over(_)
+                    | TraceEventKind::FaultEnd(_)
                     | TraceEventKind::Recover(_)
             )
         });
-        self.0.extend(events.map(|record| (record.at, record.what)));
+        self.0.extend(events.map(|event| (event.at, event.kind)));
         ControlFlow::Continue(())
     }
 
     fn finish(&mut self, _: u64) {}
 }
 
-/// Returns the intervals and names of the faults that were active for part of the run.
+/// Returns a shaded region for each interval in which a fault was active, and a note that names each such fault. Omits
+/// faults that were active for the whole run.
 fn fault_intervals(
     scenario: &Scenario,
     events: &FaultEvents,
     end: u64,
 ) -> (Vec<Shade>, Vec<String>) {
     let mut intervals: BTreeMap<u32, Vec<(u64, u64)>> = BTreeMap::new();
-    for (at, kind) in &events.0 {
-        let at = at.as_nanos();
+    for (time_ns, kind) in &events.0 {
+        let time_ns = time_ns.as_nanos();
         match *kind {
             TraceEventKind::Fault(fault) | TraceEventKind::Crash(fault) => {
                 let intervals = intervals.entry(fault).or_default();
-                if intervals.last().is_none_or(|(_, until)| *until < at) {
-                    intervals.push((at, end));
+                if intervals.last().is_none_or(|(_, until)| *until < time_ns) {
+                    intervals.push((time_ns, end));
                 }
             }
-            TraceEventKind::Over(fault) | TraceEventKind::Recover(fault) => {
+            TraceEventKind::FaultEnd(fault) | TraceEventKind::Recover(fault) => {
                 if let Some((_, until)) = intervals.entry(fault).or_default().last_mut() {
-                    *until = at;
+                    *until = time_ns;
                 }
             }
             _ => (),
@@ -308,8 +317,8 @@ fn fault_intervals(
             notes.push(format!("Shaded: {name}."));
         }
         shades.extend(partial.into_iter().map(|(from, to)| Shade {
-            from: MetricValue::Whole(from).number(),
-            to: MetricValue::Whole(to).number(),
+            from: MetricValue::Integer(from).to_f64(),
+            to: MetricValue::Integer(to).to_f64(),
         }));
     }
     (shades, notes)

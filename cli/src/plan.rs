@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use scenarios::format::{
-    Diagnostic, Look, Overrides, ReadResult, RegistryEntry, Scenario, Severity, SourceId, Sources,
-    Variant, human, read,
+    Diagnostic, DiagnosticStyle, Overrides, ReadResult, RegistryEntry, Scenario, Severity,
+    SourceId, Sources, Variant, read, render_diagnostic,
 };
 use scenarios::registry::Registry;
 
@@ -19,11 +19,12 @@ pub struct PlannedRun {
     pub scenario: Scenario,
     pub file: String,
     pub variant: Option<String>,
-    /// The command that reproduces it, if that is not `run` with the same arguments.
+    /// The command that reproduces the run. If `None`, the command is derived from the command-line arguments.
     pub reproduce_command: Option<String>,
-    /// The unpacked bundle that it came from, if it is unchanged.
+    /// The unpacked bundle that contains the scenario. `None` if there is no bundle or if overrides changed the
+    /// scenario.
     pub bundle_dir: Option<PathBuf>,
-    /// Its source file.
+    /// The scenario's source file.
     source: SourceId,
     overrides: Overrides,
 }
@@ -50,25 +51,27 @@ impl PlannedRun {
         })
     }
 
-    /// Returns the scenario with another seed, or its diagnostics. `last` is reused if nothing else depends on the
-    /// seed.
+    /// Returns this run with another seed, or the diagnostics if the scenario is invalid with that seed. `previous` is
+    /// the scenario for an earlier seed. If none of its other fields depends on the seed, it is reused instead of
+    /// parsing the file again.
     pub fn with_seed(
         &self,
         sources: &mut Sources,
         registry: &Registry,
         seed: u64,
-        last: Option<Scenario>,
+        previous: Option<Scenario>,
     ) -> Result<PlannedRun, Vec<Diagnostic>> {
         let mut overrides = self.overrides.clone();
         let set = sources.add("--seeds", format!("seed={seed}"));
         overrides.sets.push(set);
-        let scenario = match last.and_then(|mut last| last.reseed(seed).then_some(last)) {
-            Some(scenario) => scenario,
-            None => {
-                let reading = read(sources, self.source, &overrides, registry.entries());
-                reading.scenario.ok_or(reading.diagnostics)?
-            }
-        };
+        let scenario =
+            match previous.and_then(|mut previous| previous.reseed(seed).then_some(previous)) {
+                Some(scenario) => scenario,
+                None => {
+                    let read_result = read(sources, self.source, &overrides, registry.entries());
+                    read_result.scenario.ok_or(read_result.diagnostics)?
+                }
+            };
         Ok(PlannedRun {
             scenario,
             file: self.file.clone(),
@@ -82,7 +85,7 @@ impl PlannedRun {
 }
 
 /// Reads all files and their variants, and reports every error.
-pub fn plan(
+pub fn plan_runs(
     out: Console,
     registry: &Registry,
     files: &[PathBuf],
@@ -90,32 +93,32 @@ pub fn plan(
 ) -> Result<(Sources, Vec<PlannedRun>), Exit> {
     let mut sources = files::library_sources(registry);
     let (mut planned, mut errors) = (Vec::new(), 0_usize);
-    let found = files::find(registry, files).map_err(|error| {
+    let paths = files::find_scenario_files(registry, files).map_err(|error| {
         out.eprintln(format_args!("error: {error}"));
         Exit::Io
     })?;
-    let overrides = overrides(&mut sources, override_args);
+    let overrides = register_overrides(&mut sources, override_args);
     let mut reported = Vec::new();
-    for path in found {
+    for path in paths {
         let text = match files::read_scenario(registry, &path) {
             Ok(text) => text,
-            Err(ReadError::Content(error)) => {
+            Err(ReadError::InvalidContent(error)) => {
                 out.eprintln(format_args!("error: {error}\n"));
                 errors += 1;
                 continue;
             }
-            Err(ReadError::System(error)) => {
+            Err(ReadError::Io(error)) => {
                 out.eprintln(format_args!("error: {error}"));
                 return Err(Exit::Io);
             }
         };
         let file = sources.add(path.display().to_string(), text);
         let mut load = |sources: &mut Sources, variant: Option<String>| -> Vec<Variant> {
-            let chosen = variant
+            let variant_source = variant
                 .as_ref()
                 .map(|name| sources.add("--variant", name.as_str()));
             let overrides = Overrides {
-                variant: chosen,
+                variant: variant_source,
                 ..overrides.clone()
             };
             let ReadResult {
@@ -128,7 +131,7 @@ pub fn plan(
                 if !reported.contains(&diagnostic) {
                     out.eprintln(format_args!(
                         "{}\n",
-                        human(sources, &diagnostic, diagnostic_style(out))
+                        render_diagnostic(sources, &diagnostic, diagnostic_style(out))
                     ));
                     errors += usize::from(diagnostic.severity == Severity::Error);
                     reported.push(diagnostic);
@@ -161,7 +164,7 @@ pub fn plan(
                 out.note(format_args!(
                     "warning: {}: the scenario has no `expect`, so it cannot fail (see `{} list properties`)",
                     scenario.name,
-                    program()
+                    program_name()
                 ));
             }
             return Ok((sources, planned));
@@ -173,16 +176,16 @@ pub fn plan(
 }
 
 /// Returns the style of diagnostics.
-pub fn diagnostic_style(out: Console) -> Look {
+pub fn diagnostic_style(out: Console) -> DiagnosticStyle {
     if out.colors_errors() {
-        Look::Coloured
+        DiagnosticStyle::Colored
     } else {
-        Look::Plain
+        DiagnosticStyle::Plain
     }
 }
 
 /// Registers each command-line override as a source, so that its errors are shown like those in a file.
-pub fn overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrides {
+pub fn register_overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrides {
     let mut add = |name: &str, text: &str| -> SourceId { sources.add(name, text) };
     let mut sets: Vec<SourceId> = args.set.iter().map(|text| add("--set", text)).collect();
     if let Some(seed) = args.seed {
@@ -212,18 +215,18 @@ pub fn overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrides {
 }
 
 /// Returns the arguments that reproduce this variant and its overrides.
-pub fn arguments(planned: &PlannedRun, override_args: &OverrideArgs) -> Vec<String> {
+pub fn reproduce_arguments(planned: &PlannedRun, override_args: &OverrideArgs) -> Vec<String> {
     let PlannedRun {
         scenario,
         file,
         variant,
         ..
     } = planned;
-    arguments_for(file, variant.as_deref(), scenario.seed, override_args)
+    reproduce_arguments_for(file, variant.as_deref(), scenario.seed, override_args)
 }
 
 /// Returns the arguments that reproduce a file, variant and seed.
-pub fn arguments_for(
+pub fn reproduce_arguments_for(
     file: &str,
     variant: Option<&str>,
     seed: u64,
@@ -262,8 +265,9 @@ pub fn arguments_for(
     arguments
 }
 
-/// Returns the command that starts this program: its name, or `cargo run --` inside its crate.
-pub fn program() -> &'static str {
+/// Returns the command that starts this program: `stormglass`, or `cargo run --` if the program was built from a user's
+/// crate.
+pub fn program_name() -> &'static str {
     static PROGRAM: LazyLock<&str> = LazyLock::new(|| {
         let path = std::env::current_exe().unwrap_or_default();
         let is_user_crate = path.file_stem().is_some_and(|name| name != "stormglass");
@@ -278,19 +282,19 @@ pub fn program() -> &'static str {
 
 /// Joins arguments into a quoted shell command.
 pub fn shell_join(arguments: &[String]) -> String {
-    let arguments: Vec<String> = arguments.iter().map(|word| quoted(word)).collect();
+    let arguments: Vec<String> = arguments.iter().map(|word| shell_quote(word)).collect();
     arguments.join(" ")
 }
 
 /// Quotes a word for a POSIX shell, or for PowerShell on Windows.
-pub fn quoted(word: &str) -> String {
+pub fn shell_quote(word: &str) -> String {
     let symbols = if cfg!(windows) {
         r"-_./=:+%\"
     } else {
         "-_./=:,+@%"
     };
-    let plain = |c: char| c.is_ascii_alphanumeric() || symbols.contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || symbols.contains(c);
+    if !word.is_empty() && word.chars().all(is_safe) {
         word.to_owned()
     } else if cfg!(windows) {
         format!("'{}'", word.replace('\'', "''"))

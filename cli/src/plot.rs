@@ -21,7 +21,8 @@ use crate::write::write_file;
 /// Arguments of `stormglass plot`.
 #[derive(Clone, Debug, Args)]
 pub struct PlotArgs {
-    /// Sweep directories, or `latest`; several are plotted on the same axes
+    /// Sweep directories or `latest`. Several sweeps share the same axes. With `--spread`, `--latency` or
+    /// `--over-time`, pass runs instead.
     #[arg(required = true, value_name = "RESULTS")]
     pub results: Vec<PathBuf>,
     /// Parameter or metric on the x-axis [default: the only varied parameter, or `n`]
@@ -30,7 +31,7 @@ pub struct PlotArgs {
     /// Metric on the y-axis
     #[arg(short, value_name = "METRIC", default_value = "messages")]
     pub y: String,
-    /// Plot one series per value of a parameter, `variant` or `protocol`
+    /// Plot one series per value of this column: a parameter name, `variant` or `protocol`
     #[arg(long, value_name = "COLUMN")]
     pub by: Option<String>,
     /// Use logarithmic axes
@@ -51,13 +52,13 @@ pub struct PlotArgs {
     /// Plot a heat map with this parameter on the y-axis
     #[arg(long, value_name = "COLUMN", conflicts_with = "fit")]
     pub heat: Option<String>,
-    /// For runs: plot the number of nodes that have delivered over time (infection curve)
+    /// Plot the infection curve of a run: how many nodes have delivered the message at each point in time
     #[arg(long, conflicts_with_all = ["fit", "heat", "cdf", "by", "log", "log_x", "log_y"])]
     pub spread: bool,
-    /// For runs: plot the distribution of delivery latency
+    /// Plot the distribution of delivery latency in a run
     #[arg(long, conflicts_with_all = ["fit", "heat", "cdf", "by", "log", "log_x", "log_y", "spread"])]
     pub latency: bool,
-    /// For runs: plot a metric against virtual time, such as `throughput` or `p99(call_latency)`; can be repeated
+    /// Plot a metric of a run against virtual time, such as `throughput` or `p99(call_latency)`. Can be repeated.
     #[arg(long, value_name = "METRIC", conflicts_with_all = ["fit", "heat", "cdf", "by", "log", "log_x", "log_y", "spread", "latency"])]
     pub over_time: Vec<String>,
     /// Measure time in rounds of this length: `--spread --round 100ms`
@@ -66,8 +67,8 @@ pub struct PlotArgs {
     /// Use a dark theme
     #[arg(long)]
     pub dark: bool,
-    /// Directory of the run directories
-    #[arg(long, value_name = "DIR", default_value = "runs")]
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
     /// Output file, `.svg` or `.png`
     #[arg(short, long, value_name = "FILE", default_value = "plot.svg")]
@@ -88,8 +89,8 @@ pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Exit {
             .iter()
             .map(|run| run.to_string_lossy().into_owned());
         let runs: Vec<String> = runs.collect();
-        return match over_time::chart(registry, &args.runs, &runs, &args.over_time) {
-            Ok(chart) => write(out, &chart, args.dark, &args.output, args.force),
+        return match over_time::build_chart(registry, &args.runs, &runs, &args.over_time) {
+            Ok(chart) => write_chart(out, &chart, args.dark, &args.output, args.force),
             Err((error, exit)) => {
                 out.eprintln(format_args!("error: {error}"));
                 exit
@@ -99,17 +100,17 @@ pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Exit {
     if args.spread || args.latency {
         return plot_runs(out, args);
     }
-    let result =
-        read(out, &args.results, &args.runs).and_then(|results| chart(registry, &results, args));
+    let result = read_results(out, &args.results, &args.runs)
+        .and_then(|results| build_chart(registry, &results, args));
     let chart = match result {
         Ok(chart) => chart,
         Err(error) => return report_error(out, registry, &error),
     };
-    write(out, &chart, args.dark, &args.output, args.force)
+    write_chart(out, &chart, args.dark, &args.output, args.force)
 }
 
 /// Writes a chart in the format that the file extension selects.
-pub fn write(out: Console, chart: &Chart, dark: bool, path: &Path, force: bool) -> Exit {
+pub fn write_chart(out: Console, chart: &Chart, dark: bool, path: &Path, force: bool) -> Exit {
     let theme = theme(dark);
     let bytes = if is_png(path) {
         chart.png(theme, PNG_SCALE)
@@ -128,9 +129,14 @@ fn is_png(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "png")
 }
 
-/// Reads sweep results. Results of another build get a note but are plotted, which allows before-and-after comparisons.
-pub fn read(out: Console, dirs: &[PathBuf], runs: &Path) -> Result<Vec<Results>, ResultsError> {
-    let one = |dir: &PathBuf| {
+/// Reads sweep results. Results from another build are accepted with a note, so that users can compare the results from
+/// before and after a code change.
+pub fn read_results(
+    out: Console,
+    dirs: &[PathBuf],
+    runs: &Path,
+) -> Result<Vec<Results>, ResultsError> {
+    let read_sweep = |dir: &PathBuf| {
         let results = if dir.as_os_str() == "latest" {
             Results::read(&scenarios::run_directory::latest(runs))
         } else {
@@ -144,12 +150,12 @@ pub fn read(out: Console, dirs: &[PathBuf], runs: &Path) -> Result<Vec<Results>,
         }
         Ok(results)
     };
-    dirs.iter().map(one).collect()
+    dirs.iter().map(read_sweep).collect()
 }
 
-/// Maps a metric to its column: `p99(delivery_latency)` to `delivery_latency_ns_p99`, and a bare distribution to its
-/// mean.
-pub fn column(registry: &Registry, requested: &str) -> String {
+/// Returns the column name for a metric, such as `delivery_latency_ns_p99` for `p99(delivery_latency)`. A distribution
+/// without a statistic maps to its mean.
+pub fn column_name(registry: &Registry, requested: &str) -> String {
     let is_distribution = |name: &str| {
         registry
             .metrics()
@@ -182,18 +188,18 @@ fn plot_runs(out: Console, args: &PlotArgs) -> Exit {
             }
         }
     }
-    let mut named: Vec<LabeledTrace<'_>> = Vec::new();
+    let mut labeled_traces: Vec<LabeledTrace<'_>> = Vec::new();
     for (header, trace) in &traces {
         let name = format!("{} {}", header.name, header.params);
-        named.push((name.trim().to_owned(), trace));
+        labeled_traces.push((name.trim().to_owned(), trace));
     }
     let chart = if args.spread {
-        runs::spread(&named, args.round.map(SimDuration::as_nanos))
+        runs::dissemination_chart(&labeled_traces, args.round.map(SimDuration::as_nanos))
     } else {
-        runs::latencies(&named)
+        runs::latency_chart(&labeled_traces)
     };
     match chart {
-        Some(chart) => write(out, &chart, args.dark, &args.output, args.force),
+        Some(chart) => write_chart(out, &chart, args.dark, &args.output, args.force),
         None => {
             out.eprintln(if args.spread {
                 "error: no delivery was recorded in these runs"
@@ -205,37 +211,42 @@ fn plot_runs(out: Console, args: &PlotArgs) -> Exit {
     }
 }
 
-/// Returns the requested x-axis, or the only parameter that all sweeps vary.
+/// Returns the column for the x-axis: `requested` if it is set, or else the single parameter that all sweeps vary.
+/// Falls back to `n`.
 pub fn x_column<'a>(results: &'a [Results], requested: Option<&'a str>) -> &'a str {
-    let mut only = results.iter().map(Results::only_axis);
-    let first = only.next().flatten();
-    let same = first.filter(|first| only.all(|other| other == Some(first)));
-    requested.or(same).unwrap_or("n")
+    let mut axes = results.iter().map(Results::only_axis);
+    let first = axes.next().flatten();
+    let common_axis = first.filter(|first| axes.all(|other| other == Some(first)));
+    requested.or(common_axis).unwrap_or("n")
 }
 
 /// Combines the results of several sweeps.
 pub fn combined_chart(results: &[Results], spec: &ChartSpec) -> Result<Chart, ResultsError> {
     match results {
-        [one] => one.chart(spec),
-        several => compare(several, spec),
+        [single] => single.chart(spec),
+        multiple => compare(multiple, spec),
     }
 }
 
-fn chart(registry: &Registry, results: &[Results], args: &PlotArgs) -> Result<Chart, ResultsError> {
+fn build_chart(
+    registry: &Registry,
+    results: &[Results],
+    args: &PlotArgs,
+) -> Result<Chart, ResultsError> {
     let by = args.by.as_deref();
     let (x, y) = (
-        &column(registry, x_column(results, args.x.as_deref())),
-        &column(registry, &args.y),
+        &column_name(registry, x_column(results, args.x.as_deref())),
+        &column_name(registry, &args.y),
     );
     if results.len() > 1 && (args.cdf || args.heat.is_some()) {
         return Err(ResultsError::MultipleSweeps);
     }
-    if let ([one], true) = (results, args.cdf) {
-        return one.distribution(y, by);
+    if let ([single], true) = (results, args.cdf) {
+        return single.distribution(y, by);
     }
     let scale = |log: bool| if log { Scale::Log } else { Scale::Linear };
-    if let ([one], Some(heat)) = (results, &args.heat) {
-        return one.heat_map(x, heat, y, scale(args.log));
+    if let ([single], Some(heat)) = (results, &args.heat) {
+        return single.heat_map(x, heat, y, scale(args.log));
     }
     let spec = ChartSpec {
         by,
@@ -249,7 +260,7 @@ fn chart(registry: &Registry, results: &[Results], args: &PlotArgs) -> Result<Ch
 
 /// Reports why a chart cannot be drawn.
 pub fn report_error(out: Console, registry: &Registry, error: &ResultsError) -> Exit {
-    let program = plan::program();
+    let program = plan::program_name();
     match error {
         ResultsError::File { path, .. } if path.parent().is_some_and(Path::is_file) => {
             let file = path.parent().unwrap_or(path).display();

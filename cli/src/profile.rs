@@ -19,46 +19,46 @@ pub struct Profile {
     /// Counts, indexed by activity.
     samples: [u64; Activity::ALL.len()],
     /// Wall-clock time of the first run, including setup and reporting.
-    pub first: Duration,
-    total: Duration,
+    pub first_run_time: Duration,
+    total_time: Duration,
     runs: u32,
     events: u64,
 }
 
 impl Profile {
-    /// Profiles a function that reports its activity, repeating it if necessary.
+    /// Profiles `run`, which must report its current activity. Repeats it until [`MIN_DURATION`] has passed.
     pub fn measure(mut run: impl FnMut(CurrentActivity) -> Run) -> (Run, Profile) {
         let activity = CurrentActivity::default();
-        let (stop, stopped) = channel::<()>();
-        let sampled = activity.clone();
+        let (stop_sender, stop_receiver) = channel::<()>();
+        let sampled_activity = activity.clone();
         let sampler = thread::spawn(move || {
             let mut samples = [0; Activity::ALL.len()];
-            while stopped.recv_timeout(SAMPLE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                samples[sampled.read() as usize] += 1;
+            while stop_receiver.recv_timeout(SAMPLE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                samples[sampled_activity.read() as usize] += 1;
             }
             samples
         });
         let started = Instant::now();
-        let first = run(activity.clone());
+        let first_run = run(activity.clone());
         let elapsed = started.elapsed();
         let mut runs = 1;
         while started.elapsed() < MIN_DURATION {
             run(activity.clone());
             runs += 1;
         }
-        drop(stop);
+        drop(stop_sender);
         let profile = Profile {
             samples: sampler.join().unwrap_or_default(),
-            first: elapsed,
-            total: started.elapsed(),
+            first_run_time: elapsed,
+            total_time: started.elapsed(),
             runs,
-            events: first.metrics.events,
+            events: first_run.metrics.events,
         };
-        (first, profile)
+        (first_run, profile)
     }
 }
 
-/// Returns the report's description of an activity.
+/// Returns the name and description of an activity.
 fn describe(activity: Activity) -> (&'static str, &'static str) {
     match activity {
         Activity::Queue => ("queue", "scheduling the next event"),
@@ -75,7 +75,7 @@ impl fmt::Display for Profile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let total_samples: u64 = self.samples.iter().sum();
         let share = |samples: u64| samples as f64 / total_samples.max(1) as f64;
-        let seconds = self.total.as_secs_f64();
+        let seconds = self.total_time.as_secs_f64();
         let times = if self.runs == 1 {
             "once".to_owned()
         } else {
@@ -85,24 +85,24 @@ impl fmt::Display for Profile {
             f,
             "profile: {seconds:.2}s, run {times}, {total_samples} samples"
         )?;
-        let mut all = Activity::ALL;
-        all.sort_by_key(|activity| std::cmp::Reverse(self.samples[*activity as usize]));
-        for activity in all {
+        let mut activities = Activity::ALL;
+        activities.sort_by_key(|activity| std::cmp::Reverse(self.samples[*activity as usize]));
+        for activity in activities {
             let samples = self.samples[activity as usize];
             if samples > 0 {
-                let (name, meaning) = describe(activity);
+                let (name, description) = describe(activity);
                 writeln!(
                     f,
-                    "  {:5.1}%  {name:<10}  {meaning}",
+                    "  {:5.1}%  {name:<10}  {description}",
                     100.0 * share(samples)
                 )?;
             }
         }
-        let running = seconds * (1.0 - share(self.samples[Activity::Idle as usize]));
+        let active_seconds = seconds * (1.0 - share(self.samples[Activity::Idle as usize]));
         let events = self.events as f64 * f64::from(self.runs);
-        if running > 0.0 && events > 0.0 {
+        if active_seconds > 0.0 && events > 0.0 {
             let (ns_per_event, millions_per_second) =
-                (running / events * 1e9, events / running / 1e6);
+                (active_seconds / events * 1e9, events / active_seconds / 1e6);
             writeln!(
                 f,
                 "  {ns_per_event:.0}ns per simulated event, {millions_per_second:.1} million events per second"
@@ -124,8 +124,8 @@ mod tests {
         samples[Activity::Protocol as usize] = 20;
         let profile = Profile {
             samples,
-            first: Duration::from_millis(500),
-            total: Duration::from_secs(1),
+            first_run_time: Duration::from_millis(500),
+            total_time: Duration::from_secs(1),
             runs: 2,
             events: 1_000_000,
         };

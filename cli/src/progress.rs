@@ -11,12 +11,12 @@ const LINE_INTERVAL: Duration = Duration::from_secs(10);
 /// A progress indicator.
 pub struct Progress {
     bar: ProgressBar,
-    plain: bool,
+    prints_lines: bool,
     /// Total number of steps, if it is known.
     total: Option<u64>,
     message: String,
     last_printed: Instant,
-    started: Instant,
+    start_time: Instant,
 }
 
 impl Progress {
@@ -32,9 +32,9 @@ impl Progress {
     }
 
     fn with_total(total: Option<u64>, quiet: bool) -> Progress {
-        let terminal = stderr().is_terminal();
+        let is_terminal = stderr().is_terminal();
         let bar = ProgressBar::with_draw_target(total, ProgressDrawTarget::hidden());
-        if !quiet && terminal {
+        if !quiet && is_terminal {
             bar.set_draw_target(ProgressDrawTarget::stderr());
             let template = match total {
                 Some(_) => "[{elapsed_precise}] {bar:30} {pos}/{len} runs   {msg}   eta {eta}",
@@ -46,11 +46,11 @@ impl Progress {
         }
         Progress {
             bar,
-            plain: !quiet && !terminal,
+            prints_lines: !quiet && !is_terminal,
             total,
             message: String::new(),
             last_printed: Instant::now(),
-            started: Instant::now(),
+            start_time: Instant::now(),
         }
     }
 
@@ -63,19 +63,24 @@ impl Progress {
     /// Advances by one step.
     pub fn increment(&mut self) {
         self.bar.inc(1);
-        if self.plain && self.last_printed.elapsed() >= LINE_INTERVAL {
+        if self.prints_lines && self.last_printed.elapsed() >= LINE_INTERVAL {
             self.last_printed = Instant::now();
-            let (done, seconds) = (self.bar.position().max(1), self.started.elapsed().as_secs());
+            let (completed, seconds) = (
+                self.bar.position().max(1),
+                self.start_time.elapsed().as_secs(),
+            );
             let message = match self.message.as_str() {
                 "" => String::new(),
                 message => format!("{message}: "),
             };
             let line = match self.total {
                 Some(total) => {
-                    let left = seconds * total.saturating_sub(done) / done;
-                    format!("{message}{done}/{total} runs, {seconds} s, about {left} s left")
+                    let remaining_seconds = seconds * total.saturating_sub(completed) / completed;
+                    format!(
+                        "{message}{completed}/{total} runs, {seconds} s, about {remaining_seconds} s left"
+                    )
                 }
-                None => format!("{message}{done} runs, {seconds} s"),
+                None => format!("{message}{completed} runs, {seconds} s"),
             };
             crate::console::Console::new(crate::console::ColorChoice::Never, false).eprintln(line);
         }

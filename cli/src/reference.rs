@@ -3,7 +3,7 @@
 use scenarios::format::{FaultEnd, FaultStart, FieldDoc, describe, fault_kinds};
 use scenarios::registry::Registry;
 
-use crate::console::wrapped;
+use crate::console::wrap_words;
 
 /// Line width, in columns.
 const WIDTH: usize = 100;
@@ -11,7 +11,7 @@ const WIDTH: usize = 100;
 const MAX_OPTIONS_WITH_SIGNATURES: usize = 6;
 
 /// Fields that set the start and end of any fault.
-const COMMON_TO_FAULTS: [&str; 7] = ["at", "between", "when", "until", "restart", "heal", "for"];
+const COMMON_FAULT_FIELDS: [&str; 7] = ["at", "between", "when", "until", "restart", "heal", "for"];
 
 /// An index of all scenario fields.
 pub struct Reference {
@@ -25,21 +25,22 @@ struct ReferenceEntry {
     name: String,
     description: String,
     /// The type and default, split at the points where a line may wrap.
-    kind: Vec<String>,
+    type_description: Vec<String>,
 }
 
-/// Merges fields with the same path. The workload's operations become the union over all protocols.
-fn merged(docs: Vec<FieldDoc>) -> Vec<FieldDoc> {
+/// Merges fields with the same path by combining their options. For example, the workload then lists the operations of
+/// all protocols.
+fn merge_docs(docs: Vec<FieldDoc>) -> Vec<FieldDoc> {
     let mut merged: Vec<FieldDoc> = Vec::new();
     for doc in docs {
-        match merged.iter_mut().find(|known| known.path == doc.path) {
-            Some(known) => {
-                let new = doc
+        match merged.iter_mut().find(|existing| existing.path == doc.path) {
+            Some(existing) => {
+                let new_options = doc
                     .options
                     .iter()
-                    .filter(|new| !known.options.contains(new));
-                let new: Vec<String> = new.cloned().collect();
-                known.options.extend(new);
+                    .filter(|new_options| !existing.options.contains(new_options));
+                let new_options: Vec<String> = new_options.cloned().collect();
+                existing.options.extend(new_options);
             }
             None => merged.push(doc),
         }
@@ -53,7 +54,7 @@ impl Reference {
         let entries = registry.entries();
         let info = entries.iter().map(|entry| entry.info());
         Reference {
-            docs: merged(describe(entries)),
+            docs: merge_docs(describe(entries)),
             protocols: info.map(|info| (info.name, info.description)).collect(),
         }
     }
@@ -62,7 +63,7 @@ impl Reference {
     fn option_description(&self, path: &str, option: &str) -> &'static str {
         let protocol = || self.protocols.iter().find(|(name, _)| *name == option);
         self.get(path)
-            .and_then(|doc| doc.meaning(option))
+            .and_then(|doc| doc.option_description(option))
             .or_else(|| {
                 (path == "scenario.protocol")
                     .then(protocol)?
@@ -71,15 +72,16 @@ impl Reference {
             .unwrap_or_default()
     }
 
-    /// Returns the name or path and the description of every field and option, except those of `scenario.protocol` itself.
+    /// Returns every field (by path) and option (by name) with its description. Skips `scenario.protocol` itself.
     pub fn descriptions(&self) -> impl Iterator<Item = (String, &'static str)> {
         let docs = self
             .docs
             .iter()
             .filter(|doc| doc.path != "scenario.protocol");
         docs.flat_map(|doc| {
-            let options = doc.options.iter().filter(|_| self.is_first(&doc.path));
-            let options = options.filter_map(|option| Some((option.clone(), doc.meaning(option)?)));
+            let options = doc.options.iter().filter(|_| self.is_canonical(&doc.path));
+            let options = options
+                .filter_map(|option| Some((option.clone(), doc.option_description(option)?)));
             options.chain([(doc.path.clone(), doc.doc)])
         })
     }
@@ -89,9 +91,9 @@ impl Reference {
         self.get(path)?.example(option)
     }
 
-    /// Returns whether this is the first of the fields that have the same options.
-    pub fn is_first(&self, path: &str) -> bool {
-        let first = |doc: &FieldDoc| self.docs.iter().find(|other| other.offers_what(doc));
+    /// Returns whether `path` is canonical. Among fields that have the same options, the first one is canonical.
+    pub fn is_canonical(&self, path: &str) -> bool {
+        let first = |doc: &FieldDoc| self.docs.iter().find(|other| other.has_same_options(doc));
         let first = self.get(path).and_then(first);
         first.is_some_and(|first| first.path == path)
     }
@@ -108,12 +110,12 @@ impl Reference {
 
     /// Returns the fields directly below a path, or the arguments of an option.
     pub fn children<'a>(&'a self, path: &str) -> impl Iterator<Item = &'a FieldDoc> {
-        let start = format!("{path}.");
+        let prefix = format!("{path}.");
         // A protocol's operations belong to the workload, not to its settings.
-        let of_protocol = path.starts_with("scenario.protocol.");
+        let is_protocol = path.starts_with("scenario.protocol.");
         self.docs.iter().filter(move |doc| {
-            let rest = doc.path.strip_prefix(&start);
-            rest.is_some_and(|rest| !(rest.contains('.') || of_protocol && rest == "do"))
+            let rest = doc.path.strip_prefix(&prefix);
+            rest.is_some_and(|rest| !(rest.contains('.') || is_protocol && rest == "do"))
         })
     }
 
@@ -133,15 +135,15 @@ impl Reference {
         }
     }
 
-    /// Lists the options of a field, one per line, with their arguments if `verbose`.
-    pub fn options(&self, path: &str, verbose: bool) -> String {
+    /// Lists the options of a field, one per line. If `verbose` is set, also describes their arguments.
+    pub fn format_options(&self, path: &str, verbose: bool) -> String {
         let options = self.get(path).map_or(&[][..], |doc| &doc.options);
         let signatures: Vec<(String, &String)> = options
             .iter()
             .map(|option| {
-                let short =
+                let is_abbreviated =
                     options.len() > MAX_OPTIONS_WITH_SIGNATURES && path == "scenario.faults";
-                let signature = match short {
+                let signature = match is_abbreviated {
                     true => option.clone(),
                     false => self.signature(path, option),
                 };
@@ -173,10 +175,10 @@ impl Reference {
     pub fn describe_path(&self, path: &str) -> Option<String> {
         let inside = self.entries(path, "  ");
         let mut text = match (self.get(path), path.rsplit_once('.')) {
-            (Some(doc), _) => self.field(doc),
+            (Some(doc), _) => self.describe_field(doc),
             (None, Some((field, option))) if self.has_option(field, option) => {
                 let description = self.option_description(field, option);
-                let signature = wrapped_signature(&self.signature(field, option));
+                let signature = wrap_signature(&self.signature(field, option));
                 match description {
                     "" => format!("{path}\n{signature}\n"),
                     description => format!("{path}: {description}\n{signature}\n"),
@@ -198,14 +200,14 @@ impl Reference {
     }
 
     /// Describes a field and all of its options.
-    fn field(&self, doc: &FieldDoc) -> String {
+    fn describe_field(&self, doc: &FieldDoc) -> String {
         let FieldDoc {
             path,
             doc: description,
             options,
             ..
         } = doc;
-        let kind = self.kind(doc);
+        let kind = self.type_description(doc);
         let is_described = |option: &String| {
             !self.option_description(path, option).is_empty()
                 || self.signature(path, option) != *option
@@ -224,14 +226,14 @@ impl Reference {
         let default = kind.last().map(String::as_str).unwrap_or_default();
         let mut text = format!("{path}: {description}\n  {many} of these; {default}\n\n");
         let many = options.len() > MAX_OPTIONS_WITH_SIGNATURES && path == "scenario.faults";
-        for line in self.options(path, !many).lines() {
+        for line in self.format_options(path, !many).lines() {
             text.push_str(format!("  {line}").trim_end());
             text.push('\n');
         }
         if many {
-            let one = options.first().map_or("", String::as_str);
+            let first_option = options.first().map_or("", String::as_str);
             text.push_str(&format!(
-                "\n  `stormglass explain {one}` shows the details of one option\n"
+                "\n  `stormglass explain {first_option}` shows the details of one option\n"
             ));
         }
         text
@@ -242,8 +244,8 @@ impl Reference {
         let mut text = String::new();
         for (name, _) in fault_kinds() {
             let path = format!("scenario.faults.{name}");
-            let common = |name: &str| COMMON_TO_FAULTS.contains(&name.trim());
-            let mut own = Vec::new();
+            let common = |name: &str| COMMON_FAULT_FIELDS.contains(&name.trim());
+            let mut specific_entries = Vec::new();
             let mut skipping = false;
             for mut entry in self.entries(&path, "  ") {
                 // Fields nested in a common field are indented further.
@@ -255,28 +257,31 @@ impl Reference {
                 };
                 if !skipping {
                     // The syntax of node sets is the same for all faults, so it is abbreviated.
-                    if let Some(form) = entry.kind.iter().position(|form| form == "3 |") {
-                        let default = entry.kind.pop().unwrap_or_default();
-                        entry.kind.truncate(form);
-                        entry.kind.extend(["nodes;".to_owned(), default]);
+                    if let Some(form) = entry.type_description.iter().position(|form| form == "3 |")
+                    {
+                        let default = entry.type_description.pop().unwrap_or_default();
+                        entry.type_description.truncate(form);
+                        entry
+                            .type_description
+                            .extend(["nodes;".to_owned(), default]);
                     }
-                    own.push(entry);
+                    specific_entries.push(entry);
                 }
             }
             let description = self.option_description("scenario.faults", name);
             text.push_str(&format!("{name}: {description}\n"));
-            text.push_str(&format_entries(&own));
+            text.push_str(&format_entries(&specific_entries));
             let example = self.example("scenario.faults", name).unwrap_or_default();
             text.push_str(&format!("  example   {example}\n\n"));
         }
         text.push_str("Start and end of a fault:\n");
         for (name, path) in [("a crash", "Crash"), ("a partition", "Partition")] {
-            let common = COMMON_TO_FAULTS.into_iter().filter_map(|field| {
+            let common = COMMON_FAULT_FIELDS.into_iter().filter_map(|field| {
                 let doc = self.get(&format!("scenario.faults.{path}.{field}"))?;
                 Some(ReferenceEntry {
                     name: format!("  {field}"),
                     description: doc.doc.to_owned(),
-                    kind: self.kind(doc),
+                    type_description: self.type_description(doc),
                 })
             });
             text.push_str(&format!(
@@ -289,41 +294,42 @@ impl Reference {
     }
 
     /// Returns the name, description, start condition and end condition of each kind of fault.
-    pub fn faults(&self) -> impl Iterator<Item = [String; 4]> + '_ {
+    pub fn fault_rows(&self) -> impl Iterator<Item = [String; 4]> + '_ {
         fault_kinds().map(|(name, info)| {
-            let begins = match info.start {
+            let start_condition = match info.start {
                 FaultStart::OnTrigger => "on a trigger",
                 FaultStart::AtTime => "at a time",
                 FaultStart::Simultaneous => "on a trigger, all nodes together",
                 FaultStart::OptionalTrigger => "from the start or on a trigger",
                 FaultStart::AtStart => "from the start",
             };
-            let ends = match info.end {
+            let end_condition = match info.end {
                 FaultEnd::Never => "never".to_owned(),
                 FaultEnd::Required(until) => format!("{until}, for"),
                 FaultEnd::Optional(until) => format!("never, {until}, for"),
             };
             let description = self.option_description("scenario.faults", name);
-            [name, description, begins, &ends].map(str::to_owned)
+            [name, description, start_condition, &end_condition].map(str::to_owned)
         })
     }
 
-    /// Returns the paths of an option, such as `scenario.faults.Crash`. Fields with the same options count once.
+    /// Returns the paths of an option, such as `scenario.faults.Crash`. If several fields have the same options, only
+    /// the canonical field is included.
     pub fn option_paths(&self, option: &str) -> Vec<String> {
         let paths = self
             .paths()
-            .filter(|path| self.has_option(path, option) && self.is_first(path));
+            .filter(|path| self.has_option(path, option) && self.is_canonical(path));
         paths.map(|path| format!("{path}.{option}")).collect()
     }
 
     /// Returns whether the field at `path` has this option.
     fn has_option(&self, path: &str, option: &str) -> bool {
         self.get(path)
-            .is_some_and(|doc| doc.options.iter().any(|known| known == option))
+            .is_some_and(|doc| doc.options.iter().any(|existing| existing == option))
     }
 
     /// Lists the arguments of an option in two columns.
-    pub fn arguments(&self, path: &str) -> String {
+    pub fn format_arguments(&self, path: &str) -> String {
         format_entries(&self.entries(path, "  "))
     }
 
@@ -332,32 +338,32 @@ impl Reference {
         let mut entries = Vec::new();
         for doc in self.children(path) {
             let lists_options = path.starts_with("scenario.protocol.") && doc.explains_options();
-            let mut kind = self.kind(doc);
+            let mut type_description = self.type_description(doc);
             if lists_options {
                 // The options follow as separate entries.
-                let default = kind.pop().unwrap_or_default();
-                kind = vec!["one of these;".to_owned(), default];
+                let default = type_description.pop().unwrap_or_default();
+                type_description = vec!["one of these;".to_owned(), default];
             }
             entries.push(ReferenceEntry {
                 name: format!("{indent}{}", last_segment(&doc.path)),
                 description: doc.doc.to_owned(),
-                kind,
+                type_description,
             });
             if lists_options {
                 entries.extend(doc.options.iter().map(|option| ReferenceEntry {
                     name: format!("{indent}  {option}"),
                     description: self.option_description(&doc.path, option).to_owned(),
-                    kind: vec![],
+                    type_description: vec![],
                 }));
             }
             if doc.options.is_empty() {
                 // Skip fields that were already described at the outer level.
                 let is_described = |inner: &ReferenceEntry| {
-                    let known = |outer: &ReferenceEntry| {
+                    let is_outer_entry = |outer: &ReferenceEntry| {
                         outer.name.trim() == inner.name.trim()
                             && outer.description == inner.description
                     };
-                    entries.iter().any(known)
+                    entries.iter().any(is_outer_entry)
                 };
                 let inner = self.entries(&doc.path, &format!("{indent}  "));
                 let inner: Vec<ReferenceEntry> = inner
@@ -371,7 +377,7 @@ impl Reference {
     }
 
     /// Returns the type of a field, followed by its default.
-    fn kind(&self, doc: &FieldDoc) -> Vec<String> {
+    fn type_description(&self, doc: &FieldDoc) -> Vec<String> {
         // A struct is described by its fields.
         if doc.kind == "struct" && doc.default.as_deref() == Some("()") {
             return vec![];
@@ -419,9 +425,9 @@ impl Reference {
 }
 
 /// Indents a signature and wraps it between arguments.
-fn wrapped_signature(signature: &str) -> String {
-    let indent = signature.find('(').map_or(0, |at| at + 1);
-    let pieces = wrapped(
+fn wrap_signature(signature: &str) -> String {
+    let indent = signature.find('(').map_or(0, |index| index + 1);
+    let pieces = wrap_words(
         signature.split_inclusive(", ").map(str::trim_end),
         WIDTH - indent,
     );
@@ -444,14 +450,14 @@ fn format_entries(entries: &[ReferenceEntry]) -> String {
     for ReferenceEntry {
         name,
         description,
-        kind,
+        type_description,
     } in entries
     {
         text.push_str(format!("{name:<column$}  {description}").trim_end());
         text.push('\n');
-        if !kind.is_empty() {
-            let pieces = kind.iter().map(String::as_str);
-            for line in wrapped(pieces, WIDTH.saturating_sub(column)).lines() {
+        if !type_description.is_empty() {
+            let pieces = type_description.iter().map(String::as_str);
+            for line in wrap_words(pieces, WIDTH.saturating_sub(column)).lines() {
                 text.push_str(&format!("{:column$}  {line}\n", ""));
             }
         }

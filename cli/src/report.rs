@@ -1,4 +1,4 @@
-//! `stormglass report`: an HTML report of sweeps with links to example runs, or of a directory of runs.
+//! `stormglass report`: writes an HTML report for sweeps or for a directory of runs, with links to trace viewers.
 
 use std::fs;
 use std::io;
@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenarios::registry::Registry;
-use scenarios::sweep::{RunRow, SweepPoint, example_path, points};
-use viz::report::{PointLinks, RunLinks, Section, page};
+use scenarios::sweep::{RunRow, SweepPoint, example_path, group_by_point};
+use viz::report::{PointLinks, RunLinks, Section, render_html};
 use viz::results::{ChartSpec, Results, ResultsError};
 
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::plot::{column, combined_chart, read, report_error, x_column};
+use crate::plot::{column_name, combined_chart, read_results, report_error, x_column};
 use crate::run_index::{self, is_runs_directory};
 use crate::view::render_scenario;
 use crate::write::write_file;
@@ -20,7 +20,7 @@ use crate::write::write_file;
 /// Arguments of `stormglass report`.
 #[derive(Clone, Debug, Args)]
 pub struct ReportArgs {
-    /// Sweep directories or `latest`, plotted on the same axes; or a directory of runs
+    /// A directory of runs, or one or more sweep results (directories or `latest`). Sweeps share the same axes.
     #[arg(required = true, value_name = "RESULTS")]
     pub results: Vec<PathBuf>,
     /// Parameter on the x-axis [default: the only varied parameter, or `n`]
@@ -29,13 +29,13 @@ pub struct ReportArgs {
     /// Metrics, one chart each [default: messages, bytes, and steps if measured]
     #[arg(short = 'y', value_name = "METRIC")]
     pub metrics: Vec<String>,
-    /// Plot one series per value of a parameter, `variant` or `protocol`
+    /// Plot one series per value of this column: a parameter name, `variant` or `protocol`
     #[arg(long, value_name = "COLUMN")]
     pub by: Option<String>,
-    /// Directory of the run directories
-    #[arg(long, value_name = "DIR", default_value = "runs")]
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
-    /// Output file; linked trace viewers go into `report.runs` next to it
+    /// Output file. The linked trace viewers are written to `report.runs` in the same directory.
     #[arg(short, long, value_name = "FILE", default_value = "report.html")]
     pub output: PathBuf,
     /// Overwrite a file that Stormglass did not create
@@ -46,7 +46,7 @@ pub struct ReportArgs {
 /// Directory of the linked trace viewers, shared by reports of the same runs.
 const VIEWER_DIR: &str = "report.runs";
 
-/// Maximum number of events of a run that gets a trace viewer.
+/// Runs with more events than this get no trace viewer.
 const MAX_EVENTS: f64 = 50_000.0;
 
 /// Writes a report with one chart per metric.
@@ -56,10 +56,11 @@ pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Exit {
     {
         return report_runs(out, registry, dir, args);
     }
-    let read = read(out, &args.results, &args.runs);
-    let read = read.and_then(|results| Ok((sections(registry, &results, args)?, results)));
-    let (sections, results) = match read {
-        Ok(read) => read,
+    let loaded = read_results(out, &args.results, &args.runs);
+    let loaded =
+        loaded.and_then(|results| Ok((build_sections(registry, &results, args)?, results)));
+    let (sections, results) = match loaded {
+        Ok(loaded) => loaded,
         Err(error) => return report_error(out, registry, &error),
     };
     let viewer_dir = args.output.with_file_name(VIEWER_DIR);
@@ -67,14 +68,14 @@ pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Exit {
         Some("latest") => scenarios::run_directory::latest(&args.runs),
         _ => dir.clone(),
     });
-    let examples = dirs.zip(&results).map(|(dir, results)| Examples {
+    let examples = dirs.zip(&results).map(|(dir, results)| ExampleRuns {
         registry,
         dir,
         results,
         viewer_dir: &viewer_dir,
     });
     let runs = examples
-        .map(|examples| examples.runs())
+        .map(|examples| examples.write_viewers())
         .collect::<io::Result<Vec<_>>>();
     let runs = match runs {
         Ok(runs) => runs,
@@ -88,7 +89,7 @@ pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Exit {
         .iter()
         .map(|path| path.display().to_string())
         .collect();
-    let html = page(
+    let html = render_html(
         "Stormglass",
         &format!("From {}.", names.join(", ")),
         &sections,
@@ -103,9 +104,9 @@ fn report_runs(out: Console, registry: &Registry, dir: &Path, args: &ReportArgs)
         return Exit::Usage;
     }
     let viewer_dir = args.output.with_file_name(VIEWER_DIR);
-    match run_index::runs(out, registry, dir, (&viewer_dir, VIEWER_DIR), MAX_EVENTS) {
+    match run_index::index_runs(out, registry, dir, (&viewer_dir, VIEWER_DIR), MAX_EVENTS) {
         Ok(runs) => {
-            let html = page("Stormglass", "", &[], &[runs]);
+            let html = render_html("Stormglass", "", &[], &[runs]);
             write_file(out, &args.output, html.as_bytes(), args.force)
         }
         Err((error, exit)) => {
@@ -115,7 +116,7 @@ fn report_runs(out: Console, registry: &Registry, dir: &Path, args: &ReportArgs)
     }
 }
 
-fn sections(
+fn build_sections(
     registry: &Registry,
     results: &[Results],
     args: &ReportArgs,
@@ -132,12 +133,15 @@ fn sections(
         Ok(Section { chart, caption })
     };
     if !args.metrics.is_empty() {
-        let columns = args.metrics.iter().map(|metric| column(registry, metric));
+        let columns = args
+            .metrics
+            .iter()
+            .map(|metric| column_name(registry, metric));
         return columns.map(|metric| section(&metric)).collect();
     }
     let mut sections = vec![section("messages")?];
     match section("steps") {
-        // These metrics are measured only on request.
+        // `steps` is measured only on request, so omit its chart if there is no data.
         Err(ResultsError::NoData { .. }) => (),
         steps => sections.push(steps?),
     }
@@ -146,25 +150,25 @@ fn sections(
 }
 
 /// The example runs of a sweep.
-struct Examples<'a> {
+struct ExampleRuns<'a> {
     registry: &'a Registry,
     /// The sweep's directory.
     dir: PathBuf,
     results: &'a Results,
-    /// Directory for their trace viewers.
+    /// Output directory for the trace viewers.
     viewer_dir: &'a Path,
 }
 
-impl Examples<'_> {
+impl ExampleRuns<'_> {
     /// Writes the viewers and lists them by point.
-    fn runs(&self) -> io::Result<RunLinks> {
+    fn write_viewers(&self) -> io::Result<RunLinks> {
         let rows = fs::read_to_string(self.dir.join("runs.jsonl")).unwrap_or_default();
         let rows: Vec<RunRow> = rows.lines().filter_map(RunRow::parse).collect();
-        let points = points(&rows);
+        let points = group_by_point(&rows);
         let has_variants = points.iter().any(|point| !point.variant().is_empty());
         let axes = self.results.info.axes.iter().map(|axis| axis.name.clone());
         let mut header: Vec<String> = axes.collect();
-        let mut linked = Vec::new();
+        let mut point_links = Vec::new();
         for point in &points {
             let values = header.iter().map(|name| match point.param(name) {
                 Some(value) => value.to_string(),
@@ -174,9 +178,9 @@ impl Examples<'_> {
             if has_variants {
                 cells.insert(0, point.variant());
             }
-            let links = self.links(point)?;
+            let links = self.write_point_viewers(point)?;
             if !links.is_empty() {
-                linked.push(PointLinks {
+                point_links.push(PointLinks {
                     values: cells,
                     links,
                 });
@@ -189,18 +193,21 @@ impl Examples<'_> {
         Ok(RunLinks {
             title,
             header,
-            points: linked,
+            points: point_links,
         })
     }
 
     /// Returns the label and target of each link.
-    fn links(&self, point: &SweepPoint<'_>) -> io::Result<Vec<(String, String)>> {
+    fn write_point_viewers(&self, point: &SweepPoint<'_>) -> io::Result<Vec<(String, String)>> {
         let mut links = Vec::new();
         for (label, row) in ["a passing run", "a failing run"]
             .into_iter()
             .zip(point.examples())
         {
-            let is_short = |row: &&RunRow| row.number("events").is_some_and(|it| it <= MAX_EVENTS);
+            let is_short = |row: &&RunRow| {
+                row.number("events")
+                    .is_some_and(|events| events <= MAX_EVENTS)
+            };
             let Some(id) = row.filter(is_short).map(RunRow::id) else {
                 continue;
             };

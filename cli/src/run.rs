@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use clap::Args;
-use scenarios::format::{Scenario, Sources, TraceLevel as Level, bytes_text};
+use scenarios::format::{Scenario, Sources, TraceLevel as Level, format_size};
 use scenarios::json;
 use scenarios::registry::Registry;
 use scenarios::run::{Run, RunOptions, TooManyFaulty, Verdict};
-use scenarios::run_directory::{self, Files, Saved, TraceFile};
+use scenarios::run_directory::{self, RunFiles, SavedRun, TraceFile};
 use scenarios::trace::TraceHeader;
 use sim_core::trace::format_fingerprint;
 
@@ -20,11 +20,11 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
-use crate::plan::{self, PlannedRun, plan, quoted};
+use crate::plan::{self, PlannedRun, plan_runs, shell_quote};
 use crate::profile::Profile;
 use crate::progress::Progress;
 use crate::run_report::{self, RunName};
-use crate::seeds::{SeedSearchResult, Seeds, search};
+use crate::seeds::{SeedSearchResult, Seeds, find_failing_seed};
 
 /// Arguments of `stormglass run`.
 #[derive(Clone, Debug, Args)]
@@ -34,12 +34,12 @@ pub struct RunArgs {
     pub files: Vec<PathBuf>,
     /// Overrides
     #[command(flatten)]
-    pub overriding: OverrideArgs,
+    pub overrides: OverrideArgs,
     /// Try these seeds in order, and stop at the first failure: `--seeds 1..100`, `--seeds 1,5,9`, `--seeds 100`
     #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "profile"])]
     pub seeds: Option<Seeds>,
     /// Run twice to detect nondeterminism, and report the first differing event
-    #[arg(long)]
+    #[arg(long = "check-determinism")]
     pub twice: bool,
     /// Treat a run as inconclusive if one of its faults never fired
     #[arg(long)]
@@ -47,56 +47,56 @@ pub struct RunArgs {
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
-    /// Maximum size of a trace
+    /// Maximum size of a trace file
     #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = parse_size)]
     pub trace_limit: u64,
     /// Profile the simulator: event queue, protocol, network, properties, trace
     #[arg(long, conflicts_with = "json")]
     pub profile: bool,
-    /// Directory of the run directories
-    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
-    pub out: PathBuf,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
     /// Succeed if there is nothing to run
     #[arg(long)]
     pub allow_empty: bool,
-    /// Whether other runs follow, so that this one will not be `latest`
+    /// Whether more runs follow, in which case `latest` will not refer to this run
     #[arg(skip)]
-    pub more_follow: bool,
+    pub has_more_runs: bool,
 }
 
 impl RunArgs {
-    /// Returns the default arguments with this runs directory.
+    /// Returns the default arguments, saving runs in `dir`.
     pub fn with_runs_dir(dir: &Path) -> RunArgs {
         RunArgs {
             files: Vec::new(),
-            overriding: OverrideArgs::default(),
+            overrides: OverrideArgs::default(),
             seeds: None,
             twice: false,
             strict: false,
             json: false,
             trace_limit: 2 << 30,
             profile: false,
-            out: dir.to_owned(),
+            runs_dir: dir.to_owned(),
             allow_empty: false,
-            more_follow: false,
+            has_more_runs: false,
         }
     }
 }
 
 /// Runs scenarios.
 pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Exit {
-    let files = match bundle::unpack_scenarios(&args.out, &args.files) {
+    let files = match bundle::unpack_scenarios(&args.runs_dir, &args.files) {
         Ok(files) => files,
         Err((error, exit)) => {
             out.eprintln(format_args!("error: {error}"));
             return exit;
         }
     };
-    let (mut sources, mut planned) = match plan(out, registry, &files, &args.overriding) {
+    let (mut sources, mut planned) = match plan_runs(out, registry, &files, &args.overrides) {
         Ok(planned) => planned,
         Err(exit) => return exit,
     };
-    if args.overriding == OverrideArgs::default() {
+    if args.overrides == OverrideArgs::default() {
         let bundles = args
             .files
             .iter()
@@ -110,31 +110,31 @@ pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Exit {
             {
                 planned_run.reproduce_command = Some(format!(
                     "{} run {}",
-                    plan::program(),
-                    quoted(&zip.to_string_lossy())
+                    plan::program_name(),
+                    shell_quote(&zip.to_string_lossy())
                 ));
                 planned_run.bundle_dir = file.parent().map(Path::to_owned);
             }
         }
     }
     if planned.is_empty() {
-        let nothing = format!(
+        let message = format!(
             "nothing to run: {}",
             files::no_scenarios_message(&args.files)
         );
         return if args.allow_empty {
-            out.note(format_args!("note: {nothing}"));
+            out.note(format_args!("note: {message}"));
             Exit::Success
         } else {
             out.eprintln(format_args!(
-                "error: {nothing} (use --allow-empty to treat this as success)"
+                "error: {message} (use --allow-empty to treat this as success)"
             ));
             Exit::NothingToRun
         };
     }
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
-    interrupt::listen(!out.is_terminal());
+    interrupt::install_handler(!out.is_terminal());
     if let Some(seeds) = &args.seeds {
         if planned
             .iter()
@@ -142,15 +142,22 @@ pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Exit {
         {
             out.note("note: only `stormglass check` injects faults for `Chaos`");
         }
-        match search(out, registry, &mut sources, &planned, seeds, &options(args)) {
-            SeedSearchResult::Found(failed) => planned = vec![*failed],
+        match find_failing_seed(
+            out,
+            registry,
+            &mut sources,
+            &planned,
+            seeds,
+            &run_options(args),
+        ) {
+            SeedSearchResult::Found(failed_run) => planned = vec![*failed_run],
             SeedSearchResult::Finished(exit) => return exit,
         }
     }
     run_all(out, args, &sources, &planned)
 }
 
-fn options(args: &RunArgs) -> RunOptions {
+fn run_options(args: &RunArgs) -> RunOptions {
     RunOptions {
         check_determinism: args.twice,
         strict: args.strict,
@@ -160,7 +167,7 @@ fn options(args: &RunArgs) -> RunOptions {
 
 /// Runs the scenarios, prints their reports and saves their run directories.
 pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[PlannedRun]) -> Exit {
-    let mut worst = Exit::Success;
+    let mut worst_exit = Exit::Success;
     let mut documents = Vec::new();
     let mut counts = run_report::VerdictCounts::default();
     let names = planned
@@ -171,8 +178,8 @@ pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[Plann
     for planned_run in planned {
         let scenario = &planned_run.scenario;
         progress.set_message(&scenario.name);
-        let started = Instant::now();
-        let options = options(args);
+        let start_time = Instant::now();
+        let options = run_options(args);
         let mut trace = Ok(None);
         let mut execute = |options: RunOptions| {
             // Close the previous file before it is recreated.
@@ -194,55 +201,55 @@ pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[Plann
         } else {
             (execute(options), None)
         };
-        let wall = match &profile {
-            Some(profile) => profile.first,
-            None => started.elapsed(),
+        let wall_time = match &profile {
+            Some(profile) => profile.first_run_time,
+            None => start_time.elapsed(),
         };
-        let again = reproduce_command(planned_run, args);
-        let called = run_name(scenario, many.is_some() || args.more_follow, args);
-        let document = json::run(sources, scenario, &run, &again);
+        let command_line = reproduce_command(planned_run, args);
+        let display_name = run_name(scenario, many.is_some() || args.has_more_runs, args);
+        let document = json::run_to_json(sources, scenario, &run, &command_line);
         let mut report = run_report::RunReport {
             sources,
             scenario,
             run: &run,
-            traced: !matches!(trace, Ok(None)),
-            reproduce_command: &again,
+            has_trace: !matches!(trace, Ok(None)),
+            reproduce_command: &command_line,
             run_name: &self::run_name(scenario, false, args),
             ran_twice: args.twice,
             wall_time: None,
             time_label: "virtual time",
         };
-        let files = Files {
+        let files = RunFiles {
             scenario,
             id: run_directory::id(scenario),
             result: &document,
-            report: &report.render(out.plain(), None),
+            report: &report.render(out.without_color(), None),
             fingerprint: run.fingerprint,
-            metrics: &run.metrics.all(),
-            wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
+            metrics: &run.metrics.columns(),
+            wall_ms: u64::try_from(wall_time.as_millis()).unwrap_or(u64::MAX),
             build: build_id(out),
         };
-        let recorded = !matches!(trace, Ok(None));
-        let saved = run_directory::write(&args.out, &files, trace);
-        let has_trace = |saved: &Saved| recorded && saved.no_trace.is_none();
-        let traced = saved.as_ref().is_ok_and(has_trace);
-        worst = worst.worst(run.verdict.into());
-        let line_above = counts.last_was_one_line();
+        let was_recorded = !matches!(trace, Ok(None));
+        let saved = run_directory::write(&args.runs_dir, &files, trace);
+        let has_trace = |saved: &SavedRun| was_recorded && saved.trace_error.is_none();
+        let is_trace_saved = saved.as_ref().is_ok_and(has_trace);
+        worst_exit = worst_exit.worst(run.verdict.into());
+        let follows_single_line = counts.last_was_one_line();
         counts.add(run.verdict);
         progress.suspend(|| {
             if !args.json {
-                report.traced = traced;
-                report.run_name = &called;
-                report.wall_time = out.is_terminal().then_some(wall);
-                if line_above && run.verdict != Verdict::Pass {
+                report.has_trace = is_trace_saved;
+                report.run_name = &display_name;
+                report.wall_time = out.is_terminal().then_some(wall_time);
+                if follows_single_line && run.verdict != Verdict::Pass {
                     out.print("\n");
                 }
                 out.print(report.render(out, many));
             }
             match &saved {
-                Ok(Saved { path, .. }) if !args.json && many.is_none() => {
-                    if traced {
-                        let (program, name, flag) = (plan::program(), &called.name, &called.runs_flag);
+                Ok(SavedRun { path, .. }) if !args.json && many.is_none() => {
+                    if is_trace_saved {
+                        let (program, name, flag) = (plan::program_name(), &display_name.name, &display_name.runs_flag);
                         out.print(format_args!("view       {program} view {name}{flag}\n"));
                     }
                     out.print(format_args!("saved      {}\n", path.display()));
@@ -252,39 +259,39 @@ pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[Plann
                     out.eprintln(format_args!(
                         "error: the run directory could not be written: {error}"
                     ));
-                    worst = worst.worst(Exit::Io);
+                    worst_exit = worst_exit.worst(Exit::Io);
                 }
             }
-            if let Ok(Saved {
-                no_trace: Some(error),
+            if let Ok(SavedRun {
+                trace_error: Some(error),
                 ..
             }) = &saved
             {
                 out.eprintln(format_args!(
                     "error: the trace could not be written: {error}"
                 ));
-                worst = worst.worst(Exit::Io);
+                worst_exit = worst_exit.worst(Exit::Io);
             }
-            if let Ok(Saved {
+            if let Ok(SavedRun {
                 trace_full_at: Some(event),
                 ..
             }) = &saved
             {
                 out.eprintln(format_args!(
                     "warning: the trace ends at event {event} because it reached its limit of {} (`--trace-limit {}` raises it)",
-                    bytes_text(args.trace_limit),
-                    bytes_text(args.trace_limit.saturating_mul(8))
+                    format_size(args.trace_limit),
+                    format_size(args.trace_limit.saturating_mul(8))
                 ));
             }
-            if let Ok(Saved {
-                no_trace: None,
+            if let Ok(SavedRun {
+                trace_error: None,
                 trace_full_at: None,
                 trace_ends_at: Some(event),
                 ..
             }) = &saved
             {
                 out.note(format_args!(
-                    "note: the trace ends at event {event} of {} (`--set trace=Full` records all)",
+                    "note: the trace ends at event {event} of {} (use `--set trace=Full` to record all events)",
                     run.metrics.events
                 ));
             }
@@ -321,14 +328,14 @@ pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[Plann
         if run.verdict == Verdict::Nondeterministic {
             break;
         }
-        // An interrupt during the last run skips nothing.
+        // An interrupt during the last run skips no runs, so it is not reported.
         if interrupt::is_requested() && counts.total() < planned.len() {
             out.eprintln(format_args!(
                 "interrupted: {} of {} runs were done",
                 counts.total(),
                 planned.len()
             ));
-            worst = Exit::Interrupted;
+            worst_exit = Exit::Interrupted;
             break;
         }
     }
@@ -339,11 +346,11 @@ pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[Plann
     } else if planned.len() > 1 {
         out.print(counts.summary_line(out));
     }
-    worst
+    worst_exit
 }
 
-/// Runs a scenario and streams its trace to a file. With `--twice` the trace stays in memory for comparison. An I/O
-/// error is reported after the run and does not affect it.
+/// Runs a scenario and streams its trace to a file. With `--check-determinism`, the trace stays in memory for comparison. An I/O
+/// error does not abort the run; the caller reports it afterward.
 fn run_with_trace(
     scenario: &Scenario,
     options: RunOptions,
@@ -352,13 +359,13 @@ fn run_with_trace(
     if matches!(scenario.trace, Level::Off | Level::Summary) {
         return (scenarios::run::run(scenario, options), Ok(None));
     }
-    let header = TraceHeader::of(scenario, run_report::params(scenario));
-    match TraceFile::create(&args.out, &run_directory::id(scenario), &header) {
+    let header = TraceHeader::new(scenario, run_report::format_params(scenario));
+    match TraceFile::create(&args.runs_dir, &run_directory::id(scenario), &header) {
         Ok(mut file) => {
-            file.limit(args.trace_limit);
+            file.set_size_limit(args.trace_limit);
             let run = if options.check_determinism {
                 let run = scenarios::run::run(scenario, options);
-                run.trace.iter().for_each(|trace| file.keep(trace));
+                run.trace.iter().for_each(|trace| file.write_trace(trace));
                 run
             } else {
                 scenarios::run::run_into(scenario, options, file.sink())
@@ -372,15 +379,20 @@ fn run_with_trace(
 /// Returns the name of a run in suggested commands.
 fn run_name(scenario: &Scenario, many: bool, args: &RunArgs) -> RunName {
     if many {
-        // A later run will become `latest`.
-        let name = quoted(&args.out.join(run_directory::id(scenario)).to_string_lossy());
+        // Name the run by its directory, because `latest` will refer to a later run.
+        let name = shell_quote(
+            &args
+                .runs_dir
+                .join(run_directory::id(scenario))
+                .to_string_lossy(),
+        );
         let flag = String::new();
         return RunName {
             name,
             runs_flag: flag,
         };
     }
-    let flag = run_report::runs_flag(&args.out);
+    let flag = run_report::runs_flag(&args.runs_dir);
     RunName {
         name: "latest".to_owned(),
         runs_flag: flag,
@@ -389,21 +401,25 @@ fn run_name(scenario: &Scenario, many: bool, args: &RunArgs) -> RunName {
 
 /// Returns the command that reproduces this run.
 fn reproduce_command(planned: &PlannedRun, args: &RunArgs) -> String {
-    if let Some(again) = &planned.reproduce_command {
-        return again.clone();
+    if let Some(command_line) = &planned.reproduce_command {
+        return command_line.clone();
     }
     if planned.file == "-" {
-        // Standard input cannot be read again, so use the resolved scenario.
+        // Standard input cannot be read again, so use the copy of the scenario in the run directory.
         let resolved = args
-            .out
+            .runs_dir
             .join(run_directory::id(&planned.scenario))
             .join("scenario.resolved.ron");
         return format!(
             "{} run {}",
-            plan::program(),
-            quoted(&resolved.to_string_lossy())
+            plan::program_name(),
+            shell_quote(&resolved.to_string_lossy())
         );
     }
-    let words = plan::arguments(planned, &args.overriding);
-    format!("{} run {}", plan::program(), plan::shell_join(&words))
+    let arguments = plan::reproduce_arguments(planned, &args.overrides);
+    format!(
+        "{} run {}",
+        plan::program_name(),
+        plan::shell_join(&arguments)
+    )
 }

@@ -23,9 +23,9 @@ pub fn is_runs_directory(dir: &Path) -> bool {
     dir.join(INDEX).is_file()
 }
 
-/// Lists the runs in `root`, the latest first. Writes a viewer into `viewer_dir`, linked as `link_prefix`, for each run with at
-/// most `max_events` events.
-pub fn runs(
+/// Lists the runs in `root`, newest first. For each run with at most `max_events` events, writes a trace viewer to
+/// `viewer_dir` and links to it under `link_prefix`.
+pub fn index_runs(
     out: Console,
     registry: &Registry,
     root: &Path,
@@ -61,26 +61,26 @@ pub fn runs(
             fs::write(viewer_dir.join(&file), page).map_err(classify_io_error)?;
             links.push(("view".to_owned(), format!("{link_prefix}/{file}")));
         }
-        let values = cells(&result);
+        let values = table_cells(&result);
         points.push(PointLinks { values, links });
     }
-    let head = ["scenario", "variant", "seed", "verdict", "not as expected"];
+    let header = ["scenario", "variant", "seed", "verdict", "not as expected"];
     Ok(RunLinks {
         title: format!("the directory {}", root.display()),
-        header: head.map(str::to_owned).to_vec(),
+        header: header.map(str::to_owned).to_vec(),
         points,
     })
 }
 
 /// Returns the table cells of a run.
-fn cells(result: &Value) -> Vec<String> {
+fn table_cells(result: &Value) -> Vec<String> {
     let text = |name: &str| match &result[name] {
         Value::String(text) => text.clone(),
         Value::Null => String::new(),
         other => other.to_string(),
     };
     let unexpected = result["properties"].as_array().into_iter().flatten();
-    let unexpected = unexpected.filter(|assertion| assertion["fine"] == false);
+    let unexpected = unexpected.filter(|assertion| assertion["as_expected"] == false);
     let unexpected: Vec<&str> = unexpected
         .filter_map(|assertion| assertion["expect"].as_str())
         .collect();

@@ -4,13 +4,13 @@ use std::fmt::Write;
 use std::path::Path;
 use std::time::Duration;
 
-use scenarios::format::{Scenario, Sources, rounded_bytes};
-use scenarios::run::{AssertionResult, AssertionStatus, Reason, Run, Verdict};
+use scenarios::format::{Scenario, Sources, format_size_rounded};
+use scenarios::run::{AssertionResult, AssertionStatus, ExplanationStep, Run, Verdict};
 use sim_core::sim::StopReason;
 use sim_core::trace::format_fingerprint;
 
 use crate::console::{Console, Style, sanitize};
-use crate::plan::quoted;
+use crate::plan::shell_quote;
 
 /// Maximum number of faults that are listed.
 const MAX_FAULTS: usize = 12;
@@ -26,7 +26,7 @@ pub struct RunReport<'a> {
     /// The command that reproduces the run.
     pub reproduce_command: &'a str,
     /// Whether a trace was recorded.
-    pub traced: bool,
+    pub has_trace: bool,
     /// The run's name in suggested commands.
     pub run_name: &'a RunName,
     /// Whether the run was repeated to detect nondeterminism.
@@ -41,21 +41,21 @@ pub struct RunReport<'a> {
 pub struct RunName {
     /// `latest`, or the run directory.
     pub name: String,
-    /// ` --runs DIR`, or empty for the default directory.
+    /// ` --runs-dir DIR`, or empty for the default directory.
     pub runs_flag: String,
 }
 
-/// Returns ` --runs DIR`, or an empty string for the default directory.
+/// Returns ` --runs-dir DIR`, or an empty string for the default directory.
 pub fn runs_flag(root: &Path) -> String {
     if root == Path::new("runs") {
         String::new()
     } else {
-        format!(" --runs {}", quoted(&root.to_string_lossy()))
+        format!(" --runs-dir {}", shell_quote(&root.to_string_lossy()))
     }
 }
 
 /// Formats the parameters, such as `n=5 k=2`.
-pub fn params(scenario: &Scenario) -> String {
+pub fn format_params(scenario: &Scenario) -> String {
     scenario
         .params
         .iter()
@@ -69,8 +69,8 @@ pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread
     (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads";
 
 impl RunReport<'_> {
-    /// Returns the full report, or one line for a passing run among several. `name_width` is then the width of the name
-    /// column.
+    /// Renders the report. `name_width` is set if several runs are reported. A passing run is then summarized in one
+    /// line, with its name padded to `name_width`.
     pub fn render(&self, out: Console, name_width: Option<usize>) -> String {
         let mut text = String::new();
         // Writing to a String cannot fail.
@@ -79,9 +79,9 @@ impl RunReport<'_> {
                 self.write_one_line(&mut text, out, width)
             }
             Some(_) => {
-                let written = self.write_full(&mut text, out);
+                let result = self.write_full(&mut text, out);
                 text.push('\n');
-                written
+                result
             }
             None => self.write_full(&mut text, out),
         };
@@ -97,13 +97,13 @@ impl RunReport<'_> {
         } = self.run;
         let name = &self.scenario.name;
         let pass = out.style(Style::Success, "PASS");
-        let held = assertions
+        let as_expected = assertions
             .iter()
             .filter(|assertion| assertion.is_as_expected())
             .count();
         writeln!(
             text,
-            "{pass}   {name:<width$}   {held} of {:<2} {:>9} {:<8}   {}{}",
+            "{pass}   {name:<width$}   {as_expected} of {:<2} {:>9} {:<8}   {}{}",
             assertions.len(),
             metrics.counters.messages,
             if metrics.counters.messages == 1 {
@@ -130,21 +130,21 @@ impl RunReport<'_> {
                 1 => "once".to_owned(),
                 n => format!("{n} times"),
             };
-            let (width, text_part) = (width.unwrap_or(0), &fault.description);
+            let (width, label_text) = (width.unwrap_or(0), &fault.description);
             writeln!(
                 text,
-                "  {:<width$}  fired {times:<10}  {text_part}",
+                "  {:<width$}  fired {times:<10}  {label_text}",
                 fault.id
             )?;
         }
         match faults.len().saturating_sub(MAX_FAULTS) {
             0 => Ok(()),
-            more => writeln!(text, "  … and {more} more faults (in result.json)"),
+            omitted => writeln!(text, "  … and {omitted} more faults (in result.json)"),
         }
     }
 
     /// Describes the number of expected violations.
-    fn expected_violations(&self, lead: &str) -> String {
+    fn expected_violations(&self, prefix: &str) -> String {
         let is_expected_violation =
             |assertion: &&AssertionResult| assertion.is_as_expected() && assertion.is_violation();
         match self
@@ -155,7 +155,7 @@ impl RunReport<'_> {
             .count()
         {
             0 => String::new(),
-            n => format!("{lead}{n} violated as expected"),
+            n => format!("{prefix}{n} violated as expected"),
         }
     }
 
@@ -210,14 +210,14 @@ impl RunReport<'_> {
                 out.style(Style::Failure, "✘")
             )?;
             if difference.lines.iter().any(Option::is_some) {
-                for (which, line) in ["first ", "second"].into_iter().zip(&difference.lines) {
+                for (run_label, line) in ["first ", "second"].into_iter().zip(&difference.lines) {
                     let line = line.as_deref().unwrap_or("(nothing recorded here)");
-                    writeln!(text, "    {which} {}", line.trim_end())?;
+                    writeln!(text, "    {run_label} {}", line.trim_end())?;
                 }
             } else {
                 writeln!(
                     text,
-                    "    `--twice --trace full` shows the first event that differs"
+                    "    `--check-determinism --trace full` shows the first event that differs"
                 )?;
             }
             writeln!(text, "    {NONDETERMINISM_CAUSES}")?;
@@ -227,7 +227,7 @@ impl RunReport<'_> {
 
     fn write_header(&self, text: &mut String, out: Console) -> std::fmt::Result {
         let RunReport { scenario, run, .. } = self;
-        let params = params(scenario);
+        let params = format_params(scenario);
         let params = if params.is_empty() {
             String::new()
         } else {
@@ -240,11 +240,11 @@ impl RunReport<'_> {
             scenario.seed, scenario.protocol_brief, scenario.links
         )?;
         let metrics = &run.metrics;
-        let plural = |n: u64, word: &str| {
+        let plural = |n: u64, noun: &str| {
             if n == 1 {
-                format!("{n} {word}")
+                format!("{n} {noun}")
             } else {
-                format!("{n} {word}s")
+                format!("{n} {noun}s")
             }
         };
         write!(
@@ -258,21 +258,21 @@ impl RunReport<'_> {
         let counters = &metrics.counters;
         let outcomes = [
             (counters.received, "received"),
-            (counters.to_crashed, "to a node that was down"),
+            (counters.to_crashed, "sent to a crashed node"),
             (counters.lost, "lost"),
-            (counters.cut, "cut"),
+            (counters.partitioned, "partitioned"),
             (counters.held, "held"),
             (counters.omitted, "omitted"),
             (counters.corrupted, "corrupted"),
             (counters.overflowed, "overflowed"),
-            (counters.refused, "refused"),
+            (counters.forgeries_rejected, "rejected as forged"),
             (counters.no_channel, "to a non-neighbor"),
             (counters.duplicated, "duplicated"),
         ];
         let outcomes: Vec<String> = outcomes
             .into_iter()
             .filter(|(n, _)| *n > 0)
-            .map(|(n, text_part)| format!("{n} {text_part}"))
+            .map(|(n, label_text)| format!("{n} {label_text}"))
             .collect();
         if outcomes.len() > 1 || counters.received == 0 && !outcomes.is_empty() {
             write!(text, " ({})", outcomes.join(", "))?;
@@ -282,7 +282,7 @@ impl RunReport<'_> {
         }
         text.push('\n');
         self.write_faults(text)?;
-        let limit = match run.ended {
+        let limit = match run.stop_reason {
             StopReason::Time if scenario.stop.when == scenarios::format::StopWhen::Quiescent => {
                 Some(format!(
                     "the system was still active at {} (stop.at); write `stop: (when: Never)` if that is intended",
@@ -295,26 +295,26 @@ impl RunReport<'_> {
             )),
             StopReason::Memory => {
                 let (state, limit_bytes) = (run.state_bytes, scenario.stop.memory);
-                let text_part = match state > limit_bytes {
+                let label_text = match state > limit_bytes {
                     true => format!(
                         "{} nodes and the checkers take about {}",
                         scenario.nodes,
-                        rounded_bytes(state)
+                        format_size_rounded(state)
                     ),
                     false => format!(
                         "too much data is in flight, in addition to {} of node state",
-                        rounded_bytes(state)
+                        format_size_rounded(state)
                     ),
                 };
                 Some(format!(
-                    "{text_part}; the memory limit is {} (raise it with `--set stop.memory=..`)",
-                    scenarios::format::bytes_text(limit_bytes)
+                    "{label_text}; the memory limit is {} (raise it with `--set stop.memory=..`)",
+                    scenarios::format::format_size(limit_bytes)
                 ))
             }
             _ => None,
         };
         if let Some(limit) = limit {
-            let label = match run.ended {
+            let label = match run.stop_reason {
                 StopReason::Time => "note:",
                 _ => "ended early:",
             };
@@ -378,11 +378,11 @@ impl RunReport<'_> {
         &self,
         text: &mut String,
         out: Console,
-        reason: &Reason,
+        reason: &ExplanationStep,
         first: bool,
     ) -> std::fmt::Result {
-        let lead = if first { "why" } else { "   " };
-        write!(text, "        {lead}  {}", reason.text)?;
+        let prefix = if first { "why" } else { "   " };
+        write!(text, "        {prefix}  {}", reason.text)?;
         let line = reason
             .span
             .map(|position| format!("line {}", self.sources.line(position)));
@@ -407,7 +407,7 @@ impl RunReport<'_> {
             .iter()
             .filter(|assertion| assertion.is_as_expected())
             .count();
-        let all = run.assertions.len();
+        let total = run.assertions.len();
         let fingerprint = format_fingerprint(run.fingerprint);
         let parts = [
             (count(AssertionStatus::Violated), "violated"),
@@ -417,21 +417,21 @@ impl RunReport<'_> {
         ];
         // For example, `2 of 6 inconclusive, 1 not exercised`.
         let mut phrases: Vec<String> = vec![];
-        for (n, text_part) in parts.into_iter().filter(|(n, _)| *n > 0) {
-            let of = if phrases.is_empty() {
-                format!(" of {all}")
+        for (n, label_text) in parts.into_iter().filter(|(n, _)| *n > 0) {
+            let total_suffix = if phrases.is_empty() {
+                format!(" of {total}")
             } else {
                 String::new()
             };
-            phrases.push(format!("{n}{of} {text_part}"));
+            phrases.push(format!("{n}{total_suffix} {label_text}"));
         }
         let ran_twice = if self.ran_twice {
             ", identical in both runs"
         } else {
             ""
         };
-        let (word, style, detail) = match run.verdict {
-            Verdict::Pass if all == 0 => (
+        let (verdict_label, style, detail) = match run.verdict {
+            Verdict::Pass if total == 0 => (
                 "DONE",
                 Style::Warning,
                 format!("   no assertions: nothing was checked{ran_twice}"),
@@ -441,7 +441,7 @@ impl RunReport<'_> {
                 (
                     "PASS",
                     Style::Success,
-                    format!("   {as_expected} of {all}{violations}{ran_twice}"),
+                    format!("   {as_expected} of {total}{violations}{ran_twice}"),
                 )
             }
             Verdict::Fail => ("FAIL", Style::Failure, format!("   {}", phrases.join(", "))),
@@ -456,20 +456,20 @@ impl RunReport<'_> {
         writeln!(
             text,
             "\n{}{detail}   fingerprint {fingerprint}",
-            out.style(style, word)
+            out.style(style, verdict_label)
         )?;
         if run.verdict != Verdict::Pass {
             writeln!(text, "reproduce  {}", self.reproduce_command)?;
-            let since = run
+            let first_violation = run
                 .assertions
                 .iter()
                 .filter(|assertion| !assertion.is_as_expected())
                 .find_map(|assertion| assertion.violation.as_ref());
-            if let (Some(violation), true) = (since, self.traced) {
+            if let (Some(violation), true) = (first_violation, self.has_trace) {
                 writeln!(
                     text,
                     "explain    {} explain {}#{}{}",
-                    crate::plan::program(),
+                    crate::plan::program_name(),
                     self.run_name.name,
                     violation.since.event,
                     self.run_name.runs_flag
@@ -510,9 +510,9 @@ impl VerdictCounts {
                 .filter(|verdict| **verdict == expected)
                 .count()
         };
-        let lead = if self.last_was_one_line() { "\n" } else { "" };
+        let prefix = if self.last_was_one_line() { "\n" } else { "" };
         let passed = format!("{} of {} runs", count(Verdict::Pass), self.total());
-        // The worst verdict labels the line.
+        // The line starts with the label of the worst verdict.
         let kinds = [
             (Verdict::Panicked, "PANICKED", Style::Failure, "panicked"),
             (
@@ -529,20 +529,20 @@ impl VerdictCounts {
                 "inconclusive",
             ),
         ];
-        let others: Vec<_> = kinds
+        let failures: Vec<_> = kinds
             .into_iter()
             .filter(|(verdict, ..)| count(*verdict) > 0)
             .collect();
-        let Some((_, word, style, _)) = others.first() else {
-            return format!("{lead}{}   {passed}\n", out.style(Style::Success, "PASS"));
+        let Some((_, verdict_label, style, _)) = failures.first() else {
+            return format!("{prefix}{}   {passed}\n", out.style(Style::Success, "PASS"));
         };
-        let phrases: Vec<String> = others
+        let phrases: Vec<String> = failures
             .iter()
-            .map(|(verdict, _, _, text_part)| format!("{} {text_part}", count(*verdict)))
+            .map(|(verdict, _, _, label_text)| format!("{} {label_text}", count(*verdict)))
             .collect();
         format!(
-            "{lead}{}   {passed} passed, {}\n",
-            out.style(*style, word),
+            "{prefix}{}   {passed} passed, {}\n",
+            out.style(*style, verdict_label),
             phrases.join(", ")
         )
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-use scenarios::format::{Sources, TraceLevel, human, range};
+use scenarios::format::{Sources, TraceLevel, parse_range, render_diagnostic};
 use scenarios::registry::Registry;
 use scenarios::run::{Run, RunOptions, Verdict, run};
 
@@ -25,8 +25,8 @@ impl Seeds {
 
     fn count(&self) -> usize {
         let length = |range: &RangeInclusive<u64>| (range.end() - range.start()).saturating_add(1);
-        let all = self.0.iter().map(length).fold(0, u64::saturating_add);
-        usize::try_from(all).unwrap_or(usize::MAX)
+        let total = self.0.iter().map(length).fold(0, u64::saturating_add);
+        usize::try_from(total).unwrap_or(usize::MAX)
     }
 }
 
@@ -38,7 +38,7 @@ impl FromStr for Seeds {
         let inner = text
             .trim()
             .strip_prefix('[')
-            .and_then(|it| it.strip_suffix(']'));
+            .and_then(|rest| rest.strip_suffix(']'));
         let text = inner.unwrap_or(text);
         let number = |text: &str| text.trim().replace('_', "").parse::<u64>().ok();
         let malformed = || "expected seeds such as 1..100, 1,5,9, or 100 for 1 to 100".to_owned();
@@ -49,8 +49,8 @@ impl FromStr for Seeds {
             };
         }
         let part = |part: &str| {
-            let (first, last) = match range(part) {
-                Some(ends) => ends,
+            let (first, last) = match parse_range(part) {
+                Some(bounds) => bounds,
                 None => number(part)
                     .map(|seed| (seed, seed))
                     .ok_or_else(malformed)?,
@@ -67,14 +67,14 @@ impl FromStr for Seeds {
 
 /// The result of trying the seeds.
 pub enum SeedSearchResult {
-    /// This run failed.
+    /// The first run that failed.
     Found(Box<PlannedRun>),
     /// No run failed, or the search stopped early.
     Finished(Exit),
 }
 
 /// Runs every scenario with every seed, without saving anything, and stops at the first failure.
-pub fn search(
+pub fn find_failing_seed(
     out: Console,
     registry: &Registry,
     sources: &mut Sources,
@@ -82,9 +82,9 @@ pub fn search(
     seeds: &Seeds,
     options: &RunOptions,
 ) -> SeedSearchResult {
-    let all = seeds.count().saturating_mul(planned.len());
-    let mut progress = Progress::new(all, out.is_quiet());
-    let mut done = 0_usize;
+    let total = seeds.count().saturating_mul(planned.len());
+    let mut progress = Progress::new(total, out.is_quiet());
+    let mut completed = 0_usize;
     let mut exit = Exit::Success;
     for base in planned {
         let name = &base.scenario.name;
@@ -92,94 +92,100 @@ pub fn search(
         let (mut fingerprints, mut last) = (BTreeSet::new(), None);
         for seed in seeds.iter() {
             progress.set_message(&format!("{name}   seed {seed}"));
-            let mut seeded = match base.with_seed(sources, registry, seed, last.take()) {
-                Ok(seeded) => seeded,
+            let mut seeded_run = match base.with_seed(sources, registry, seed, last.take()) {
+                Ok(seeded_run) => seeded_run,
                 Err(diagnostics) => {
                     progress.finish();
                     for diagnostic in diagnostics {
                         out.eprintln(format_args!(
                             "{}\n",
-                            human(sources, &diagnostic, diagnostic_style(out))
+                            render_diagnostic(sources, &diagnostic, diagnostic_style(out))
                         ));
                     }
                     out.eprintln(format_args!("error: {name} cannot be run with seed {seed}"));
                     return SeedSearchResult::Finished(Exit::Usage);
                 }
             };
-            // Passing runs need no trace.
-            let level = std::mem::replace(&mut seeded.scenario.trace, TraceLevel::Off);
+            // Disable tracing while trying seeds. The caller repeats the failing run with its original trace level.
+            let level = std::mem::replace(&mut seeded_run.scenario.trace, TraceLevel::Off);
             let Run {
                 verdict,
                 fingerprint,
                 ..
-            } = run(&seeded.scenario, options.clone());
+            } = run(&seeded_run.scenario, options.clone());
             if fingerprints.len() < 2 {
                 fingerprints.insert(fingerprint);
             }
-            seeded.scenario.trace = level;
+            seeded_run.scenario.trace = level;
             match verdict {
                 Verdict::Pass => passed += 1,
                 Verdict::Inconclusive => inconclusive.push(seed),
                 Verdict::Fail | Verdict::Nondeterministic | Verdict::Panicked => {
                     progress.finish();
-                    let found = match passed + inconclusive.len() {
+                    let message = match passed + inconclusive.len() {
                         0 => format!("the first seed, {seed}, failed"),
                         _ => format!(
                             "{} before seed {seed} failed",
                             summary(passed, &inconclusive)
                         ),
                     };
-                    out.print(format_args!("{name}: {found}\n\n"));
-                    return SeedSearchResult::Found(Box::new(seeded));
+                    out.print(format_args!("{name}: {message}\n\n"));
+                    return SeedSearchResult::Found(Box::new(seeded_run));
                 }
             }
-            last = Some(seeded.scenario);
-            done += 1;
+            last = Some(seeded_run.scenario);
+            completed += 1;
             progress.increment();
-            if interrupt::is_requested() && done < all {
+            if interrupt::is_requested() && completed < total {
                 progress.finish();
-                out.eprintln(format_args!("interrupted: {done} of {all} runs were done"));
+                out.eprintln(format_args!(
+                    "interrupted: {completed} of {total} runs were done"
+                ));
                 return SeedSearchResult::Finished(Exit::Interrupted);
             }
         }
-        let (word, style) = match inconclusive.is_empty() {
+        let (label, style) = match inconclusive.is_empty() {
             true => ("PASS", Style::Success),
             false => ("INCONCLUSIVE", Style::Warning),
         };
         if !inconclusive.is_empty() {
             exit = Exit::Inconclusive;
         }
-        let (word, told) = (out.style(style, word), summary(passed, &inconclusive));
+        let (label, summary_text) = (out.style(style, label), summary(passed, &inconclusive));
         let identical_note = match fingerprints.len() == 1 && seeds.count() > 1 {
             true => ", but the runs are identical because nothing in them depends on the seed",
             false => "",
         };
-        progress.suspend(|| out.print(format_args!("{word}   {name}   {told}{identical_note}\n")));
+        progress.suspend(|| {
+            out.print(format_args!(
+                "{label}   {name}   {summary_text}{identical_note}\n"
+            ))
+        });
     }
     progress.finish();
     SeedSearchResult::Finished(exit)
 }
 
-/// Returns a text such as `99 seeds passed, 1 was inconclusive (7)`.
+/// Returns a summary such as `99 seeds passed, 1 was inconclusive (7)`.
 fn summary(passed: usize, inconclusive: &[u64]) -> String {
     const MAX_LISTED: usize = 3;
     let seeds = if passed == 1 { "seed" } else { "seeds" };
-    let told = format!("{passed} {seeds} passed");
+    let summary_text = format!("{passed} {seeds} passed");
     if inconclusive.is_empty() {
-        return told;
+        return summary_text;
     }
-    let were = if inconclusive.len() == 1 {
+    let verb = if inconclusive.len() == 1 {
         "was"
     } else {
         "were"
     };
-    let listed = inconclusive.iter().take(MAX_LISTED).map(u64::to_string);
-    let more = (inconclusive.len() > MAX_LISTED).then(|| "..".to_owned());
-    let listed: Vec<String> = listed.chain(more).collect();
+    let seed_list = inconclusive.iter().take(MAX_LISTED).map(u64::to_string);
+    let ellipsis = (inconclusive.len() > MAX_LISTED).then(|| "..".to_owned());
+    let seed_list: Vec<String> = seed_list.chain(ellipsis).collect();
     format!(
-        "{told}, {} {were} inconclusive ({})",
+        "{summary_text}, {} {verb} inconclusive ({})",
         inconclusive.len(),
-        listed.join(", ")
+        seed_list.join(", ")
     )
 }
 
@@ -203,15 +209,15 @@ mod tests {
             assert_eq!(seeds.iter().sum::<u64>(), 5050, "{text}");
             assert_eq!(seeds.count(), 100);
         }
-        let seeds: Seeds = "9,1,5-6".parse().expect("the list is valid");
+        let seeds: Seeds = "9,1,5-6".parse().expect("the list should parse");
         assert_eq!(seeds.iter().collect::<Vec<_>>(), [9, 1, 5, 6]);
         for text in ["", "0", "1..", "..9", "9..1", "1,,2", "a", "-3"] {
             assert!(text.parse::<Seeds>().is_err(), "{text}");
         }
-        let all: Seeds = format!("0..{}", u64::MAX)
+        let all_seeds: Seeds = format!("0..{}", u64::MAX)
             .parse()
-            .expect("the range is valid");
-        assert_eq!(all.count(), usize::MAX);
+            .expect("the range should parse");
+        assert_eq!(all_seeds.count(), usize::MAX);
     }
 
     #[test]

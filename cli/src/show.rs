@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::build_id::note_if_other_build;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::plan::quoted;
+use crate::plan::shell_quote;
 use crate::trace::classify_io_error;
 
 /// Arguments of `stormglass show`.
@@ -19,19 +19,22 @@ pub struct ShowArgs {
     /// A run directory, or `latest`
     #[arg(default_value = "latest")]
     pub run: String,
-    /// Directory of the run directories
-    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
-    pub out: PathBuf,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
 }
 
 /// Prints the report of a run without explanations.
 pub fn show(out: Console, args: &ShowArgs) -> Exit {
-    match report(out, args) {
+    match read_report(out, args) {
         Ok(report) => {
             let mut text = String::new();
-            for section in sections(&report) {
-                let is_finding = is_assertion_line(section[0]);
-                for line in section.iter().take(if is_finding { 1 } else { usize::MAX }) {
+            for section in split_sections(&report) {
+                let is_assertion = is_assertion_line(section[0]);
+                for line in section
+                    .iter()
+                    .take(if is_assertion { 1 } else { usize::MAX })
+                {
                     // Writing to a String cannot fail.
                     let _ = writeln!(text, "{line}");
                 }
@@ -47,33 +50,34 @@ pub fn show(out: Console, args: &ShowArgs) -> Exit {
 }
 
 /// Returns the full report of a run.
-pub fn report(out: Console, args: &ShowArgs) -> Result<String, (String, Exit)> {
-    let (report, path) = run_directory::read(&args.out, &args.run, run_directory::REPORT)
+pub fn read_report(out: Console, args: &ShowArgs) -> Result<String, (String, Exit)> {
+    let (report, path) = run_directory::read(&args.runs_dir, &args.run, run_directory::REPORT)
         .map_err(classify_io_error)?;
     note_if_other_build(out, &path);
-    // The run may no longer be `latest`.
-    let command = format!("explain {}#", quoted(&args.run));
+    // The saved report refers to the run as `latest`, which may now be another run. Substitute the name that the user
+    // gave.
+    let command = format!("explain {}#", shell_quote(&args.run));
     Ok(report.replace("explain latest#", &command))
 }
 
-/// Returns the parts of the report about violations that this event caused.
+/// Returns the sections of the report that describe violations caused by `event`.
 pub fn violations_at_event(args: &ShowArgs, event: u64) -> String {
-    let read = |name| run_directory::read(&args.out, &args.run, name).map(|(text, _)| text);
+    let read = |name| run_directory::read(&args.runs_dir, &args.run, name).map(|(text, _)| text);
     let (Ok(report), Ok(result)) = (read(run_directory::REPORT), read(run_directory::RESULT))
     else {
         return String::new();
     };
     let result: Value = serde_json::from_str(&result).unwrap_or_default();
     let assertions = result["properties"].as_array().into_iter().flatten();
-    let parts = sections(&report)
+    let parts = split_sections(&report)
         .into_iter()
         .filter(|section| is_assertion_line(section[0]));
     let mut text = String::new();
     for (assertion, section) in assertions.zip(parts) {
         let detail = assertion["detail"].as_str().unwrap_or_default();
-        let names_event = detail.ends_with(&format!("event {event}"));
+        let mentions_event = detail.ends_with(&format!("(event {event})"));
         if assertion["violation"]["since_event"] == event
-            || assertion["violation"].is_object() && names_event
+            || assertion["violation"].is_object() && mentions_event
         {
             // Writing to a String cannot fail.
             let _ = writeln!(text, "\n{}", section.join("\n"));
@@ -86,28 +90,30 @@ pub fn violations_at_event(args: &ShowArgs, event: u64) -> String {
 pub struct ViolationEvents {
     /// The event that caused the violation or triggered the unmet obligation.
     pub event: u64,
-    /// The events that its explanation cites.
+    /// The events that the explanation of the violation cites.
     pub related: Vec<u64>,
 }
 
-/// Returns the violations that are tied to an event. Returns none for a bare trace.
-pub fn violations(root: &Path, run: &str) -> Vec<ViolationEvents> {
+/// Returns the violations that are tied to an event. The list is empty if `run` is a trace file without a run
+/// directory.
+pub fn read_violations(root: &Path, run: &str) -> Vec<ViolationEvents> {
     let read = run_directory::read(root, run, run_directory::RESULT).map(|(text, _)| text);
     let result: Value = serde_json::from_str(&read.unwrap_or_default()).unwrap_or_default();
     let assertions = result["properties"].as_array().into_iter().flatten();
-    let violated = |assertion: &Value| {
+    let violation_events = |assertion: &Value| {
         let violation = &assertion["violation"];
         let event = violation["since_event"].as_u64()?;
-        let reasons = violation["why"].as_array().into_iter().flatten();
+        let reasons = violation["explanation"].as_array().into_iter().flatten();
         let related = reasons.filter_map(|reason| reason["event"].as_u64());
         let related = related.collect();
         Some(ViolationEvents { event, related })
     };
-    assertions.filter_map(violated).collect()
+    assertions.filter_map(violation_events).collect()
 }
 
-/// Splits a report into parts: an assertion's result with its indented explanation, or any other line.
-fn sections(report: &str) -> Vec<Vec<&str>> {
+/// Splits a report into sections. An assertion's result and its indented explanation form one section, and every other
+/// line is a section by itself.
+fn split_sections(report: &str) -> Vec<Vec<&str>> {
     let mut parts: Vec<Vec<&str>> = Vec::new();
     for line in report.lines() {
         match parts.last_mut() {
@@ -134,7 +140,7 @@ mod tests {
     #[test]
     fn explanation_lines_stay_with_their_assertion() {
         let report = "name\n\n  ✘ a   violated\n        node 1\n        why  x\n  ✔ b\n\nFAIL\n            real\n";
-        let lengths: Vec<_> = sections(report).iter().map(Vec::len).collect();
+        let lengths: Vec<_> = split_sections(report).iter().map(Vec::len).collect();
         assert_eq!(lengths, [1, 1, 3, 1, 1, 1, 1]);
     }
 }

@@ -16,7 +16,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
-use crate::plan::{self, PlannedRun, quoted};
+use crate::plan::{self, PlannedRun, shell_quote};
 use crate::progress::Progress;
 use crate::run::{RunArgs, run_all};
 use crate::run_report::NONDETERMINISM_CAUSES;
@@ -33,20 +33,20 @@ pub struct ShrinkArgs {
     pub run: String,
     /// Directory for the minimized scenario [default: the current directory]
     #[arg(short = 'o', long = "output", value_name = "DIR")]
-    pub out: Option<PathBuf>,
-    /// Directory of the run directories
-    #[arg(long, value_name = "DIR", default_value = "runs")]
+    pub output_dir: Option<PathBuf>,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
 }
 
-/// Minimizes a run with a violation, even an expected one.
+/// Minimizes a run that has a violation, even if the scenario expects that violation.
 pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
     if args.run.ends_with(".ron") {
-        let (program, file) = (plan::program(), quoted(&args.run));
+        let (program, file) = (plan::program_name(), shell_quote(&args.run));
         out.eprintln(format_args!("error: {file} is a scenario, not a run; use `{program} run {file}` and then `{program} shrink`"));
         return Exit::Usage;
     }
-    interrupt::listen(false);
+    interrupt::install_handler(false);
     let runs = args.runs.as_path();
     let (text, path) = match run_directory::read(runs, &args.run, run_directory::RESOLVED)
         .map_err(classify_io_error)
@@ -82,7 +82,7 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
         ));
         return Exit::Nondeterminism;
     }
-    let failures = Failure::all(&outcome);
+    let failures = Failure::from_run(&outcome);
     let Some(failure) = failures.first() else {
         let verdict = match outcome.verdict {
             Verdict::Pass => "all assertions held",
@@ -99,16 +99,16 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
         registry: registry.entries(),
     };
     let mut dir = failures_dir("", &scenario.name);
-    if let Some(out) = &args.out {
+    if let Some(out) = &args.output_dir {
         dir = out.join(dir);
     }
     let message = format!("shrinking {}", failure.property);
-    let shrunk = minimize(loader, &[(scenario, failure)], 1, out, &message);
-    let Some(shrunk) = shrunk else {
+    let minimized = minimize(loader, &[(scenario, failure)], 1, out, &message);
+    let Some(minimized) = minimized else {
         return Exit::Internal;
     };
-    out.note(format_args!("{} runs", shrunk.runs));
-    let exit = save_and_run(out, loader, &dir, &shrunk, &RunArgs::with_runs_dir(runs));
+    out.note(format_args!("{} runs", minimized.runs));
+    let exit = save_and_run(out, loader, &dir, &minimized, &RunArgs::with_runs_dir(runs));
     match interrupt::is_requested() {
         true => Exit::Interrupted,
         false => exit,
@@ -130,15 +130,16 @@ pub fn minimize(
         }
     };
     with_progress(&|progress| progress.set_message(message));
-    let shrunk = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
+    let minimized = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
         with_progress(&Progress::increment);
         interrupt::poll()
     });
     with_progress(&|progress| progress.finish());
-    shrunk
+    minimized
 }
 
-/// Returns the directory for a scenario's failures: next to its file, or in the current directory.
+/// Returns the directory for the failures of the scenario `name`. The directory is next to `file` if that file exists,
+/// and in the current directory otherwise.
 pub fn failures_dir(file: &str, name: &str) -> PathBuf {
     let path = Path::new(file);
     let name = name.replace('/', "-");
@@ -149,44 +150,51 @@ pub fn failures_dir(file: &str, name: &str) -> PathBuf {
     }
 }
 
-/// Saves a minimized scenario, runs it and prints its report. It becomes the latest run.
+/// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`.
 pub fn save_and_run(
     out: Console,
     loader: ScenarioLoader<'_>,
     dir: &Path,
-    shrunk: &MinimizedScenario,
+    minimized: &MinimizedScenario,
     args: &RunArgs,
 ) -> Exit {
-    let words = file_name(&shrunk.failure.property);
-    // Keep the files of earlier searches.
+    let words = failure_file_stem(&minimized.failure.property);
+    // Add a number to the name if necessary, so that files from earlier searches are not overwritten.
     let names = (1..).map(|number| match number {
         1 => format!("{words}.ron"),
         _ => format!("{words}-{number}.ron"),
     });
-    let created = fs::create_dir_all(dir).map_err(|error| run_directory::at(dir, &error));
-    let text = shrunk.text_in(dir);
+    let create_result =
+        fs::create_dir_all(dir).map_err(|error| run_directory::error_with_path(dir, &error));
+    let text = minimized.text_in(dir);
     let is_free = |path: &PathBuf| {
-        !path.exists() || fs::read_to_string(path).is_ok_and(|other| other.lines().eq(text.lines()))
+        !path.exists()
+            || fs::read_to_string(path).is_ok_and(|existing| existing.lines().eq(text.lines()))
     };
     let mut paths = names.map(|name| dir.join(name));
     let path = paths.find(is_free).unwrap_or_else(|| dir.to_owned());
-    let shown = path.display().to_string();
+    let path_text = path.display().to_string();
     out.print(format_args!("{text}\n"));
-    let written = created.and_then(|()| run_directory::put(&path, text.as_bytes()));
+    let write_result =
+        create_result.and_then(|()| run_directory::write_atomically(&path, text.as_bytes()));
     let mut sources = loader.sources.clone();
     let registry = loader.registry;
     let mut exit = Exit::Success;
-    if let Some(mut planned) = PlannedRun::from_text(&mut sources, &shown, text, registry) {
-        planned.reproduce_command = Some(format!("{} run {}", plan::program(), quoted(&shown)));
-        let ran = run_all(out, args, &sources, &[planned]);
-        // The run is expected to fail.
-        if matches!(ran, Exit::Io | Exit::Nondeterminism) {
-            exit = ran;
+    if let Some(mut planned) = PlannedRun::from_text(&mut sources, &path_text, text, registry) {
+        planned.reproduce_command = Some(format!(
+            "{} run {}",
+            plan::program_name(),
+            shell_quote(&path_text)
+        ));
+        let run_exit = run_all(out, args, &sources, &[planned]);
+        // A minimized scenario is expected to fail, so only I/O errors and nondeterminism affect the exit status.
+        if matches!(run_exit, Exit::Io | Exit::Nondeterminism) {
+            exit = run_exit;
         }
     }
-    match written {
+    match write_result {
         Ok(()) => {
-            out.print(format_args!("minimized  {shown}\n"));
+            out.print(format_args!("minimized  {path_text}\n"));
             exit
         }
         Err(error) => {
@@ -197,7 +205,7 @@ pub fn save_and_run(
 }
 
 /// Converts an assertion to a file name, such as `p99-commit-latency-200ms`.
-fn file_name(assertion: &str) -> String {
+fn failure_file_stem(assertion: &str) -> String {
     let words = assertion.split(|c: char| !c.is_ascii_alphanumeric());
     let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
     words.join("-")
@@ -216,9 +224,12 @@ mod tests {
     #[test]
     fn file_name_is_derived_from_assertion() {
         assert_eq!(
-            file_name("p99(commit_latency) <= 200ms"),
+            failure_file_stem("p99(commit_latency) <= 200ms"),
             "p99-commit-latency-200ms"
         );
-        assert_eq!(file_name("at_most_once_effect"), "at-most-once-effect");
+        assert_eq!(
+            failure_file_stem("at_most_once_effect"),
+            "at-most-once-effect"
+        );
     }
 }

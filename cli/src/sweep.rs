@@ -7,11 +7,12 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use clap::Args;
-use scenarios::format::{Diagnostic, Overrides, Severity, Sources, human, read};
+use scenarios::format::{Diagnostic, Overrides, Severity, Sources, read, render_diagnostic};
 use scenarios::registry::Registry;
 use scenarios::run_directory;
 use scenarios::sweep::{
-    self, Builds, CompletedRuns, MergedSweep, Plan, RunRow, Shard, ShardFile, SweepAssertionResult,
+    self, BuildSelection, CompletedRuns, MergedSweep, Plan, RunRow, Shard, ShardFile,
+    SweepAssertionResult,
 };
 
 use crate::args::{OverrideArgs, parse_integer, parse_positive};
@@ -28,10 +29,15 @@ use crate::sweep_table;
 /// Arguments of `stormglass sweep`.
 #[derive(Clone, Debug, Default, Args)]
 #[command(after_help = "\
-An axis is a list (`-s n=4,8,16`), a list that a range continues (`-s n=4,8,16..=1024`), a range
-(`-s k=0..=7`), a generator (`-s 'loss=Lin(0.0, 0.2, 5)'`, `-s 'n=Log(1, 1000, 7)'`), or names (`-s mode=ring,star`).
-It replaces the scenario's axis of the same name. A parameter that -p sets is not varied.
+An axis has one of these forms:
+  -s n=4,8,16                  a list of numbers
+  -s mode=ring,star            a list of names
+  -s k=0..=7                   a range
+  -s n=4,8,16..=1024           a progression with an upper limit (this one keeps doubling)
+  -s 'loss=Lin(0.0, 0.2, 5)'   evenly spaced values
+  -s 'n=Log(1, 1000, 7)'       logarithmically spaced values
 
+An axis replaces the scenario's axis of the same name. Parameters set with `-p` stay fixed.
 Sweeps are resumable: repeating the command reuses the completed runs, unless they came from another build.")]
 pub struct SweepArgs {
     /// A scenario file, or `-` for standard input
@@ -43,7 +49,8 @@ pub struct SweepArgs {
     /// Number of runs per point, or a range of seeds such as `100..=119`
     #[arg(long, value_name = "K")]
     pub seeds: Option<String>,
-    /// Plot messages against the first axis, with the theoretical curve and a fit, to a `.svg` or `.png` file
+    /// Plot the message count against the first axis, with the theoretical curve and a fit. FILE must be `.svg` or
+    /// `.png`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["list", "run", "only", "shard", "json"])]
     pub plot: Option<PathBuf>,
     /// Overwrite a file that Stormglass did not create
@@ -54,17 +61,17 @@ pub struct SweepArgs {
     pub measure: Vec<String>,
     /// Overrides
     #[command(flatten)]
-    pub overriding: OverrideArgs,
+    pub overrides: OverrideArgs,
     /// Number of parallel jobs [default: number of CPUs]
     #[arg(short, long, value_name = "N", value_parser = parse_positive)]
     pub jobs: Option<usize>,
-    /// List the ids and parameters of all runs without running them
+    /// List the id and parameters of each run without executing any
     #[arg(long, conflicts_with_all = ["run", "json"])]
     pub list: bool,
-    /// Run only the run with this id
+    /// Execute only the run with this id
     #[arg(long, value_name = "ID", conflicts_with = "only")]
     pub run: Option<String>,
-    /// Run only the ids at the start of each line of this file (`-` for standard input)
+    /// Execute only the runs listed in this file (`-` for standard input). Each line starts with a run id.
     #[arg(long, value_name = "FILE")]
     pub only: Option<PathBuf>,
     /// Run one shard: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine or MPI
@@ -76,9 +83,9 @@ pub struct SweepArgs {
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
-    /// Directory of the run directories
-    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
-    pub out: PathBuf,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
     /// Succeed if there is nothing to run
     #[arg(long)]
     pub allow_empty: bool,
@@ -86,8 +93,8 @@ pub struct SweepArgs {
 
 /// Runs a sweep or one of its shards.
 pub fn sweep(out: Console, registry: &Registry, args: &SweepArgs) -> Exit {
-    let done = Sweep::new(out, registry, args).and_then(|sweep| sweep.run());
-    done.unwrap_or_else(|exit| exit)
+    let result = Sweep::new(out, registry, args).and_then(|sweep| sweep.run());
+    result.unwrap_or_else(|exit| exit)
 }
 
 /// A sweep whose runs are all complete and saved.
@@ -97,13 +104,13 @@ pub struct CompletedSweep {
     /// One row per run.
     pub rows: Vec<RunRow>,
     /// Description of the assertions that failed in some runs.
-    pub unmet: String,
+    pub unmet_assertions: String,
     /// Results of the sweep-level assertions.
     pub assertions: Vec<SweepAssertionResult>,
 }
 
-/// Completes a sweep that varies only `axis`. Prints only errors.
-pub fn complete(
+/// Runs a sweep to completion without printing its results. Fails if the sweep varies a parameter other than `axis`.
+pub fn run_to_completion(
     out: Console,
     registry: &Registry,
     args: &SweepArgs,
@@ -119,7 +126,7 @@ pub fn complete(
         );
         return Err(usage_error(out, &error));
     }
-    sweep.complete()
+    sweep.run_to_completion()
 }
 
 struct Sweep<'a> {
@@ -135,15 +142,15 @@ struct Sweep<'a> {
 impl<'a> Sweep<'a> {
     /// Reads the file and plans the runs.
     fn new(out: Console, registry: &'a Registry, args: &'a SweepArgs) -> Result<Sweep<'a>, Exit> {
-        let shard =
-            shard(args.shard.as_deref(), args.shards).map_err(|error| usage_error(out, &error))?;
+        let shard = resolve_shard(args.shard.as_deref(), args.shards)
+            .map_err(|error| usage_error(out, &error))?;
         check_set_and_varied(args).map_err(|error| usage_error(out, &error))?;
         let text = files::read_scenario(registry, &args.file).map_err(|failure| match failure {
-            ReadError::Content(error) => usage_error(out, &error),
-            ReadError::System(error) => io_error(out, &error),
+            ReadError::InvalidContent(error) => usage_error(out, &error),
+            ReadError::Io(error) => io_error(out, &error),
         })?;
         let mut sources = files::library_sources(registry);
-        let mut overrides = plan::overrides(&mut sources, &args.overriding);
+        let mut overrides = plan::register_overrides(&mut sources, &args.overrides);
         let file = sources.add(args.file.display().to_string(), text);
         let axes = args
             .sweep
@@ -159,11 +166,11 @@ impl<'a> Sweep<'a> {
         overrides.measures = measures
             .map(|name| sources.add("metric", name.as_str()))
             .collect();
-        let mut variants = vec![args.overriding.variant.clone()];
-        if args.overriding.all_variants {
-            let reading = read(&sources, file, &Overrides::default(), registry.entries());
+        let mut variants = vec![args.overrides.variant.clone()];
+        if args.overrides.all_variants {
+            let read_result = read(&sources, file, &Overrides::default(), registry.entries());
             variants.extend(
-                reading
+                read_result
                     .variants
                     .into_iter()
                     .map(|variant| Some(variant.name)),
@@ -180,7 +187,7 @@ impl<'a> Sweep<'a> {
             for diagnostic in diagnostics {
                 out.eprintln(format_args!(
                     "{}\n",
-                    human(&sources, diagnostic, diagnostic_style(out))
+                    render_diagnostic(&sources, diagnostic, diagnostic_style(out))
                 ));
             }
         };
@@ -199,7 +206,7 @@ impl<'a> Sweep<'a> {
             }
         };
         report(&plan.warnings);
-        let dir = args.out.join(sweep::folder(&plan.description));
+        let dir = args.runs_dir.join(sweep::directory(&plan.description));
         Ok(Sweep {
             out,
             registry,
@@ -211,51 +218,56 @@ impl<'a> Sweep<'a> {
         })
     }
 
-    /// Executes the selected runs that have no result yet. Returns all rows and the number of reused ones.
+    /// Executes the selected runs that have no result yet. Returns all results and the number of reused runs.
     fn run_missing(&self, selected_indices: &[usize]) -> Result<(MergedSweep, usize), Exit> {
-        let (mut shard_file, done) = self.open_shard_file(selected_indices)?;
+        let (mut shard_file, completed) = self.open_shard_file(selected_indices)?;
         let id = |index: &usize| &self.plan.runs[*index].id;
-        let missing = |index: &usize| !done.current_build.contains(id(index));
-        let todo: Vec<usize> = selected_indices.iter().copied().filter(missing).collect();
-        let outdated = todo
+        let is_missing = |index: &usize| !completed.current_build.contains(id(index));
+        let pending_indices: Vec<usize> = selected_indices
             .iter()
-            .filter(|index| done.other_builds.contains(id(index)));
+            .copied()
+            .filter(is_missing)
+            .collect();
+        let outdated = pending_indices
+            .iter()
+            .filter(|index| completed.other_builds.contains(id(index)));
         match outdated.count() {
             0 => (),
             1 => self.out.note("note: repeating 1 run from another build"),
-            many => self.out.note(format_args!(
-                "note: repeating {many} runs from another build"
+            count => self.out.note(format_args!(
+                "note: repeating {count} runs from another build"
             )),
         }
-        let rows = self.execute(&mut shard_file, &todo)?;
+        let rows = self.execute(&mut shard_file, &pending_indices)?;
         if interrupt::is_requested() {
             return Err(Exit::Interrupted);
         }
-        // Parsing a row again takes as long as a short run.
+        // If this process has just executed every run, use the rows in memory instead of reading the shard files.
+        // Parsing a row takes as long as a short run.
         let merged = match rows.len() == self.plan.runs.len() {
             true => MergedSweep {
                 description: self.plan.description.clone(),
                 builds: vec![build_id(self.out).to_owned()],
                 rows,
                 missing: Vec::new(),
-                excluded: done.other_builds,
+                excluded: completed.other_builds,
             },
-            false => self.merged()?,
+            false => self.merge_shards()?,
         };
-        Ok((merged, selected_indices.len() - todo.len()))
+        Ok((merged, selected_indices.len() - pending_indices.len()))
     }
 
     /// Completes the whole sweep and returns all rows.
-    fn complete(&self) -> Result<CompletedSweep, Exit> {
+    fn run_to_completion(&self) -> Result<CompletedSweep, Exit> {
         let (merged, _) = self.run_missing(&self.selected_indices()?)?;
-        let finished = sweep::finish(&self.dir, &merged)
-            .and_then(|finished| {
-                run_directory::point_latest(&self.args.out, &self.dir).map(|()| finished)
+        let results = sweep::write_results(&self.dir, &merged)
+            .and_then(|results| {
+                run_directory::update_latest(&self.args.runs_dir, &self.dir).map(|()| results)
             })
             .map_err(|error| io_error(self.out, &error.to_string()))?;
         self.save_examples(&merged.rows);
         let reproduce_command = |row: &RunRow| self.reproduce_command(row);
-        let unmet = sweep_table::unmet(
+        let unmet_assertions = sweep_table::format_unmet_assertions(
             &merged.description,
             &merged.rows,
             self.out,
@@ -264,8 +276,8 @@ impl<'a> Sweep<'a> {
         Ok(CompletedSweep {
             dir: self.dir.clone(),
             rows: merged.rows,
-            unmet,
-            assertions: finished.assertions,
+            unmet_assertions,
+            assertions: results.assertions,
         })
     }
 
@@ -283,7 +295,7 @@ impl<'a> Sweep<'a> {
         self.check_unique_ids()?;
         let selected_indices = self.selected_indices()?;
         if self.args.list {
-            self.list(&selected_indices);
+            self.list_runs(&selected_indices);
             return Ok(Exit::Success);
         }
         if selected_indices.is_empty() {
@@ -307,8 +319,8 @@ impl<'a> Sweep<'a> {
             (None, Some(file)) => {
                 let text =
                     files::read_scenario(self.registry, file).map_err(|failure| match failure {
-                        ReadError::Content(error) => usage_error(self.out, &error),
-                        ReadError::System(error) => io_error(self.out, &error),
+                        ReadError::InvalidContent(error) => usage_error(self.out, &error),
+                        ReadError::Io(error) => io_error(self.out, &error),
                     })?;
                 let ids = text
                     .lines()
@@ -319,8 +331,8 @@ impl<'a> Sweep<'a> {
         };
         let runs = &self.plan.runs;
         if let Some(selected) = &selected {
-            let unknown = |id: &&String| !runs.iter().any(|run| run.id == **id);
-            if let Some(id) = selected.iter().find(unknown) {
+            let is_unknown = |id: &&String| !runs.iter().any(|run| run.id == **id);
+            if let Some(id) = selected.iter().find(is_unknown) {
                 let error = format!("this sweep has no run {id} (use `--list` to list the runs)");
                 return Err(usage_error(self.out, &error));
             }
@@ -337,56 +349,62 @@ impl<'a> Sweep<'a> {
     }
 
     /// Returns whether this process runs the whole sweep.
-    fn is_whole(&self) -> bool {
+    fn is_whole_sweep(&self) -> bool {
         self.shard == Shard::default() && self.args.run.is_none() && self.args.only.is_none()
     }
 
-    /// Opens this process's shard file, and returns its earlier results.
+    /// Opens this process's shard file. Also returns the runs that have already been completed.
     fn open_shard_file(
         &self,
         selected_indices: &[usize],
     ) -> Result<(ShardFile, CompletedRuns), Exit> {
         let Shard { index, count } = self.shard;
         let name = if self.args.run.is_some() || self.args.only.is_some() {
-            // The same selection resumes the same file.
+            // The file name is derived from the selected runs, so repeating the command resumes the same file.
             let first = &self.plan.runs[selected_indices[0]].id;
             let last = &self.plan.runs[selected_indices[selected_indices.len() - 1]].id;
             format!("part-only-{first}-{last}-{}.jsonl", selected_indices.len())
         } else {
             format!("part-{index}-of-{count}.jsonl")
         };
-        let refuse = |conflict| report_conflict(self.out, conflict);
+        let on_conflict = |conflict| report_conflict(self.out, conflict);
         let path = self.dir.join(name);
-        let (shard_file, mut done) =
-            ShardFile::open(&path, &self.plan, build_id(self.out)).map_err(refuse)?;
+        let (shard_file, mut completed) =
+            ShardFile::open(&path, &self.plan, build_id(self.out)).map_err(on_conflict)?;
         if count == 1 {
-            let merged = self.merged()?;
-            done.current_build
+            let merged = self.merge_shards()?;
+            completed
+                .current_build
                 .extend(merged.rows.iter().map(RunRow::id));
-            done.other_builds.extend(merged.excluded);
+            completed.other_builds.extend(merged.excluded);
         }
-        Ok((shard_file, done))
+        Ok((shard_file, completed))
     }
 
     /// Merges this build's results from all shard files in the directory.
-    fn merged(&self) -> Result<MergedSweep, Exit> {
-        let parts = read_shard_files(&self.dir).map_err(|error| io_error(self.out, &error))?;
-        let merged = sweep::merge(&parts, Builds::Only(build_id(self.out)))
+    fn merge_shards(&self) -> Result<MergedSweep, Exit> {
+        let shards = read_shard_files(&self.dir).map_err(|error| io_error(self.out, &error))?;
+        let merged = sweep::merge(&shards, BuildSelection::Only(build_id(self.out)))
             .map_err(|conflict| report_conflict(self.out, conflict))?;
         merged.ok_or_else(|| io_error(self.out, "the shard files of the sweep have disappeared"))
     }
 
-    fn execute(&self, shard_file: &mut ShardFile, todo: &[usize]) -> Result<Vec<RunRow>, Exit> {
-        interrupt::listen(false);
+    fn execute(
+        &self,
+        shard_file: &mut ShardFile,
+        pending_indices: &[usize],
+    ) -> Result<Vec<RunRow>, Exit> {
+        interrupt::install_handler(false);
         let jobs = self.args.jobs.unwrap_or_else(|| {
             std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
         });
-        let mut progress = Progress::new(todo.len(), self.args.json || self.out.is_quiet());
-        let (mut violations, mut rows) = (0, Vec::new());
+        let mut progress =
+            Progress::new(pending_indices.len(), self.args.json || self.out.is_quiet());
+        let (mut failed_runs, mut rows) = (0, Vec::new());
         let mut failure = None;
         let mut on_row = |row: RunRow| {
-            violations += usize::from(row.get("verdict").as_deref() != Some("pass"));
-            progress.set_message(&format!("{violations} not passed"));
+            failed_runs += usize::from(row.get("verdict").as_deref() != Some("pass"));
+            progress.set_message(&format!("{failed_runs} not passed"));
             progress.increment();
             if let Err(conflict) = shard_file.append(&row) {
                 failure = Some(conflict);
@@ -398,38 +416,38 @@ impl<'a> Sweep<'a> {
             }
             ControlFlow::Continue(())
         };
-        let executed = sweep::execute(
+        let result = sweep::execute(
             &self.sources,
             &self.plan,
             self.registry.entries(),
-            todo,
+            pending_indices,
             jobs,
             &mut on_row,
         );
         progress.finish();
-        let synced = shard_file.sync();
-        executed.map_err(|error| {
+        let sync_result = shard_file.sync();
+        result.map_err(|error| {
             self.out.eprintln(error);
             Exit::Usage
         })?;
-        if let Some(conflict) = failure.or(synced.err()) {
+        if let Some(conflict) = failure.or(sync_result.err()) {
             return Err(report_conflict(self.out, conflict));
         }
         if interrupt::is_requested() {
             self.out.eprintln(format_args!(
                 "interrupted: {} of {} runs were done; repeat the command to resume",
                 rows.len(),
-                todo.len()
+                pending_indices.len()
             ));
         }
         Ok(rows)
     }
 
-    /// Saves example runs for reports. The sweep is complete without them.
+    /// Saves example runs for reports. An error only prints a note, because the sweep is complete without the examples.
     fn save_examples(&self, rows: &[RunRow]) {
         let registry = self.registry.entries();
-        let kept = sweep::save_examples(&self.dir, &self.sources, &self.plan, registry, rows);
-        if let Err(error) = kept {
+        let result = sweep::save_examples(&self.dir, &self.sources, &self.plan, registry, rows);
+        if let Err(error) = result {
             self.out
                 .note(format_args!("note: cannot save the example runs: {error}"));
         }
@@ -441,14 +459,18 @@ impl<'a> Sweep<'a> {
             return String::new();
         };
         let variant = &self.plan.description.variants[run.variant];
-        let [params, sets] = self.plan.values(run);
-        let mut overriding = self.args.overriding.clone();
-        overriding.params.extend(params);
-        overriding.set.extend(sets);
+        let [params, sets] = self.plan.assignments(run);
+        let mut override_args = self.args.overrides.clone();
+        override_args.params.extend(params);
+        override_args.set.extend(sets);
         let variant = (!variant.is_empty()).then_some(variant.as_str());
         let file = self.args.file.display().to_string();
-        let arguments = plan::arguments_for(&file, variant, run.seed, &overriding);
-        format!("{} run {}", plan::program(), plan::shell_join(&arguments))
+        let arguments = plan::reproduce_arguments_for(&file, variant, run.seed, &override_args);
+        format!(
+            "{} run {}",
+            plan::program_name(),
+            plan::shell_join(&arguments)
+        )
     }
 }
 
@@ -456,8 +478,8 @@ impl<'a> Sweep<'a> {
 fn check_set_and_varied(args: &SweepArgs) -> Result<(), String> {
     let name = |text: &str| text.split('=').next().unwrap_or_default().trim().to_owned();
     let varied: Vec<String> = args.sweep.iter().map(|axis| name(axis)).collect();
-    let both = args.overriding.params.iter().map(|param| name(param));
-    match both.into_iter().find(|name| varied.contains(name)) {
+    let set_params = args.overrides.params.iter().map(|param| name(param));
+    match set_params.into_iter().find(|name| varied.contains(name)) {
         Some(name) => Err(format!(
             "`{name}` is both set by -p and varied by -s; use only one"
         )),
@@ -465,11 +487,11 @@ fn check_set_and_varied(args: &SweepArgs) -> Result<(), String> {
     }
 }
 
-pub fn shard(shard: Option<&str>, shards: Option<u32>) -> Result<Shard, String> {
+pub fn resolve_shard(shard: Option<&str>, shards: Option<u32>) -> Result<Shard, String> {
     let environment = |name: &str| std::env::var(name).ok();
     match shard {
         None => Ok(Shard::default()),
-        Some("auto") => Shard::auto(&environment, shards),
+        Some("auto") => Shard::detect(&environment, shards),
         Some(text) => {
             let shard: Shard = text.parse()?;
             match shards {

@@ -4,15 +4,15 @@ use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use scenarios::format::{SweepAssertion, SweepMetric};
 use scenarios::sweep::{
     RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict, UnmetAssertion,
-    VerdictCounts, column, points,
+    VerdictCounts, column_name, group_by_point,
 };
 use stats::Mean;
 
 use crate::console::{Console, Style};
 use crate::exit::Exit;
 
-/// A function that counts the runs of a point with some verdict.
-type Count = fn(&VerdictCounts) -> usize;
+/// A function that selects the count of one verdict.
+type CountSelector = fn(&VerdictCounts) -> usize;
 
 /// Maximum number of rows.
 const MAX_POINTS: usize = 60;
@@ -23,9 +23,9 @@ const MAX_FAILED_POINTS: usize = 5;
 const MAX_SEEDS: usize = 3;
 
 /// Formats one row per point.
-pub fn table(description: &SweepDescription, rows: &[RunRow], out: Console) -> String {
-    let points = points(rows);
-    let variants = description.variants.len() > 1;
+pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Console) -> String {
+    let points = group_by_point(rows);
+    let has_variants = description.variants.len() > 1;
     let has_theory = |metric: &str| {
         let column = format!("theory_{metric}");
         points
@@ -33,10 +33,10 @@ pub fn table(description: &SweepDescription, rows: &[RunRow], out: Console) -> S
             .any(|point| !point.numbers(&column).is_empty())
     };
     let theory = has_theory("messages");
-    let metrics: Vec<(SweepMetric, bool)> = metrics(description)
+    let metrics: Vec<(SweepMetric, bool)> = extra_metrics(description)
         .into_iter()
         .map(|metric| {
-            let has_theory = has_theory(&column(&metric));
+            let has_theory = has_theory(&column_name(&metric));
             (metric, has_theory)
         })
         .collect();
@@ -44,7 +44,7 @@ pub fn table(description: &SweepDescription, rows: &[RunRow], out: Console) -> S
     table.load_style(presets::NOTHING);
     table.set_content_arrangement(ContentArrangement::Disabled);
     let mut header: Vec<String> = Vec::new();
-    if variants {
+    if has_variants {
         header.push("variant".to_owned());
     }
     header.extend(description.axes.iter().map(|axis| axis.name.clone()));
@@ -53,28 +53,34 @@ pub fn table(description: &SweepDescription, rows: &[RunRow], out: Console) -> S
         header.push("theory".to_owned());
     }
     for (metric, has_theory) in &metrics {
-        header.push(column(metric).replace("_ns", ""));
-        header.extend(has_theory.then(|| format!("theory {}", column(metric))));
+        header.push(column_name(metric).replace("_ns", ""));
+        header.extend(has_theory.then(|| format!("theory {}", column_name(metric))));
     }
     header.push("passed".to_owned());
     // Verdict columns are omitted if all runs passed.
-    let tallies: Vec<VerdictCounts> = points.iter().map(SweepPoint::tally).collect();
-    let any = |count: Count| tallies.iter().any(|tally| count(tally) > 0);
-    let others: [(&str, Count); 2] = [
+    let tallies: Vec<VerdictCounts> = points.iter().map(SweepPoint::verdict_counts).collect();
+    let is_nonzero = |count: CountSelector| tallies.iter().any(|tally| count(tally) > 0);
+    let verdict_columns: [(&str, CountSelector); 2] = [
         ("failed", |tally| tally.failed),
         ("inconclusive", |tally| tally.inconclusive),
     ];
-    let others = others.into_iter().filter(|(_, count)| any(*count));
-    let others: Vec<_> = others.collect();
-    header.extend(others.iter().map(|(name, _)| (*name).to_owned()));
+    let verdict_columns = verdict_columns
+        .into_iter()
+        .filter(|(_, count)| is_nonzero(*count));
+    let verdict_columns: Vec<_> = verdict_columns.collect();
+    header.extend(verdict_columns.iter().map(|(name, _)| (*name).to_owned()));
     table.set_header(&header);
     for (point, tally) in points.iter().zip(&tallies).take(MAX_POINTS) {
-        let mut cells = point_cells(description, point, variants, theory, &metrics);
+        let mut cells = point_cells(description, point, has_variants, theory, &metrics);
         cells.push(format!("{}/{}", tally.passed, point.rows.len()));
-        cells.extend(others.iter().map(|(_, count)| count(tally).to_string()));
+        cells.extend(
+            verdict_columns
+                .iter()
+                .map(|(_, count)| count(tally).to_string()),
+        );
         table.add_row(cells);
     }
-    for column in table.column_iter_mut().skip(usize::from(variants)) {
+    for column in table.column_iter_mut().skip(usize::from(has_variants)) {
         column.set_cell_alignment(CellAlignment::Right);
     }
     let mut text: String = table
@@ -94,12 +100,12 @@ pub fn table(description: &SweepDescription, rows: &[RunRow], out: Console) -> S
 fn point_cells(
     description: &SweepDescription,
     point: &SweepPoint<'_>,
-    variants: bool,
+    has_variants: bool,
     theory: bool,
     metrics: &[(SweepMetric, bool)],
 ) -> Vec<String> {
     let mut cells = Vec::new();
-    if variants {
+    if has_variants {
         let variant = point.variant();
         cells.push(if variant.is_empty() {
             "-".to_owned()
@@ -116,64 +122,67 @@ fn point_cells(
     }
     cells.push(point.rows.len().to_string());
     let messages = point.numbers("messages");
-    let mean = Mean::of(&messages);
-    cells.push(number(mean.map(|mean| mean.value), 1.0));
-    cells.push(interval(mean));
+    let mean = Mean::from_samples(&messages);
+    cells.push(format_number(mean.map(|mean| mean.value), 1.0));
+    cells.push(format_interval(mean));
     if theory {
         let theory = point.numbers("theory_messages");
-        cells.push(number(theory.first().copied(), 1.0));
+        cells.push(format_number(theory.first().copied(), 1.0));
     }
     for (metric, has_theory) in metrics {
-        let column = column(metric);
+        let column = column_name(metric);
         let numbers = point.numbers(&column);
         let is_time = column.contains("_ns");
-        let mean = Mean::of(&numbers).map(|mean| mean.value);
-        let mut text = number(mean, if is_time { 1e6 } else { 1.0 });
+        let mean = Mean::from_samples(&numbers).map(|mean| mean.value);
+        let mut text = format_number(mean, if is_time { 1e6 } else { 1.0 });
         if is_time && text != "-" {
             text.push_str("ms");
         }
         cells.push(text);
         if *has_theory {
             let theory = point.numbers(&format!("theory_{column}"));
-            cells.push(number(theory.first().copied(), 1.0));
+            cells.push(format_number(theory.first().copied(), 1.0));
         }
     }
     cells
 }
 
-/// A point, its number of failing runs, and their first seeds.
+/// A point's name and the two parts of its [`seed_summary`].
 type PointSummary = (String, [String; 2]);
 
 /// Lists the failed assertions with their points and seeds. `reproduce` returns the command that reproduces a run.
-pub fn unmet(
+pub fn format_unmet_assertions(
     description: &SweepDescription,
     rows: &[RunRow],
     out: Console,
     reproduce: &dyn Fn(&RunRow) -> String,
 ) -> String {
-    let points = points(rows);
-    let mut all: Vec<(UnmetAssertion<'_>, Vec<PointSummary>)> = Vec::new();
+    let points = group_by_point(rows);
+    let mut unmet_assertions: Vec<(UnmetAssertion<'_>, Vec<PointSummary>)> = Vec::new();
     for point in &points {
         let variant = match description.variants.len() {
             1 => String::new(),
             _ => point.variant(),
         };
-        let at = [variant, point.name(description)].join(" ");
-        for unmet in point.unmet() {
-            let summaries = (at.trim().to_owned(), seed_summary(&unmet, point.rows.len()));
-            let same = |(known, _): &&mut (UnmetAssertion<'_>, _)| {
-                known.subject == unmet.subject && known.is_violation == unmet.is_violation
+        let point_name = [variant, point.name(description)].join(" ");
+        for unmet in point.unmet_assertions() {
+            let summaries = (
+                point_name.trim().to_owned(),
+                seed_summary(&unmet, point.rows.len()),
+            );
+            let is_same_assertion = |(existing, _): &&mut (UnmetAssertion<'_>, _)| {
+                existing.subject == unmet.subject && existing.is_violation == unmet.is_violation
             };
-            match all.iter_mut().find(same) {
-                Some((_, known)) => known.push(summaries),
-                None => all.push((unmet, vec![summaries])),
+            match unmet_assertions.iter_mut().find(is_same_assertion) {
+                Some((_, existing)) => existing.push(summaries),
+                None => unmet_assertions.push((unmet, vec![summaries])),
             }
         }
     }
-    all.sort_by_key(|(first, _)| !first.is_violation);
+    unmet_assertions.sort_by_key(|(first, _)| !first.is_violation);
     let mut text = String::new();
     let mut commands = Vec::new();
-    for (first, summaries) in &all {
+    for (first, summaries) in &unmet_assertions {
         let (sign, prefix) = match first.is_violation {
             true => (out.style(Style::Failure, "✘"), ""),
             false => (out.style(Style::Warning, "?"), "inconclusive in "),
@@ -182,18 +191,18 @@ pub fn unmet(
             text.push_str(&format!("  {sign} {}: {prefix}{runs}\n", first.subject));
         };
         let (_, [count, seeds]) = &summaries[0];
-        let everywhere = summaries.len() == points.len()
+        let is_same_at_all_points = summaries.len() == points.len()
             && summaries.iter().all(|(_, runs)| *runs == summaries[0].1);
-        if everywhere {
-            let each = if points.len() > 1 {
+        if is_same_at_all_points {
+            let suffix = if points.len() > 1 {
                 " at each point"
             } else {
                 ""
             };
-            push_line(format!("{count}{each}{seeds}"));
+            push_line(format!("{count}{suffix}{seeds}"));
         } else {
-            for (at, [count, seeds]) in summaries.iter().take(MAX_FAILED_POINTS) {
-                push_line(format!("{count} at {at}{seeds}"));
+            for (point_name, [count, seeds]) in summaries.iter().take(MAX_FAILED_POINTS) {
+                push_line(format!("{count} at {point_name}{seeds}"));
             }
             if let more @ 1.. = summaries.len().saturating_sub(MAX_FAILED_POINTS) {
                 push_line(format!("some seeds at {more} more points"));
@@ -211,42 +220,46 @@ pub fn unmet(
     text
 }
 
-/// Returns the two parts of a description, such as `16 of 20 seeds` and `, first 1, 2, 3`.
+/// Returns the count and the list of the failing seeds, such as `16 of 20 seeds` and `, first 1, 2, 3`.
 fn seed_summary(unmet: &UnmetAssertion<'_>, total: usize) -> [String; 2] {
     let seeds = unmet.rows.iter().filter_map(|row| row.get("seed"));
     let seeds: Vec<String> = seeds.take(MAX_SEEDS).collect();
     let count = unmet.rows.len();
-    let lead = if count > MAX_SEEDS { ", first" } else { ":" };
+    let prefix = if count > MAX_SEEDS { ", first" } else { ":" };
     let plural = if total == 1 { "" } else { "s" };
     [
         format!("{count} of {total} seed{plural}"),
-        format!("{lead} {}", seeds.join(", ")),
+        format!("{prefix} {}", seeds.join(", ")),
     ]
 }
 
 /// Returns the 95% confidence interval of the mean.
-pub fn interval(mean: Option<Mean>) -> String {
+pub fn format_interval(mean: Option<Mean>) -> String {
     match mean.and_then(|mean| mean.interval) {
-        Some((low, high)) => format!("[{}, {}]", number(Some(low), 1.0), number(Some(high), 1.0)),
+        Some((low, high)) => format!(
+            "[{}, {}]",
+            format_number(Some(low), 1.0),
+            format_number(Some(high), 1.0)
+        ),
         None => "-".to_owned(),
     }
 }
 
-/// Returns the metrics, other than messages, that assertions or theory refer to.
-fn metrics(description: &SweepDescription) -> Vec<SweepMetric> {
+/// Returns the metrics, other than `messages`, that appear in a sweep assertion or have theoretical values.
+fn extra_metrics(description: &SweepDescription) -> Vec<SweepMetric> {
     let theory = description.theory.keys().filter(|name| *name != "messages");
-    let plain = |name: &String| SweepMetric {
+    let without_statistic = |name: &String| SweepMetric {
         name: name.clone(),
         statistic: None,
     };
-    let mut metrics: Vec<SweepMetric> = theory.map(plain).collect();
+    let mut metrics: Vec<SweepMetric> = theory.map(without_statistic).collect();
     for assertion in description
         .expect
         .iter()
         .filter_map(|text| SweepAssertion::parse(text).ok())
     {
         let metric = assertion.metric();
-        if column(metric) != "messages" && !metrics.contains(metric) {
+        if column_name(metric) != "messages" && !metrics.contains(metric) {
             metrics.push(metric.clone());
         }
     }
@@ -254,7 +267,7 @@ fn metrics(description: &SweepDescription) -> Vec<SweepMetric> {
 }
 
 /// Formats integers exactly, and other numbers with a few digits.
-pub fn number(number: Option<f64>, unit: f64) -> String {
+pub fn format_number(number: Option<f64>, unit: f64) -> String {
     match number.map(|number| number / unit) {
         None => "-".to_owned(),
         Some(number) if number.fract() == 0.0 => format!("{number:.0}"),
@@ -268,29 +281,29 @@ pub fn number(number: Option<f64>, unit: f64) -> String {
 }
 
 /// Formats the results of the sweep-level assertions and their fits.
-pub fn assertion_results(judged: &[SweepAssertionResult], out: Console) -> String {
+pub fn format_assertion_results(results: &[SweepAssertionResult], out: Console) -> String {
     let mut text = String::new();
-    let width = judged
+    let width = results
         .iter()
         .map(|result| result.text.chars().count())
         .max()
         .unwrap_or(0);
-    for result in judged {
+    for result in results {
         for fit in &result.fits {
-            text.push_str(&fit_lines(fit));
+            text.push_str(&format_fit(fit));
         }
         let (sign, style) = match result.verdict {
             SweepVerdict::Held => ("✔", Style::Success),
             SweepVerdict::Inconclusive => ("?", Style::Warning),
             SweepVerdict::Violated => ("✘", Style::Failure),
         };
-        let point_cells = format!(
+        let line = format!(
             "  {} {:width$}   {}",
             out.style(style, sign),
             result.text,
             result.detail
         );
-        text.push_str(point_cells.trim_end());
+        text.push_str(line.trim_end());
         text.push('\n');
     }
     if !text.is_empty() {
@@ -300,7 +313,7 @@ pub fn assertion_results(judged: &[SweepAssertionResult], out: Console) -> Strin
 }
 
 /// Formats a fit.
-pub fn fit_lines(fit: &str) -> String {
+pub fn format_fit(fit: &str) -> String {
     format!("  fit  {}\n", fit.replace('\n', "\n       "))
 }
 

@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use scenarios::run_directory::{OpenTrace, open_trace, read_trace, unreadable};
+use scenarios::run_directory::{OpenTrace, open_trace, read_trace, trace_io_error};
 use scenarios::trace::{LoadedTrace, TraceError, TraceHeader};
 use sim_core::trace::clocks::{LamportTimestamp, LogicalTimestamp, VectorTimestamp, timestamps};
 use sim_core::trace::{Trace, TraceEvent, TraceEventKind, causes, text};
@@ -24,16 +24,16 @@ pub struct TraceArgs {
     #[arg(default_value = "latest")]
     pub run: String,
     #[command(flatten)]
-    pub selection: EventFilter,
+    pub filter: EventFilter,
     /// Print event numbers
     #[arg(long)]
     pub numbers: bool,
     /// Print logical timestamps
     #[arg(long, value_name = "CLOCK")]
     pub clocks: Option<ClockKind>,
-    /// Directory of the run directories
-    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
-    pub out: PathBuf,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
 }
 
 /// A logical clock.
@@ -47,12 +47,12 @@ pub enum ClockKind {
 
 /// Prints a trace.
 pub fn trace(out: Console, args: &TraceArgs) -> Exit {
-    let printed = if args.selection.why.is_some() || args.clocks.is_some() {
+    let result = if args.filter.why.is_some() || args.clocks.is_some() {
         print_loaded(out, args)
     } else {
         print_streaming(out, args)
     };
-    match printed {
+    match result {
         Ok(()) => Exit::Success,
         Err((error, exit)) => {
             out.eprintln(format_args!("error: {error}"));
@@ -67,20 +67,20 @@ pub fn load_trace(
     root: &Path,
     run: &str,
 ) -> Result<(TraceHeader, Trace, PathBuf), (String, Exit)> {
-    let (read, path) = read_trace(root, run).map_err(classify_io_error)?;
+    let (loaded, path) = read_trace(root, run).map_err(classify_io_error)?;
     note_if_other_build(out, &path);
     let LoadedTrace {
         header,
         trace,
         truncation,
-    } = read;
+    } = loaded;
     if let Some(truncation) = truncation {
         warn_truncated(out, &path, truncation);
     }
     Ok((header, trace, path))
 }
 
-/// Converts a read error. A missing trace is a usage error.
+/// Converts a read error to a message and an exit status. A missing file is a usage error.
 pub fn classify_io_error(error: io::Error) -> (String, Exit) {
     let exit = match error.kind() {
         io::ErrorKind::NotFound => Exit::Usage,
@@ -91,11 +91,14 @@ pub fn classify_io_error(error: io::Error) -> (String, Exit) {
 
 /// Warns that a trace is truncated.
 pub fn warn_truncated(out: Console, path: &Path, truncation: TraceError) {
-    out.eprintln(format_args!("warning: {}", unreadable(path, truncation)));
+    out.eprintln(format_args!(
+        "warning: {}",
+        trace_io_error(path, truncation)
+    ));
 }
 
-/// Streams a trace, and passes the text of the selected events to a callback. Returns whether any event matched, and
-/// the number of unrecorded events.
+/// Reads a trace in chunks. `line` formats each event that matches `selection`, and `write` receives the text of each
+/// chunk. Returns whether any event matched, and the number of unrecorded events.
 pub fn stream_trace(
     out: Console,
     OpenTrace { mut reader, path }: OpenTrace,
@@ -110,10 +113,10 @@ pub fn stream_trace(
             Ok(Some(piece)) => piece,
             Ok(None) => break None,
             Err(cut_off @ TraceError::Truncated { .. }) => break Some(cut_off),
-            Err(error) => return Err(classify_io_error(unreadable(&path, error))),
+            Err(error) => return Err(classify_io_error(trace_io_error(&path, error))),
         };
         lines.clear();
-        let records = piece.records.iter();
+        let records = piece.events.iter();
         for record in records.filter(|one| selection.matches(piece, one)) {
             line(&mut lines, piece, record);
         }
@@ -123,26 +126,28 @@ pub fn stream_trace(
     if let Some(cut_off) = cut_off {
         warn_truncated(out, &path, cut_off);
     }
-    let left_out = reader.footer().map_or(0, |ending| ending.left_out);
+    let left_out = reader.footer().map_or(0, |ending| ending.unrecorded_events);
     Ok((any, left_out))
 }
 
 /// Prints a trace while reading it.
 fn print_streaming(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)> {
-    let opened = open_trace(&args.out, &args.run).map_err(classify_io_error)?;
-    note_if_other_build(out, &opened.path);
-    out.print(title(opened.reader.header()));
-    let (any, unrecorded) = stream_trace(
+    let trace_file = open_trace(&args.runs_dir, &args.run).map_err(classify_io_error)?;
+    note_if_other_build(out, &trace_file.path);
+    out.print(header_line(trace_file.reader.header()));
+    let (has_matches, unrecorded) = stream_trace(
         out,
-        opened,
-        &args.selection,
-        |lines, chunk, record| line(lines, out, args.numbers, None, chunk, record),
+        trace_file,
+        &args.filter,
+        |lines, chunk, trace_event| {
+            write_event_line(lines, out, args.numbers, None, chunk, trace_event)
+        },
         |lines| {
             out.print(lines);
             Ok(())
         },
     )?;
-    if !any {
+    if !has_matches {
         out.note("note: no event matches");
     }
     out.print(unrecorded_line(unrecorded));
@@ -151,8 +156,8 @@ fn print_streaming(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)>
 
 /// Prints output that needs the whole trace.
 fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)> {
-    let (header, trace, _) = load_trace(out, &args.out, &args.run)?;
-    let records: Vec<&TraceEvent> = match args.selection.why {
+    let (header, trace, _) = load_trace(out, &args.runs_dir, &args.run)?;
+    let events: Vec<&TraceEvent> = match args.filter.why {
         Some(event) => {
             let history = causes::causal_chain(&trace, event);
             if history.is_empty() {
@@ -160,11 +165,11 @@ fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)> {
             }
             history
         }
-        None => trace.records.iter().collect(),
+        None => trace.events.iter().collect(),
     };
-    let selected: Vec<&TraceEvent> = records
+    let selected: Vec<&TraceEvent> = events
         .into_iter()
-        .filter(|record| args.selection.matches(&trace, record))
+        .filter(|trace_event| args.filter.matches(&trace, trace_event))
         .collect();
     if selected.is_empty() {
         out.note("note: no event matches");
@@ -175,10 +180,10 @@ fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)> {
 
 /// Returns the reason why an event is not in the trace.
 pub fn missing_event_message(trace: &Trace, event: u64) -> String {
-    let last = trace.records.last().map_or(0, |record| record.id);
+    let last = trace.events.last().map_or(0, |trace_event| trace_event.id);
     if last == 0 {
         "this run has no trace".to_owned()
-    } else if trace.left_out > 0 && event > last {
+    } else if trace.unrecorded_events > 0 && event > last {
         format!(
             "event {event} was not recorded: the trace ends at event {last} (`trace: Full` records more)"
         )
@@ -190,7 +195,7 @@ pub fn missing_event_message(trace: &Trace, event: u64) -> String {
 }
 
 /// Returns the header line.
-fn title(header: &TraceHeader) -> String {
+fn header_line(header: &TraceHeader) -> String {
     let params = if header.params.is_empty() {
         String::new()
     } else {
@@ -204,39 +209,39 @@ fn title(header: &TraceHeader) -> String {
     )
 }
 
-/// Formats one event.
-fn line(
-    all: &mut String,
+/// Appends the line for one event to `output`.
+fn write_event_line(
+    output: &mut String,
     out: Console,
-    numbers: bool,
+    show_numbers: bool,
     time: Option<&str>,
     trace: &Trace,
-    record: &TraceEvent,
+    trace_event: &TraceEvent,
 ) {
     // Writing to a String cannot fail.
-    if numbers {
-        let _ = write!(all, "{:>6} ", record.id);
+    if show_numbers {
+        let _ = write!(output, "{:>6} ", trace_event.id);
     }
     if let Some(time) = time {
-        let _ = write!(all, "{time} ");
+        let _ = write!(output, "{time} ");
     }
-    all.push_str(&format_event(out, trace, record));
-    all.push('\n');
+    output.push_str(&format_event(out, trace, trace_event));
+    output.push('\n');
 }
 
 /// Formats one event in the color of its kind.
-pub fn format_event(out: Console, trace: &Trace, record: &TraceEvent) -> String {
-    let line = text::line(trace, record).to_string();
+pub fn format_event(out: Console, trace: &Trace, trace_event: &TraceEvent) -> String {
+    let line = text::line(trace, trace_event).to_string();
     let line = sanitize(line.trim_end());
-    let style = match record.what {
+    let style = match trace_event.kind {
         TraceEventKind::Send { .. } => Style::Sent,
         TraceEventKind::Recv { .. } => Style::Received,
         TraceEventKind::Deliver(_) => Style::Success,
         TraceEventKind::Crash(_)
         | TraceEventKind::Recover(_)
         | TraceEventKind::Fault(_)
-        | TraceEventKind::Over(_)
-        | TraceEventKind::Away(_)
+        | TraceEventKind::FaultEnd(_)
+        | TraceEventKind::Absent(_)
         | TraceEventKind::Join(_)
         | TraceEventKind::Panic => Style::Failure,
         TraceEventKind::Drop { .. }
@@ -257,8 +262,8 @@ pub fn format_event(out: Console, trace: &Trace, record: &TraceEvent) -> String 
 fn unrecorded_line(unrecorded: u64) -> String {
     match unrecorded {
         0 => String::new(),
-        more => format!(
-            "# {more} more events were not recorded (`stormglass run --trace full` without `--twice` records all, up to `--trace-limit`)\n"
+        count => format!(
+            "# {count} more events were not recorded. To record up to `--trace-limit` bytes, rerun with `--trace full` and omit `--check-determinism`.\n"
         ),
     }
 }
@@ -270,30 +275,37 @@ fn print_events(
     trace: &Trace,
     selected: &[&TraceEvent],
 ) {
-    let mut all = title(header);
-    let numbers = args.numbers || args.selection.why.is_some();
+    let mut output = header_line(header);
+    let show_numbers = args.numbers || args.filter.why.is_some();
     let times = args.clocks.map(|clocks| match clocks {
-        ClockKind::Vector => times::<VectorTimestamp>(trace, selected),
-        ClockKind::Lamport => times::<LamportTimestamp>(trace, selected),
+        ClockKind::Vector => format_timestamps::<VectorTimestamp>(trace, selected),
+        ClockKind::Lamport => format_timestamps::<LamportTimestamp>(trace, selected),
     });
     let width = times.iter().flatten().map(String::len).max().unwrap_or(0);
-    for (index, record) in selected.iter().enumerate() {
+    for (index, trace_event) in selected.iter().enumerate() {
         let time = times
             .as_ref()
             .map(|times| format!("{:<width$}", times[index]));
-        line(&mut all, out, numbers, time.as_deref(), trace, record);
+        write_event_line(
+            &mut output,
+            out,
+            show_numbers,
+            time.as_deref(),
+            trace,
+            trace_event,
+        );
     }
-    if args.selection.why.is_none() {
-        all.push_str(&unrecorded_line(trace.left_out));
+    if args.filter.why.is_none() {
+        output.push_str(&unrecorded_line(trace.unrecorded_events));
     }
-    out.print(all);
+    out.print(output);
 }
 
-/// Returns the logical timestamp of each event that belongs to a process.
-fn times<T: LogicalTimestamp>(trace: &Trace, selected: &[&TraceEvent]) -> Vec<String> {
-    let mut all = timestamps::<T>(trace, |_| true);
-    let time = |record: &&TraceEvent| {
-        let (_, time) = all.find(|(one, _)| one.id == record.id)?;
+/// Returns the logical timestamp of each selected event, or an empty string for an event that belongs to no process.
+fn format_timestamps<T: LogicalTimestamp>(trace: &Trace, selected: &[&TraceEvent]) -> Vec<String> {
+    let mut output = timestamps::<T>(trace, |_| true);
+    let time = |trace_event: &&TraceEvent| {
+        let (_, time) = output.find(|(candidate, _)| candidate.id == trace_event.id)?;
         time.map(|time| time.to_string())
     };
     selected

@@ -3,7 +3,10 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use scenarios::format::{Overrides, Severity, human, json, short, validate as check};
+use scenarios::format::{
+    Overrides, Severity, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
+    validate as check,
+};
 use scenarios::registry::Registry;
 
 use crate::console::Console;
@@ -18,7 +21,11 @@ pub struct ValidateArgs {
     #[arg(required = true, value_name = "PATH")]
     pub files: Vec<PathBuf>,
     /// Format of the diagnostics
-    #[arg(long, value_name = "FORMAT", default_value = "human")]
+    #[arg(
+        long = "message-format",
+        value_name = "FORMAT",
+        default_value = "human"
+    )]
     pub message: MessageFormat,
 }
 
@@ -36,28 +43,28 @@ pub enum MessageFormat {
 
 /// Validates files and all their variants. The diagnostics are the result, so they go to standard output.
 pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Exit {
-    let found = match files::find(registry, &args.files) {
-        Ok(found) => found,
+    let paths = match files::find_scenario_files(registry, &args.files) {
+        Ok(paths) => paths,
         Err(error) => {
             out.eprintln(format_args!("error: {error}"));
             return Exit::Io;
         }
     };
-    if found.is_empty() {
-        let none = files::no_scenarios_message(&args.files);
-        out.eprintln(format_args!("error: nothing to check: {none}"));
+    if paths.is_empty() {
+        let message = files::no_scenarios_message(&args.files);
+        out.eprintln(format_args!("error: nothing to check: {message}"));
         return Exit::NothingToRun;
     }
     let (mut errors, mut warnings) = (0, 0);
-    for path in &found {
+    for path in &paths {
         let text = match files::read_scenario(registry, path) {
             Ok(text) => text,
-            Err(ReadError::Content(error)) => {
+            Err(ReadError::InvalidContent(error)) => {
                 out.eprintln(format_args!("error: {error}"));
                 errors += 1;
                 continue;
             }
-            Err(ReadError::System(error)) => {
+            Err(ReadError::Io(error)) => {
                 out.eprintln(format_args!("error: {error}"));
                 return Exit::Io;
             }
@@ -70,9 +77,11 @@ pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Exit 
                 Severity::Warning => warnings += 1,
             }
             let text = match args.message {
-                MessageFormat::Human => human(&sources, &diagnostic, diagnostic_style(out)) + "\n",
-                MessageFormat::Short => short(&sources, &diagnostic),
-                MessageFormat::Json => json(&sources, &diagnostic),
+                MessageFormat::Human => {
+                    render_diagnostic(&sources, &diagnostic, diagnostic_style(out)) + "\n"
+                }
+                MessageFormat::Short => render_diagnostic_line(&sources, &diagnostic),
+                MessageFormat::Json => render_diagnostic_json(&sources, &diagnostic),
             };
             out.print(format_args!("{text}\n"));
         }
@@ -81,7 +90,7 @@ pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Exit 
         let count = |n: usize, word: &str| format!("{n} {word}{}", if n == 1 { "" } else { "s" });
         out.print(format_args!(
             "{}: {}, {}\n",
-            count(found.len(), "file"),
+            count(paths.len(), "file"),
             count(errors, "error"),
             count(warnings, "warning")
         ));

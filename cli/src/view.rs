@@ -15,14 +15,14 @@ use scenarios::run_directory;
 use serde_json::Value;
 use sim_core::trace::{first_difference, format_fingerprint};
 use viz::view::{
-    AssertionStatusChange, MetricSeries, StateSnapshot, ViewerPartition, ViewerRun, page,
+    AssertionStatusChange, MetricSeries, StateSnapshot, ViewerPartition, ViewerRun, render_html,
 };
 
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::files;
 use crate::over_time::time_series;
-use crate::plan::{program, quoted};
+use crate::plan::{program_name, shell_quote};
 use crate::trace::{classify_io_error, load_trace};
 use crate::write::write_file;
 
@@ -38,21 +38,21 @@ pub struct ViewArgs {
     /// Output file [default: `view.html` in the run directory]
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// Open it in a browser
+    /// Open the viewer in a browser
     #[arg(long)]
     pub open: bool,
-    /// Directory of the run directories
-    #[arg(long, value_name = "DIR", default_value = "runs")]
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
     /// Overwrite a file that Stormglass did not create
     #[arg(long)]
     pub force: bool,
 }
 
-/// Maximum number of events of a run that is re-executed. Longer runs are shown as recorded.
+/// A run is re-executed only if it has at most this many events. Longer runs are shown as recorded.
 const MAX_REEXECUTED_EVENTS: u64 = 1_000_000;
 
-/// Maximum number of events for which a batch of viewers includes states and assertion statuses.
+/// In the viewers for a sweep report, runs with more events than this have no node states or assertion statuses.
 const MAX_DETAILED_EVENTS: u64 = 1_000;
 
 /// Writes the viewer for one or more runs.
@@ -60,11 +60,12 @@ pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Exit {
     let (mut loaded, mut dirs) = (Vec::new(), Vec::new());
     for run in &args.run {
         let result = load_run(out, registry, &args.runs, run);
-        let result =
-            result.and_then(|(mut one, dir)| Ok((one.time_series(&args.over_time)?, one, dir)));
+        let result = result.and_then(|(mut loaded_run, dir)| {
+            Ok((loaded_run.time_series(&args.over_time)?, loaded_run, dir))
+        });
         match result {
-            Ok((series, one, dir)) => {
-                loaded.push((one, series));
+            Ok((series, loaded_run, dir)) => {
+                loaded.push((loaded_run, series));
                 dirs.push(dir);
             }
             Err((error, exit)) => {
@@ -75,18 +76,24 @@ pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Exit {
     }
     let mut viewer_data: Vec<ViewerRun<'_>> = loaded
         .iter()
-        .map(|(one, series)| one.viewer_data(series))
+        .map(|(loaded_run, series)| loaded_run.viewer_data(series))
         .collect();
-    if let [one, other] = viewer_data.as_mut_slice()
-        && let Some([first, second]) = first_difference(one.trace, other.trace)
+    if let [loaded_run, other_run] = viewer_data.as_mut_slice()
+        && let Some([first, second]) = first_difference(loaded_run.trace, other_run.trace)
     {
-        (one.diverges_at, other.diverges_at) = (first.map(|it| it.id), second.map(|it| it.id));
+        (loaded_run.diverges_at, other_run.diverges_at) =
+            (first.map(|event| event.id), second.map(|event| event.id));
     }
-    let inside = default_output(&dirs);
-    let output = args.output.as_ref().unwrap_or(&inside);
-    let exit = write_file(out, output, page(&viewer_data).as_bytes(), args.force);
+    let default_path = default_output(&dirs);
+    let output = args.output.as_ref().unwrap_or(&default_path);
+    let exit = write_file(
+        out,
+        output,
+        render_html(&viewer_data).as_bytes(),
+        args.force,
+    );
     if args.open && exit == Exit::Success {
-        return open(out, output);
+        return open_in_browser(out, output);
     }
     exit
 }
@@ -96,11 +103,11 @@ fn default_output(dirs: &[PathBuf]) -> PathBuf {
     let Some((first, others)) = dirs.split_first() else {
         return PathBuf::new();
     };
-    let with = others.iter().filter_map(|dir| dir.file_name());
-    let with: String = with
+    let suffix = others.iter().filter_map(|dir| dir.file_name());
+    let suffix: String = suffix
         .map(|name| format!("-with-{}", name.to_string_lossy()))
         .collect();
-    first.join(format!("view{with}.html"))
+    first.join(format!("view{suffix}.html"))
 }
 
 /// A run that has been loaded for the viewer.
@@ -116,7 +123,8 @@ pub struct LoadedRun {
 }
 
 impl LoadedRun {
-    /// Returns the time series of the requested and asserted metrics, if the run was re-executed.
+    /// Returns the time series of the metrics in `requested` and in the assertions. If re-execution did not reproduce
+    /// the run, there are no series, and requesting one is an error.
     fn time_series(&mut self, requested: &[String]) -> Result<Vec<MetricSeries>, (String, Exit)> {
         match &mut self.scenario {
             Some(scenario) if self.is_reproduced => time_series(scenario, requested),
@@ -137,7 +145,7 @@ impl LoadedRun {
         } = &self.playback;
         let status_change = |status_change: &'_ StatusChange| AssertionStatusChange {
             event: status_change.event,
-            sentence: status_change.assertion.clone(),
+            assertion: status_change.assertion.clone(),
             status: status_change.status.as_str(),
         };
         let state = |change: &'_ StateChange| StateSnapshot {
@@ -145,29 +153,29 @@ impl LoadedRun {
             node: change.node,
             text: change.text.clone(),
         };
-        let splits = self
+        let layouts = self
             .scenario
             .as_ref()
             .map(partition_layouts)
             .unwrap_or_default();
-        let split = |split: &'_ run::PartitionLayout| ViewerPartition {
-            fault: split.fault,
-            groups: split.groups.clone(),
-            one_way: split.one_way,
+        let partition = |partition: &'_ run::PartitionLayout| ViewerPartition {
+            fault: partition.fault,
+            groups: partition.groups.clone(),
+            one_way: partition.one_way,
         };
         ViewerRun {
             result: &self.result,
             trace,
             status_changes: statuses.iter().map(status_change).collect(),
             states: states.iter().map(state).collect(),
-            partitions: splits.iter().map(split).collect(),
+            partitions: layouts.iter().map(partition).collect(),
             metrics: series.to_vec(),
             diverges_at: None,
         }
     }
 }
 
-/// Loads a run and its directory, and re-executes it to add timers, states and assertion statuses.
+/// Loads a run and re-executes it to add timers, states and assertion statuses. Also returns the run's directory.
 pub fn load_run(
     out: Console,
     registry: &Registry,
@@ -178,17 +186,19 @@ pub fn load_run(
         run_directory::read(root, run, run_directory::RESULT).map_err(classify_io_error)?;
     let result: Value = serde_json::from_str(&text)
         .map_err(|error| (format!("{}: {error}", path.display()), Exit::Io))?;
-    let dir = run_dir_of(root, &path);
+    let dir = containing_run_dir(root, &path);
     let scenario = load_resolved_scenario(registry, &dir.join(run_directory::RESOLVED));
-    let again = scenario.as_ref().and_then(|it| reexecute(it, &result));
-    let is_reproduced = again.is_some();
+    let reexecution = scenario
+        .as_ref()
+        .and_then(|scenario| reexecute(scenario, &result));
+    let is_reproduced = reexecution.is_some();
     if result["verdict"] == "nondeterministic" {
         out.eprintln(format_args!(
             "warning: this run is nondeterministic, and is shown as recorded\n{}",
             crate::run_report::NONDETERMINISM_CAUSES
         ));
     }
-    let mut playback = match again {
+    let mut playback = match reexecution {
         Some(playback) => playback,
         None => Playback {
             trace: load_trace(out, root, run)?.1,
@@ -216,7 +226,7 @@ pub fn render_saved_run(
 ) -> Result<String, (String, Exit)> {
     let (mut loaded, _) = load_run(out, registry, root, run)?;
     let series = loaded.time_series(&[])?;
-    Ok(page(&[loaded.viewer_data(&series)]))
+    Ok(render_html(&[loaded.viewer_data(&series)]))
 }
 
 /// Runs a scenario file and returns its viewer, or `None` if the file is invalid.
@@ -238,24 +248,28 @@ pub fn render_scenario(registry: &Registry, path: &Path) -> Option<String> {
         }
     };
     playback.trace.roles = scenario.roles();
-    let reexecute = format!("{} run {}", program(), quoted(&path.to_string_lossy()));
+    let reproduce_command = format!(
+        "{} run {}",
+        program_name(),
+        shell_quote(&path.to_string_lossy())
+    );
     let mut loaded = LoadedRun {
-        result: json::run(&sources, &scenario, &run, &reexecute),
+        result: json::run_to_json(&sources, &scenario, &run, &reproduce_command),
         playback,
         is_reproduced: true,
         scenario: Some(scenario),
     };
     let series = loaded.time_series(&[]).ok()?;
-    Some(page(&[loaded.viewer_data(&series)]))
+    Some(render_html(&[loaded.viewer_data(&series)]))
 }
 
-/// Returns the run directory that contains this file, under its permanent name.
-pub fn run_dir_of(root: &Path, file: &Path) -> PathBuf {
+/// Returns the run directory that contains `file`, resolving a symlink such as `latest`.
+pub fn containing_run_dir(root: &Path, file: &Path) -> PathBuf {
     let dir = file.parent().unwrap_or(root);
-    fs::read_link(dir).map_or_else(|_| dir.to_owned(), |real| root.join(real))
+    fs::read_link(dir).map_or_else(|_| dir.to_owned(), |target| root.join(target))
 }
 
-/// Re-executes a run. Returns `None` if the result differs.
+/// Re-executes a run. Returns `None` if the run is too long or its fingerprint differs.
 fn reexecute(scenario: &Scenario, result: &Value) -> Option<Playback> {
     if result["metrics"]["events"].as_u64()? > MAX_REEXECUTED_EVENTS {
         return None;
@@ -264,7 +278,7 @@ fn reexecute(scenario: &Scenario, result: &Value) -> Option<Playback> {
     (result["fingerprint"] == format_fingerprint(playback.fingerprint)).then_some(playback)
 }
 
-/// Reads the resolved scenario of a run directory, if this program can.
+/// Reads the resolved scenario of a run directory. Returns `None` if the file is missing or this build cannot parse it.
 pub fn load_resolved_scenario(registry: &Registry, path: &Path) -> Option<Scenario> {
     let text = files::read_scenario(registry, path).ok()?;
     let mut sources = files::library_sources(registry);
@@ -278,7 +292,7 @@ pub fn roles(scenario: Option<&Scenario>) -> Vec<String> {
 }
 
 /// Opens a file in the default browser.
-fn open(out: Console, page: &Path) -> Exit {
+fn open_in_browser(out: Console, page: &Path) -> Exit {
     let program = match std::env::consts::OS {
         "macos" => "open",
         "windows" => "explorer",

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 
-use scenarios::bundle::VERSIONS;
+use scenarios::bundle::MANIFEST_FILE;
 use sim_core::trace::{csv, shiviz};
 
 use crate::console::Console;
@@ -17,7 +17,7 @@ const SIGNATURES: [(&[u8], &[u8]); 12] = [
         b"",
     ),
     (b"\x89PNG", b"Software\0Stormglass"),
-    (b"PK", VERSIONS.as_bytes()),
+    (b"PK", MANIFEST_FILE.as_bytes()),
     (b"<!DOCTYPE html>", b"<title>Stormglass</title>"),
     (b"sequenceDiagram", b"made by Stormglass"),
     (b"digraph", b"made by Stormglass"),
@@ -48,7 +48,7 @@ fn is_safe_to_overwrite(path: &Path) -> io::Result<bool> {
     Ok(SIGNATURES.iter().any(has_signature))
 }
 
-/// Fails if writing would overwrite a foreign file, unless `force` is set.
+/// Fails if `path` is a file that Stormglass did not create, unless `force` is set.
 pub fn check_overwrite(path: &Path, force: bool) -> Result<(), (String, Exit)> {
     if force || is_safe_to_overwrite(path).unwrap_or(false) {
         return Ok(());
@@ -60,12 +60,12 @@ pub fn check_overwrite(path: &Path, force: bool) -> Result<(), (String, Exit)> {
     Err((error, Exit::Usage))
 }
 
-/// Writes a file after the check of [`check_overwrite`].
+/// Writes a file if [`check_overwrite`] allows it.
 pub fn write_file(out: Console, path: &Path, bytes: &[u8], force: bool) -> Exit {
-    let written = check_overwrite(path, force).and_then(|()| {
+    let result = check_overwrite(path, force).and_then(|()| {
         fs::write(path, bytes).map_err(|error| (format!("{}: {error}", path.display()), Exit::Io))
     });
-    match written {
+    match result {
         Ok(()) => {
             out.print(format_args!("saved      {}\n", path.display()));
             Exit::Success

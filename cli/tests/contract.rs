@@ -7,27 +7,27 @@ use std::process::{Child, Command, Output, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// Runs the command in a temporary directory with the scenario library in `scenarios/`.
+/// Runs the command in the repository root, and saves its runs in a temporary directory.
 fn stormglass(arguments: &[&str]) -> Output {
-    let folder = TempDir::new().expect("a folder");
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let command = env!("CARGO_BIN_EXE_stormglass");
     let output = Command::new(command)
         .args(arguments)
-        .arg("--runs")
-        .arg(folder.path())
-        .current_dir(root())
+        .arg("--runs-dir")
+        .arg(directory.path())
+        .current_dir(repository_root())
         .output();
-    output.expect("the command can be run")
+    output.expect("the command should start")
 }
 
-fn root() -> PathBuf {
+fn repository_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
 /// Returns the output of `run --json`.
-fn json(arguments: &[&str]) -> Value {
+fn run_json(arguments: &[&str]) -> Value {
     let output = stormglass(&[&["run", "--json"], arguments].concat());
-    let text = String::from_utf8(output.stdout).expect("JSON is UTF-8");
+    let text = String::from_utf8(output.stdout).expect("the output should be UTF-8");
     serde_json::from_str(&text).unwrap_or_else(|error| {
         panic!(
             "{error} in {text}\n{}",
@@ -56,18 +56,18 @@ fn library_scenarios_match_the_cost_table() {
             for seed in ["1", "99"] {
                 let size = format!("n={n}");
                 let arguments = [&[file, "-p", &size, "--seed", seed], variant].concat();
-                let document = json(&arguments);
+                let document = run_json(&arguments);
                 let run = &document["runs"][0];
                 let metrics = &run["metrics"];
-                let counted = (
+                let actual = (
                     metrics["messages"].as_u64(),
                     metrics["messages_with_self"].as_u64(),
                     metrics["steps"].as_u64(),
                 );
-                let (net, with_self) = cost(n);
+                let (to_others, with_self) = cost(n);
                 assert_eq!(
-                    counted,
-                    (Some(net), Some(with_self), Some(1)),
+                    actual,
+                    (Some(to_others), Some(with_self), Some(1)),
                     "{arguments:?}"
                 );
                 assert_eq!(run["verdict"], "pass", "{arguments:?}");
@@ -79,12 +79,14 @@ fn library_scenarios_match_the_cost_table() {
 /// The output is one JSON document with a schema, and each run has the fields that scripts depend on.
 #[test]
 fn json_contains_documented_fields() {
-    let document = json(&[
+    let document = run_json(&[
         "scenarios/multicast/eager-sender-crash.ron",
         "--all-variants",
     ]);
     assert_eq!(document["schema"], "stormglass.run/1");
-    let runs = document["runs"].as_array().expect("a list");
+    let runs = document["runs"]
+        .as_array()
+        .expect("`runs` should be an array");
     assert_eq!(runs.len(), 2);
     for (run, variant) in runs.iter().zip([Value::Null, "no-relay".into()]) {
         assert_eq!(run["scenario"], "eager-sender-crash");
@@ -103,129 +105,169 @@ fn json_contains_documented_fields() {
         (&"agreement".into(), &"RB4".into())
     );
     assert_eq!(
-        (&agreement["verdict"], &agreement["meant_to_break"]),
+        (&agreement["verdict"], &agreement["expects_violation"]),
         (&"violated".into(), &true.into())
     );
     assert_eq!(agreement["violation"]["nodes"], serde_json::json!([3, 4]));
-    let why = agreement["violation"]["why"].as_array().expect("reasons");
-    let events: Vec<u64> = why
+    let reasons = agreement["violation"]["explanation"]
+        .as_array()
+        .expect("`explanation` should be an array");
+    let events: Vec<u64> = reasons
         .iter()
         .filter_map(|reason| reason["event"].as_u64())
         .collect();
     assert!(
         events.is_sorted() && events.len() >= 4,
-        "in causal order: {events:?}"
+        "the events should be in causal order: {events:?}"
     );
-    let crash = why
+    let crash = reasons
         .iter()
         .find(|reason| reason["cause"] == "faults[0]")
-        .expect("the crash is a reason");
-    let file = fs::read_to_string(root().join("scenarios/multicast/eager-sender-crash.ron"))
-        .expect("it is there");
-    let line = usize::try_from(crash["line"].as_u64().expect("a line")).expect("small");
+        .expect("the explanation should mention the crash");
+    let file =
+        fs::read_to_string(repository_root().join("scenarios/multicast/eager-sender-crash.ron"))
+            .expect("the scenario file should be readable");
+    let line = usize::try_from(
+        crash["line"]
+            .as_u64()
+            .expect("the cause should have a line number"),
+    )
+    .expect("the value should fit in the target type");
     assert!(
         file.lines()
             .nth(line - 1)
-            .expect("in the file")
+            .expect("the line should be in the file")
             .contains("Crash(node: 0"),
         "line {line}"
     );
 }
 
-/// The run is long enough that only the kill can stop it this early.
+/// The run is so long that it cannot finish before the test kills it.
 #[test]
-#[expect(clippy::disallowed_methods, reason = "another process is waited for")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the test waits for another process"
+)]
 fn killed_run_leaves_a_partial_trace() {
-    let folder = TempDir::new().expect("a folder");
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let mut run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
         .args(["run", "scenarios/multicast/eager.ron", "-p", "n=2000"])
-        .args(["--trace", "full", "--quiet", "--runs"])
-        .arg(folder.path())
-        .current_dir(root())
+        .args(["--trace", "full", "--quiet", "--runs-dir"])
+        .arg(directory.path())
+        .current_dir(repository_root())
         .spawn()
-        .expect("the command can be run");
+        .expect("the command should start");
     let size = || {
-        let mut runs = fs::read_dir(folder.path().join("eager")).ok()?;
-        let part = runs.next()?.ok()?.path().join("trace.part");
-        fs::metadata(&part).ok().map(|file| (part, file.len()))
+        let mut runs = fs::read_dir(directory.path().join("eager")).ok()?;
+        let partial_trace = runs.next()?.ok()?.path().join("trace.part");
+        fs::metadata(&partial_trace)
+            .ok()
+            .map(|file| (partial_trace, file.len()))
     };
-    let part = loop {
+    let partial_trace = loop {
         match size() {
-            Some((part, length)) if length > 300_000 => break part,
-            _ => assert_eq!(run.try_wait().expect("it can be asked"), None),
+            Some((partial_trace, length)) if length > 300_000 => break partial_trace,
+            _ => assert_eq!(
+                run.try_wait().expect("polling the process should succeed"),
+                None
+            ),
         }
         std::thread::sleep(std::time::Duration::from_millis(5));
     };
-    run.kill().expect("it goes on");
-    run.wait().expect("it was killed");
-    // An incomplete chunk is lost.
-    let length = fs::metadata(&part).expect("it is there").len();
-    let file = fs::OpenOptions::new().write(true).open(&part);
-    let cut = file.and_then(|file| file.set_len(length - 1));
-    cut.expect("it can be cut");
-    let place = part.parent().expect("a folder").display().to_string();
-    let output = stormglass(&["trace", &place, "--numbers", "--after", "8190"]);
+    run.kill().expect("the process should still be running");
+    run.wait().expect("waiting for the process should succeed");
+    // Truncate the file so that its last chunk is incomplete. The reader must skip that chunk.
+    let length = fs::metadata(&partial_trace)
+        .expect("the partial trace should exist")
+        .len();
+    let file = fs::OpenOptions::new().write(true).open(&partial_trace);
+    let truncate_result = file.and_then(|file| file.set_len(length - 1));
+    truncate_result.expect("truncating the trace should succeed");
+    let run_dir = partial_trace
+        .parent()
+        .expect("the trace should be in a directory")
+        .display()
+        .to_string();
+    let output = stormglass(&["trace", &run_dir, "--numbers", "--after", "8190"]);
     assert_eq!(output.status.code(), Some(0));
     let text = String::from_utf8_lossy(&output.stdout);
-    let first = text.lines().nth(1).expect("an event");
+    let first = text
+        .lines()
+        .nth(1)
+        .expect("the trace should contain an event");
     assert!(first.trim_start().starts_with("8191 "), "{first}");
-    let last = text.lines().last().expect("an event").trim_start();
-    let last = last.split(' ').next().expect("its number");
+    let last = text
+        .lines()
+        .last()
+        .expect("the trace should contain an event")
+        .trim_start();
+    let last = last
+        .split(' ')
+        .next()
+        .expect("the line should start with an event number");
     let warning = String::from_utf8_lossy(&output.stderr);
-    let cut_off =
+    let expected_warning =
         format!("the trace is truncated after event {last} because the run did not finish");
     assert!(
-        warning.starts_with("warning: ") && warning.contains(&cut_off),
+        warning.starts_with("warning: ") && warning.contains(&expected_warning),
         "{warning}"
     );
     // Commands that need the whole trace also work on the partial one.
-    let output = stormglass(&["trace", &place, "--why", "8191"]);
+    let output = stormglass(&["trace", &run_dir, "--causes-of", "8191"]);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
 }
 
-/// Starts a long run whose run directory is under the given path.
+/// Starts a long run that saves its results under `directory`.
 #[cfg(unix)]
-fn long_run(folder: &Path) -> Child {
+fn spawn_long_run(directory: &Path) -> Child {
     let run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
         .args([
             "run",
             "scenarios/multicast/eager.ron",
             "-p",
             "n=3000",
-            "--runs",
+            "--runs-dir",
         ])
-        .arg(folder)
-        .current_dir(root())
+        .arg(directory)
+        .current_dir(repository_root())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn();
-    run.expect("the command can be run")
+    run.expect("the command should start")
 }
 
 /// A non-interactive run must stop without a second Ctrl-C.
 #[test]
 #[cfg(unix)]
-#[expect(clippy::disallowed_methods, reason = "another process is waited for")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the test waits for another process"
+)]
 fn single_interrupt_stops_a_non_interactive_run() {
     use rustix::process::{Pid, Signal, kill_process};
 
-    let folder = TempDir::new().expect("a folder");
-    let run = long_run(folder.path());
-    while !folder.path().join("eager").exists() {
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let run = spawn_long_run(directory.path());
+    while !directory.path().join("eager").exists() {
         std::thread::sleep(std::time::Duration::from_millis(5));
     }
     let id = Pid::from_child(&run);
-    kill_process(id, Signal::INT).expect("it goes on");
-    let output = run.wait_with_output().expect("it ends");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!((output.status.code(), &*said), (Some(130), "interrupted\n"));
+    kill_process(id, Signal::INT).expect("the process should still be running");
+    let output = run
+        .wait_with_output()
+        .expect("waiting for the process should succeed");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(
+        (output.status.code(), &*stderr),
+        (Some(130), "interrupted\n")
+    );
     assert_eq!(output.stdout, b"");
 }
 
 /// The processes write identical output and do not interfere with each other.
 #[test]
 fn concurrent_identical_runs_share_a_run_directory() {
-    let folder = TempDir::new().expect("a folder");
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let run = |_| {
         let run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
             .args([
@@ -233,26 +275,34 @@ fn concurrent_identical_runs_share_a_run_directory() {
                 "scenarios/multicast/eager.ron",
                 "-p",
                 "n=30",
-                "--runs",
+                "--runs-dir",
             ])
-            .arg(folder.path())
-            .current_dir(root())
+            .arg(directory.path())
+            .current_dir(repository_root())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn();
-        run.expect("the command can be run")
+        run.expect("the command should start")
     };
     let runs: Vec<Child> = (0..8).map(run).collect();
     for run in runs {
-        let output = run.wait_with_output().expect("it ends");
+        let output = run
+            .wait_with_output()
+            .expect("waiting for the process should succeed");
         assert_eq!(output.status.code(), Some(0), "{output:?}");
     }
-    let latest = scenarios::run_directory::latest(folder.path());
-    let files = fs::read_dir(&latest).expect("a folder");
-    let names = files.map(|file| file.expect("a file").file_name().into_string());
-    let mut names: Vec<String> = names.map(|name| name.expect("a plain name")).collect();
+    let latest = scenarios::run_directory::latest(directory.path());
+    let files = fs::read_dir(&latest).expect("the run directory should be readable");
+    let names = files.map(|file| {
+        file.expect("the directory entry should be readable")
+            .file_name()
+            .into_string()
+    });
+    let mut names: Vec<String> = names
+        .map(|name| name.expect("the file name should be UTF-8"))
+        .collect();
     names.sort();
-    let whole = [
+    let expected_files = [
         "host.json",
         "metrics.csv",
         "report.txt",
@@ -260,8 +310,9 @@ fn concurrent_identical_runs_share_a_run_directory() {
         "scenario.resolved.ron",
         "trace.bin",
     ];
-    assert_eq!(names, whole);
-    let index = fs::read_to_string(folder.path().join("index.jsonl")).expect("a list");
+    assert_eq!(names, expected_files);
+    let index = fs::read_to_string(directory.path().join("index.jsonl"))
+        .expect("the index should be readable");
     let lines = index.lines().map(serde_json::from_str::<Value>);
     assert_eq!(lines.filter(Result::is_ok).count(), 8, "{index}");
     let trace = stormglass(&["trace", &latest.display().to_string()]);

@@ -8,21 +8,26 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use trycmd::TestCases;
 
-fn root() -> PathBuf {
-    let above = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    dunce::canonicalize(above).expect("the repository is above the crate")
+fn repository_root() -> PathBuf {
+    let parent = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    dunce::canonicalize(parent).expect("the repository root should exist")
 }
 
 /// Reads a page, with LF line endings.
-fn read(page: &Path) -> String {
-    let text = fs::read_to_string(page).expect("a page");
+fn read_page(page: &Path) -> String {
+    let text = fs::read_to_string(page).expect("the page should be readable");
     text.replace("\r\n", "\n")
 }
 
 /// Returns the documentation pages in a repository directory.
-fn pages(folder: &str) -> Vec<PathBuf> {
-    let entries = fs::read_dir(root().join(folder)).expect("a folder");
-    let files = entries.map(|entry| entry.expect("a file").path());
+fn list_pages(directory: &str) -> Vec<PathBuf> {
+    let entries =
+        fs::read_dir(repository_root().join(directory)).expect("the directory should be readable");
+    let files = entries.map(|entry| {
+        entry
+            .expect("the directory entry should be readable")
+            .path()
+    });
     let mut pages: Vec<PathBuf> = files
         .filter(|file| file.extension().is_some_and(|extension| extension == "md"))
         .collect();
@@ -30,32 +35,36 @@ fn pages(folder: &str) -> Vec<PathBuf> {
     pages
 }
 
-/// Copies the README and the guide. Each page gets a separate working directory for trycmd, which contains only the scenario library.
-fn guide(folder: &Path) -> Vec<PathBuf> {
-    let root = root();
-    fs::create_dir(folder.join("docs")).expect("a new folder");
+/// Copies the README and the guide. For trycmd, each page gets a separate working directory that contains only the
+/// scenario library.
+fn copy_guide(directory: &Path) -> Vec<PathBuf> {
+    let root = repository_root();
+    fs::create_dir(directory.join("docs")).expect("creating the directory should succeed");
     let mut guide = vec![root.join("README.md")];
-    guide.extend(pages("docs"));
+    guide.extend(list_pages("docs"));
     for page in &mut guide {
-        let place = folder.join(page.strip_prefix(&root).expect("it is in the repository"));
-        fs::write(&place, read(page)).expect("a copy");
-        let own = place.with_extension("in");
-        fs::create_dir(&own).expect("a new folder");
-        common::add_library(&own);
-        *page = place;
+        let copy_path = directory.join(
+            page.strip_prefix(&root)
+                .expect("the page should be in the repository"),
+        );
+        fs::write(&copy_path, read_page(page)).expect("copying the file should succeed");
+        let working_dir = copy_path.with_extension("in");
+        fs::create_dir(&working_dir).expect("creating the directory should succeed");
+        common::add_library(&working_dir);
+        *page = copy_path;
     }
     guide
 }
 
-fn run(pages: &[PathBuf], others: &[&str]) {
+fn run_cases(pages: &[PathBuf], extra_cases: &[&str]) {
     let cases = TestCases::new();
     // Help text wraps at the terminal width.
     cases.env("COLUMNS", "100");
     for page in pages {
         cases.case(page);
     }
-    for other in others {
-        cases.case(other);
+    for pattern in extra_cases {
+        cases.case(pattern);
     }
     cases.run();
 }
@@ -63,36 +72,38 @@ fn run(pages: &[PathBuf], others: &[&str]) {
 /// Runs the console blocks in the README, the guide and `commands/`.
 #[test]
 fn documented_commands_match_their_output() {
-    let folder = TempDir::new().expect("a folder");
-    let guide = guide(folder.path());
-    run(&guide, &["tests/commands/*.md", "tests/commands/*.toml"]);
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let guide = copy_guide(directory.path());
+    run_cases(&guide, &["tests/commands/*.md", "tests/commands/*.toml"]);
     if std::env::var_os("TRYCMD").is_some_and(|mode| mode == "overwrite") {
         for copy in &guide {
-            let page = copy.strip_prefix(folder.path()).expect("it is a copy");
-            fs::copy(copy, root().join(page)).expect("the page can be updated");
+            let page = copy
+                .strip_prefix(directory.path())
+                .expect("the copy should be in the temporary directory");
+            fs::copy(copy, repository_root().join(page)).expect("the page should be writable");
         }
     }
 }
 
 /// Runs the slow commands, which are fenced as `console,ignore`.
 #[test]
-#[ignore = "heavy: a million nodes, for the release suite"]
+#[ignore = "slow: simulates a million nodes; part of the release suite"]
 fn slow_documented_commands_match_their_output() {
-    let folder = TempDir::new().expect("a folder");
-    let guide = guide(folder.path());
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let guide = copy_guide(directory.path());
     for page in &guide {
-        let text = read(page);
-        let heavy = text
+        let text = read_page(page);
+        let slow_blocks = text
             .replace("```console\n", "```text\n")
             .replace("```console,ignore\n", "```console\n");
-        fs::write(page, heavy).expect("it can be written");
+        fs::write(page, slow_blocks).expect("writing the file should succeed");
     }
-    run(&guide, &[]);
+    run_cases(&guide, &[]);
 }
 
 /// Returns a page's text without its code.
-fn prose(page: &Path) -> String {
-    let text = read(page);
+fn text_without_code(page: &Path) -> String {
+    let text = read_page(page);
     text.split("\n```").step_by(2).collect()
 }
 
@@ -109,10 +120,10 @@ fn anchor(heading: &str) -> String {
 /// Detects broken links after a file or heading is renamed.
 #[test]
 fn links_resolve_to_files_and_headings() {
-    let folders = ["", "bench", "docs", "cli/tests/commands"];
-    let mut dead = Vec::new();
-    for page in folders.into_iter().flat_map(pages) {
-        for rest in prose(&page).split("](").skip(1) {
+    let directories = ["", "bench", "docs", "cli/tests/commands"];
+    let mut broken_links = Vec::new();
+    for page in directories.into_iter().flat_map(list_pages) {
+        for rest in text_without_code(&page).split("](").skip(1) {
             let link = rest.split(')').next().unwrap_or_default();
             if link.contains("://") {
                 continue;
@@ -122,15 +133,15 @@ fn links_resolve_to_files_and_headings() {
                 "" => page.clone(),
                 file => page.with_file_name(file),
             };
-            let leads = target.exists()
+            let resolves = target.exists()
                 && (heading.is_empty()
-                    || prose(&target)
+                    || text_without_code(&target)
                         .lines()
                         .any(|line| line.starts_with('#') && anchor(line) == heading));
-            if !leads {
-                dead.push(format!("{}: {link}", page.display()));
+            if !resolves {
+                broken_links.push(format!("{}: {link}", page.display()));
             }
         }
     }
-    assert!(dead.is_empty(), "{dead:#?}");
+    assert!(broken_links.is_empty(), "{broken_links:#?}");
 }

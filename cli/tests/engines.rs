@@ -16,13 +16,13 @@ const FILES: [&str; 4] = ["runs.jsonl", "runs.csv", "points.csv", "sweep.json"];
 const SHARDS: u32 = 5;
 
 /// Prints a skip notice, bypassing the test harness's output capture.
-fn skip(what: &str, why: &str) {
+fn print_skip_notice(check: &str, reason: &str) {
     let mut line = String::new();
-    let _ = writeln!(line, "\nNOT CHECKED: {what}\n        why: {why}");
+    let _ = writeln!(line, "\nNOT CHECKED: {check}\n        why: {reason}");
     let _ = io::stderr().write_all(line.as_bytes());
 }
 
-fn scenario() -> String {
+fn scenario_path() -> String {
     let file =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/push-gossip-reach.ron");
     file.display().to_string()
@@ -34,49 +34,60 @@ fn stormglass(arguments: &[&str]) -> Command {
     command
 }
 
-fn done(command: &mut Command) -> Output {
+fn run_successfully(command: &mut Command) -> Output {
     let output = command
         .output()
         .unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{command:?}: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{command:?}: {stderr}");
     output
 }
 
 /// Returns the directory of the only sweep under `out`.
-fn folder(out: &Path) -> PathBuf {
-    let mut entries = fs::read_dir(out.join("push-gossip-reach")).expect("a sweep");
-    entries.next().expect("one").expect("a folder").path()
+fn sweep_dir(out: &Path) -> PathBuf {
+    let mut entries =
+        fs::read_dir(out.join("push-gossip-reach")).expect("the sweep directory should exist");
+    entries
+        .next()
+        .expect("there should be one sweep")
+        .expect("the directory entry should be readable")
+        .path()
 }
 
 /// Asserts that the merged shards are byte-identical to a single-process sweep.
-fn merges_to_the_whole(parts: &Path) {
-    let (whole, merged) = (
-        TempDir::new().expect("a folder"),
-        TempDir::new().expect("a folder"),
+fn assert_merge_matches_single_process(shards_dir: &Path) {
+    let (single_process, merged) = (
+        TempDir::new().expect("the temporary directory should be created"),
+        TempDir::new().expect("the temporary directory should be created"),
     );
-    let (to, from) = (
-        whole.path().display().to_string(),
-        folder(parts).display().to_string(),
+    let (runs_dir, shard_source) = (
+        single_process.path().display().to_string(),
+        sweep_dir(shards_dir).display().to_string(),
     );
-    done(&mut stormglass(&[
+    run_successfully(&mut stormglass(&[
         "sweep",
-        &scenario(),
+        &scenario_path(),
         "--seeds",
         "4",
-        "--runs",
-        &to,
+        "--runs-dir",
+        &runs_dir,
     ]));
-    let to = merged.path().display().to_string();
-    done(&mut stormglass(&["merge", &from, "--runs", &to]));
-    let (whole, merged) = (folder(whole.path()), folder(merged.path()));
+    let runs_dir = merged.path().display().to_string();
+    run_successfully(&mut stormglass(&[
+        "merge",
+        &shard_source,
+        "--runs-dir",
+        &runs_dir,
+    ]));
+    let (single_process, merged) = (sweep_dir(single_process.path()), sweep_dir(merged.path()));
     for name in FILES {
-        let bytes = |folder: &Path| fs::read(folder.join(name)).expect("written");
-        assert!(bytes(&whole) == bytes(&merged), "{name} differs");
+        let bytes =
+            |directory: &Path| fs::read(directory.join(name)).expect("the file should be readable");
+        assert!(bytes(&single_process) == bytes(&merged), "{name} differs");
     }
 }
 
-fn is_there(program: &str, arguments: &[&str]) -> bool {
+fn is_installed(program: &str, arguments: &[&str]) -> bool {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null());
     command.output().is_ok_and(|output| output.status.success())
@@ -88,10 +99,10 @@ fn python() -> String {
 
 #[test]
 fn gnu_parallel_runs_the_shards() {
-    if !is_there("parallel", &["--version"]) {
-        return skip("shards under GNU parallel", "there is no `parallel`");
+    if !is_installed("parallel", &["--version"]) {
+        return print_skip_notice("shards under GNU parallel", "`parallel` is not installed");
     }
-    let parts = TempDir::new().expect("a folder");
+    let shards_dir = TempDir::new().expect("the temporary directory should be created");
     let mut command = Command::new("parallel");
     command
         .args([
@@ -99,17 +110,17 @@ fn gnu_parallel_runs_the_shards() {
             "-j2",
             COMMAND,
             "sweep",
-            &scenario(),
+            &scenario_path(),
             "--seeds",
             "4",
-            "--runs",
+            "--runs-dir",
         ])
-        .arg(parts.path())
+        .arg(shards_dir.path())
         .args(["--shard", &format!("{{}}/{SHARDS}"), ":::"])
         .args((1..=SHARDS).map(|shard| shard.to_string()))
         .stdin(Stdio::null());
-    done(&mut command);
-    merges_to_the_whole(parts.path());
+    run_successfully(&mut command);
+    assert_merge_matches_single_process(shards_dir.path());
 }
 
 /// A script that submits one task per shard. Shards are numbered from 1 by HyperQueue's task ID, so task 0 does
@@ -125,7 +136,7 @@ with LocalCluster() as cluster:
     job = Job(max_fails=0)
     job.program(["true"])
     for _ in range(int(shards)):
-        job.program([command, "sweep", scenario, "--seeds", "4", "--runs", out, "--shard", "auto", "--shards", shards],
+        job.program([command, "sweep", scenario, "--seeds", "4", "--runs-dir", out, "--shard", "auto", "--shards", shards],
                     stdout="/dev/null", stderr="/dev/null")
     client.wait_for_jobs([client.submit(job)])
 "#;
@@ -133,44 +144,47 @@ with LocalCluster() as cluster:
 #[test]
 fn hyperqueue_runs_the_shards() {
     let python = python();
-    if !is_there(&python, &["-c", "import hyperqueue"]) {
-        return skip("shards under HyperQueue", "Python has no `hyperqueue`");
+    if !is_installed(&python, &["-c", "import hyperqueue"]) {
+        return print_skip_notice(
+            "shards under HyperQueue",
+            "the Python package `hyperqueue` is not installed",
+        );
     }
-    let (work, parts) = (
-        TempDir::new().expect("a folder"),
-        TempDir::new().expect("a folder"),
+    let (working_dir, shards_dir) = (
+        TempDir::new().expect("the temporary directory should be created"),
+        TempDir::new().expect("the temporary directory should be created"),
     );
     let mut command = Command::new(python);
     command
-        .args(["-c", HYPERQUEUE, COMMAND, &scenario()])
-        .arg(parts.path())
+        .args(["-c", HYPERQUEUE, COMMAND, &scenario_path()])
+        .arg(shards_dir.path())
         .arg(SHARDS.to_string())
-        .current_dir(work.path())
+        .current_dir(working_dir.path())
         .stdin(Stdio::null());
-    done(&mut command);
-    merges_to_the_whole(parts.path());
+    run_successfully(&mut command);
+    assert_merge_matches_single_process(shards_dir.path());
 }
 
 /// A script that independently recomputes the means in `points.csv` from `runs.csv` and `runs.jsonl`.
 const PANDAS: &str = r#"
 import sys, pandas as pd
-folder = sys.argv[1]
-runs, lines, points = (pd.read_csv(folder + "/runs.csv"), pd.read_json(folder + "/runs.jsonl", lines=True, dtype={"run": str}),
-                       pd.read_csv(folder + "/points.csv"))
+directory = sys.argv[1]
+runs, lines, points = (pd.read_csv(directory + "/runs.csv"), pd.read_json(directory + "/runs.jsonl", lines=True, dtype={"run": str}),
+                       pd.read_csv(directory + "/points.csv"))
 assert len(runs) == len(lines) == 36 and list(runs.columns) == list(lines.columns)
 for metric in ["messages", "delivery_ratio"]:
-    said = points[points.metric == metric].set_index("point")
+    reported = points[points.metric == metric].set_index("point")
     for table in [runs, lines]:
         found = table.groupby("point")[metric]
-        assert ((found.mean() - said["mean"]).abs() < 1e-9).all()
-        assert ((found.std() - said["deviation"]).abs() < 1e-9).all()
-        assert (found.count() == said["runs"]).all()
+        assert ((found.mean() - reported["mean"]).abs() < 1e-9).all()
+        assert ((found.std() - reported["std_dev"]).abs() < 1e-9).all()
+        assert (found.count() == reported["runs"]).all()
 "#;
 const POLARS: &str = r#"
 import sys, polars as pl
-folder = sys.argv[1]
-points = pl.read_csv(folder + "/points.csv", infer_schema_length=None)
-for table in [pl.read_csv(folder + "/runs.csv", infer_schema_length=None), pl.read_ndjson(folder + "/runs.jsonl", infer_schema_length=None)]:
+directory = sys.argv[1]
+points = pl.read_csv(directory + "/points.csv", infer_schema_length=None)
+for table in [pl.read_csv(directory + "/runs.csv", infer_schema_length=None), pl.read_ndjson(directory + "/runs.jsonl", infer_schema_length=None)]:
     assert table.height == 36
     for metric in ["messages", "delivery_ratio"]:
         found = table.group_by("point").agg(pl.col(metric).mean().alias("found"))
@@ -181,26 +195,26 @@ for table in [pl.read_csv(folder + "/runs.csv", infer_schema_length=None), pl.re
 #[test]
 fn tables_load_in_pandas_and_polars() {
     let python = python();
-    let out = TempDir::new().expect("a folder");
-    let to = out.path().display().to_string();
-    done(&mut stormglass(&[
+    let out = TempDir::new().expect("the temporary directory should be created");
+    let runs_dir = out.path().display().to_string();
+    run_successfully(&mut stormglass(&[
         "sweep",
-        &scenario(),
+        &scenario_path(),
         "--seeds",
         "4",
-        "--runs",
-        &to,
+        "--runs-dir",
+        &runs_dir,
     ]));
     for (library, script) in [("pandas", PANDAS), ("polars", POLARS)] {
-        if !is_there(&python, &["-c", &format!("import {library}")]) {
-            skip(
+        if !is_installed(&python, &["-c", &format!("import {library}")]) {
+            print_skip_notice(
                 &format!("tables in {library}"),
-                &format!("Python has no `{library}`"),
+                &format!("the Python package `{library}` is not installed"),
             );
             continue;
         }
         let mut command = Command::new(&python);
-        command.args(["-c", script]).arg(folder(out.path()));
-        done(&mut command);
+        command.args(["-c", script]).arg(sweep_dir(out.path()));
+        run_successfully(&mut command);
     }
 }

@@ -8,102 +8,143 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-fn stormglass(at: &Path, arguments: &[&str]) -> Output {
+fn stormglass(dir: &Path, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-    command.args(arguments).current_dir(at).stdin(Stdio::null());
-    command.output().expect("the command runs")
+    command
+        .args(arguments)
+        .current_dir(dir)
+        .stdin(Stdio::null());
+    command.output().expect("the command should start")
 }
 
 /// Runs a library scenario and ignores its verdict.
-fn run(at: &Path, arguments: &[&str]) {
-    let output = stormglass(at, &[&["run", "--trace", "full"], arguments].concat());
+fn run_cases(dir: &Path, arguments: &[&str]) {
+    let output = stormglass(dir, &[&["run", "--trace", "full"], arguments].concat());
     let code = output.status.code();
     assert!(matches!(code, Some(0 | 1)), "{arguments:?}: {output:?}");
 }
 
 /// Exports the latest run and returns the file's contents.
-fn exported(at: &Path, form: &str, more: &[&str]) -> Vec<u8> {
-    let file = format!("run.{form}");
-    let arguments = ["export", "latest", "--to", form, "-o", &file];
-    let output = stormglass(at, &[&arguments, more].concat());
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{form}: {said}");
-    fs::read(at.join(file)).expect("it was written")
+fn export_bytes(dir: &Path, format_name: &str, extra_args: &[&str]) -> Vec<u8> {
+    let file = format!("run.{format_name}");
+    let arguments = ["export", "latest", "--to", format_name, "-o", &file];
+    let output = stormglass(dir, &[&arguments, extra_args].concat());
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{format_name}: {printed}");
+    fs::read(dir.join(file)).expect("the file should be readable")
 }
 
-fn text(at: &Path, form: &str, more: &[&str]) -> String {
-    String::from_utf8(exported(at, form, more)).expect("text")
+fn export_text(dir: &Path, format_name: &str, extra_args: &[&str]) -> String {
+    String::from_utf8(export_bytes(dir, format_name, extra_args))
+        .expect("the output should be UTF-8")
 }
 
 #[test]
 fn each_format_contains_the_run() {
-    let folder = TempDir::new().expect("a folder");
-    let at = folder.path();
-    run(at, &["eager-sender-crash"]);
-    let events: Vec<Value> = text(at, "jsonl", &[])
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let dir = directory.path();
+    run_cases(dir, &["eager-sender-crash"]);
+    let events: Vec<Value> = export_text(dir, "jsonl", &[])
         .lines()
-        .map(|line| serde_json::from_str(line).expect("an object a line"))
+        .map(|line| serde_json::from_str(line).expect("each line should be a JSON object"))
         .collect();
     let count = |kind: &str| events.iter().filter(|event| event["kind"] == kind).count();
     let (sent, received) = (count("send"), count("recv"));
     assert!(sent > received && received > 0);
-    assert_eq!(text(at, "csv", &[]).lines().count(), events.len() + 1);
+    assert_eq!(
+        export_text(dir, "csv", &[]).lines().count(),
+        events.len() + 1
+    );
 
-    let timeline: Value = serde_json::from_str(&text(at, "perfetto", &[])).expect("JSON");
-    let slices = timeline["traceEvents"].as_array().expect("events");
-    let of = |phase: &str| slices.iter().filter(|slice| slice["ph"] == phase).count();
-    assert_eq!((of("X"), of("s"), of("f")), (events.len(), sent, received));
+    let timeline: Value = serde_json::from_str(&export_text(dir, "perfetto", &[]))
+        .expect("the output should be JSON");
+    let slices = timeline["traceEvents"]
+        .as_array()
+        .expect("`traceEvents` should be an array");
+    let count_phase = |phase: &str| slices.iter().filter(|slice| slice["ph"] == phase).count();
+    assert_eq!(
+        (count_phase("X"), count_phase("s"), count_phase("f")),
+        (events.len(), sent, received)
+    );
 
-    let spans: Value = serde_json::from_str(&text(at, "otlp", &[])).expect("JSON");
-    let services = spans["resourceSpans"].as_array().expect("services");
-    let spans = services.iter().map(|it| &it["scopeSpans"][0]["spans"]);
-    let spans: usize = spans.map(|it| it.as_array().expect("spans").len()).sum();
+    let spans: Value =
+        serde_json::from_str(&export_text(dir, "otlp", &[])).expect("the output should be JSON");
+    let services = spans["resourceSpans"]
+        .as_array()
+        .expect("`resourceSpans` should be an array");
+    let spans = services
+        .iter()
+        .map(|value| &value["scopeSpans"][0]["spans"]);
+    let spans: usize = spans
+        .map(|value| value.as_array().expect("`spans` should be an array").len())
+        .sum();
     assert_eq!(spans, sent + count("request"));
 
     // Each capture block contains its length. A message appears as one packet at the sender and one at the receiver.
-    let packets = exported(at, "pcapng", &[]);
-    let word = |at: usize| u32::from_le_bytes(packets[at..at + 4].try_into().expect("four"));
-    let (mut place, mut found) = (0, 0);
-    while place < packets.len() {
-        found += usize::from(word(place) == 6);
-        place += usize::try_from(word(place + 4)).expect("a length");
+    let packets = export_bytes(dir, "pcapng", &[]);
+    let word = |index: usize| {
+        u32::from_le_bytes(
+            packets[index..index + 4]
+                .try_into()
+                .expect("the slice should have four bytes"),
+        )
+    };
+    let (mut offset, mut packet_count) = (0, 0);
+    while offset < packets.len() {
+        packet_count += usize::from(word(offset) == 6);
+        offset +=
+            usize::try_from(word(offset + 4)).expect("the block length should fit in a usize");
     }
-    assert_eq!((place, found), (packets.len(), sent + received));
+    assert_eq!((offset, packet_count), (packets.len(), sent + received));
 
-    let diagram = text(at, "mermaid", &[]);
+    let diagram = export_text(dir, "mermaid", &[]);
     assert_eq!(diagram.matches("->>").count(), received);
-    let graph = text(at, "dot", &[]);
+    let graph = export_text(dir, "dot", &[]);
     assert_eq!(graph.matches(" [label=").count(), events.len());
-    let svg = text(at, "svg", &[]);
+    let svg = export_text(dir, "svg", &[]);
     assert!(svg.starts_with("<svg") && svg.contains("Multicast"));
-    assert!(exported(at, "png", &["--dark"]).starts_with(b"\x89PNG"));
+    assert!(export_bytes(dir, "png", &["--dark"]).starts_with(b"\x89PNG"));
     // Vector clocks count events per process, so node 0's second event has the value 2.
-    let clocks = text(at, "shiviz", &["--nodes", "0"]);
+    let clocks = export_text(dir, "shiviz", &["--nodes", "0"]);
     assert!(clocks.contains("\nn0 {\"n0\":2}\n"), "{clocks}");
 }
 
 #[test]
 fn failure_diagram_shows_causal_history() {
-    let folder = TempDir::new().expect("a folder");
-    let at = folder.path();
-    run(at, &["lost-reply", "--variant", "no-key"]);
-    let short = text(at, "mermaid", &[]);
-    let long = text(at, "mermaid", &["--all"]);
-    assert!(short.len() < long.len(), "{short}");
-    assert!(short.contains("(cut)"), "the reply that was lost: {short}");
-    assert_eq!(text(at, "mermaid", &["--why", "20"]), short);
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let dir = directory.path();
+    run_cases(dir, &["lost-reply", "--variant", "no-key"]);
+    let causal_diagram = export_text(dir, "mermaid", &[]);
+    let full_diagram = export_text(dir, "mermaid", &["--all"]);
+    assert!(
+        causal_diagram.len() < full_diagram.len(),
+        "{causal_diagram}"
+    );
+    assert!(
+        causal_diagram.contains("(partitioned)"),
+        "the diagram should show the lost reply: {causal_diagram}"
+    );
+    assert_eq!(
+        export_text(dir, "mermaid", &["--causes-of", "20"]),
+        causal_diagram
+    );
     // Formats for analysis tools include every event.
-    let all = text(at, "jsonl", &[]);
+    let all = export_text(dir, "jsonl", &[]);
     assert!(all.lines().count() > 30);
-    assert_eq!(text(at, "jsonl", &["--why", "5"]).lines().count(), 2);
+    assert_eq!(
+        export_text(dir, "jsonl", &["--causes-of", "5"])
+            .lines()
+            .count(),
+        2
+    );
 }
 
 #[test]
 fn exports_are_named_after_the_run_and_keep_unrelated_files() {
-    let folder = TempDir::new().expect("a folder");
-    let at = folder.path();
-    run(at, &["eager-sender-crash"]);
-    let forms = [
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let dir = directory.path();
+    run_cases(dir, &["eager-sender-crash"]);
+    let formats = [
         ("svg", "svg"),
         ("png", "png"),
         ("mermaid", "mmd"),
@@ -115,35 +156,36 @@ fn exports_are_named_after_the_run_and_keep_unrelated_files() {
         ("jsonl", "jsonl"),
         ("csv", "csv"),
     ];
-    for (form, ending) in forms {
-        let once = stormglass(at, &["export", "latest", "--to", form]);
-        let said = String::from_utf8_lossy(&once.stdout).into_owned();
-        let name = said
+    for (format_name, extension) in formats {
+        let first_export = stormglass(dir, &["export", "latest", "--to", format_name]);
+        let printed = String::from_utf8_lossy(&first_export.stdout).into_owned();
+        let name = printed
             .trim()
             .strip_prefix("saved      ")
-            .unwrap_or_else(|| panic!("{once:?}"));
+            .unwrap_or_else(|| panic!("{first_export:?}"));
         assert!(name.starts_with("eager-sender-crash-s42-"), "{name}");
-        assert!(name.ends_with(&format!(".{ending}")), "{name}");
+        assert!(name.ends_with(&format!(".{extension}")), "{name}");
         // A file that Stormglass exported can be overwritten, whatever its name.
-        let again = stormglass(at, &["export", "latest", "--to", form, "-o", name]);
-        assert_eq!(again.status.code(), Some(0), "{again:?}");
+        let second_export = stormglass(dir, &["export", "latest", "--to", format_name, "-o", name]);
+        assert_eq!(second_export.status.code(), Some(0), "{second_export:?}");
     }
-    fs::write(at.join("notes.txt"), "made by Stormglass, I think").expect("a file");
+    fs::write(dir.join("notes.txt"), "made by Stormglass, I think")
+        .expect("writing the file should succeed");
     let arguments = ["export", "latest", "--to", "csv", "-o", "notes.txt"];
-    assert_eq!(stormglass(at, &arguments).status.code(), Some(2));
-    let shown = stormglass(at, &["export", "latest", "--to", "csv", "-o", "-"]);
-    assert!(shown.stdout.starts_with(b"id,cause,"), "{shown:?}");
+    assert_eq!(stormglass(dir, &arguments).status.code(), Some(2));
+    let rendered = stormglass(dir, &["export", "latest", "--to", "csv", "-o", "-"]);
+    assert!(rendered.stdout.starts_with(b"id,cause,"), "{rendered:?}");
 }
 
 /// Runs a program on a file. Returns `None` if the program is not installed.
-fn opens(program: impl AsRef<OsStr>, arguments: &[&OsStr]) -> Option<Output> {
+fn run_tool(program: impl AsRef<OsStr>, arguments: &[&OsStr]) -> Option<Output> {
     let mut command = Command::new(&program);
     let output = command.args(arguments).stdin(Stdio::null()).output().ok()?;
-    let (name, said) = (
+    let (name, printed) = (
         program.as_ref().display(),
         String::from_utf8_lossy(&output.stderr),
     );
-    assert!(output.status.success(), "{name} {arguments:?}: {said}");
+    assert!(output.status.success(), "{name} {arguments:?}: {printed}");
     Some(output)
 }
 
@@ -153,7 +195,7 @@ const RUNS: [&[&str]; 10] = [
     &["eager-sender-crash", "--variant", "no-relay"],
     &["lost-reply", "--variant", "no-key"],
     &["raft"],
-    &["fewest-messages", "--variant", "old-votes"],
+    &["minimal-counterexamples", "--variant", "counts-old-votes"],
     &["outbox", "--variant", "state-first"],
     &["poison"],
     &["push"],
@@ -164,18 +206,20 @@ const RUNS: [&[&str]; 10] = [
 /// Graphviz, Wireshark, libxml and Mermaid open the exported files. `STORMGLASS_MERMAID` is the path of Mermaid's
 /// browser script.
 #[test]
-#[ignore = "it needs large programs"]
-#[expect(clippy::print_stdout, reason = "it says what it has not checked")]
+#[ignore = "requires large external tools"]
+#[expect(clippy::print_stdout, reason = "reports the skipped checks")]
 fn external_tools_open_exported_files() {
     let mut missing = Vec::new();
     for arguments in RUNS {
-        let folder = TempDir::new().expect("a folder");
-        let at = folder.path();
-        run(at, arguments);
-        let sent = text(at, "jsonl", &["--kinds", "send,recv"]).lines().count();
-        let file = |form: &str| -> PathBuf { at.join(format!("run.{form}")) };
+        let directory = TempDir::new().expect("the temporary directory should be created");
+        let dir = directory.path();
+        run_cases(dir, arguments);
+        let sent = export_text(dir, "jsonl", &["--kinds", "send,recv"])
+            .lines()
+            .count();
+        let file = |format_name: &str| -> PathBuf { dir.join(format!("run.{format_name}")) };
 
-        exported(at, "pcapng", &[]);
+        export_bytes(dir, "pcapng", &[]);
         let packets = file("pcapng");
         let fields = [
             "-r".as_ref(),
@@ -185,7 +229,7 @@ fn external_tools_open_exported_files() {
             "-e".as_ref(),
             "udp.length".as_ref(),
         ];
-        match opens("tshark", &fields) {
+        match run_tool("tshark", &fields) {
             Some(output) => {
                 let all = String::from_utf8_lossy(&output.stdout);
                 assert_eq!(
@@ -197,23 +241,23 @@ fn external_tools_open_exported_files() {
             None => missing.push("tshark"),
         }
 
-        // A passing run may be too large for a diagram. The command then reports that, and only part of the run is
-        // rendered.
-        let is_large = stormglass(at, &["export", "--to", "svg", "-o", "x.svg"])
+        // A passing run may be too large for a diagram. In that case `export` exits with a usage error, and the test
+        // exports only part of the run.
+        let is_large = stormglass(dir, &["export", "--to", "svg", "-o", "x.svg"])
             .status
             .code()
             == Some(2);
-        let part: &[&str] = if is_large {
+        let filter_args: &[&str] = if is_large {
             &["--nodes", "0,1", "--kinds", "request,deliver,crash"]
         } else {
             &[]
         };
-        exported(at, "svg", part);
-        if opens("xmllint", &["--noout".as_ref(), file("svg").as_os_str()]).is_none() {
+        export_bytes(dir, "svg", filter_args);
+        if run_tool("xmllint", &["--noout".as_ref(), file("svg").as_os_str()]).is_none() {
             missing.push("xmllint");
         }
-        exported(at, "dot", part);
-        if opens(
+        export_bytes(dir, "dot", filter_args);
+        if run_tool(
             "dot",
             &[
                 "-Tsvg".as_ref(),
@@ -227,9 +271,9 @@ fn external_tools_open_exported_files() {
             missing.push("dot");
         }
 
-        let diagram = text(at, "mermaid", part);
+        let diagram = export_text(dir, "mermaid", filter_args);
         match std::env::var_os("STORMGLASS_MERMAID") {
-            Some(script) => drawn_by_mermaid(at, Path::new(&script), &diagram),
+            Some(script) => assert_mermaid_renders(dir, Path::new(&script), &diagram),
             None => missing.push("Mermaid"),
         }
     }
@@ -237,14 +281,14 @@ fn external_tools_open_exported_files() {
     missing.dedup();
     if !missing.is_empty() {
         println!(
-            "not checked, as it is not installed: {}",
+            "not checked because these tools are not installed: {}",
             missing.join(", ")
         );
     }
 }
 
 /// Renders a diagram in a browser, as a Markdown page would.
-fn drawn_by_mermaid(at: &Path, script: &Path, diagram: &str) {
+fn assert_mermaid_renders(dir: &Path, script: &Path, diagram: &str) {
     let page = format!(
         "<!DOCTYPE html><meta charset=utf-8><script src=\"file://{}\"></script><pre id=out></pre><script>\n\
          mermaid.initialize({{ startOnLoad: false }});\n\
@@ -253,8 +297,8 @@ fn drawn_by_mermaid(at: &Path, script: &Path, diagram: &str) {
         script.display(),
         Value::from(diagram).to_string().replace('<', "\\u003c")
     );
-    let file = at.join("page.html");
-    fs::write(&file, page).expect("a file");
+    let file = dir.join("page.html");
+    fs::write(&file, page).expect("writing the file should succeed");
     let address = format!("file://{}", file.display());
     let mut arguments = vec![
         "--headless",
@@ -276,14 +320,14 @@ fn drawn_by_mermaid(at: &Path, script: &Path, diagram: &str) {
         .args(&arguments)
         .arg(address)
         .output();
-    let output = output.expect("chromium is installed where Mermaid is");
-    let shown = String::from_utf8_lossy(&output.stdout);
-    let title = shown
+    let output = output.expect("chromium should be installed if STORMGLASS_MERMAID is set");
+    let rendered = String::from_utf8_lossy(&output.stdout);
+    let title = rendered
         .split("<title>")
         .nth(1)
         .and_then(|rest| rest.split("</title>").next());
     assert!(
         title.is_some_and(|title| title.starts_with("drawn ")),
-        "{title:?} of\n{diagram}"
+        "Mermaid should render the diagram, but the page title is {title:?}:\n{diagram}"
     );
 }

@@ -11,16 +11,16 @@ use scenarios::run_directory::latest;
 use tempfile::TempDir;
 
 /// Runs the command in a directory and returns its output and exit code.
-fn stormglass(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
+fn stormglass(directory: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     let command = env!("CARGO_BIN_EXE_stormglass");
     let output = Command::new(command)
         .args(arguments)
-        .current_dir(folder)
+        .current_dir(directory)
         .output()
-        .expect("the command can be run");
+        .expect("the command should start");
     let text = [output.stdout, output.stderr].concat();
     (
-        String::from_utf8(text).expect("it prints text"),
+        String::from_utf8(text).expect("the output should be UTF-8"),
         output.status.code(),
     )
 }
@@ -34,89 +34,99 @@ const LOSSY: &str = r#"(
     expect: ["eventually agreement within 1s"],
 )"#;
 
-fn lossy() -> TempDir {
-    let folder = TempDir::new().expect("a folder");
-    let put = |name: &str, text: &str| fs::write(folder.path().join(name), text);
-    put("lossy.ron", LOSSY).expect("it is written");
-    put("lossy.csv", "time_s,delay_ms,loss\n0,1,0.5\n").expect("it is written");
-    folder
+fn lossy_scenario_dir() -> TempDir {
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let write_file = |name: &str, text: &str| fs::write(directory.path().join(name), text);
+    write_file("lossy.ron", LOSSY).expect("writing the file should succeed");
+    write_file("lossy.csv", "time_s,delay_ms,loss\n0,1,0.5\n")
+        .expect("writing the file should succeed");
+    directory
 }
 
 #[test]
 fn run_with_data_files_can_be_plotted_and_minimized() {
-    let folder = lossy();
-    let ran = stormglass(folder.path(), &["run", "lossy.ron"]);
-    assert_eq!(ran.1, Some(1), "{}", ran.0);
+    let directory = lossy_scenario_dir();
+    let run_output = stormglass(directory.path(), &["run", "lossy.ron"]);
+    assert_eq!(run_output.1, Some(1), "{}", run_output.0);
     let plot = ["plot", "latest", "--over-time", "messages", "-o", "p.svg"];
-    let plotted = stormglass(folder.path(), &plot);
-    assert_eq!(plotted.1, Some(0), "{}", plotted.0);
-    let shrunk = stormglass(folder.path(), &["shrink", "latest"]);
-    assert_eq!(shrunk.1, Some(0), "{}", shrunk.0);
-    let small = "lossy.failures/agreement.ron";
-    let again = stormglass(folder.path(), &["run", small]);
-    assert_eq!(again.1, Some(1), "{}", again.0);
-    assert!(again.0.contains("agreement"), "{}", again.0);
+    let plot_output = stormglass(directory.path(), &plot);
+    assert_eq!(plot_output.1, Some(0), "{}", plot_output.0);
+    let shrink_output = stormglass(directory.path(), &["shrink", "latest"]);
+    assert_eq!(shrink_output.1, Some(0), "{}", shrink_output.0);
+    let minimized_path = "lossy.failures/agreement.ron";
+    let rerun_output = stormglass(directory.path(), &["run", minimized_path]);
+    assert_eq!(rerun_output.1, Some(1), "{}", rerun_output.0);
+    assert!(rerun_output.0.contains("agreement"), "{}", rerun_output.0);
 }
 
 /// The scenario library and its data files are embedded in the binary.
 #[test]
 fn library_run_with_data_files_can_be_plotted() {
-    let folder = TempDir::new().expect("a folder");
-    let ran = stormglass(folder.path(), &["run", "train"]);
-    assert_eq!(ran.1, Some(0), "{}", ran.0);
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let run_output = stormglass(directory.path(), &["run", "recorded-network"]);
+    assert_eq!(run_output.1, Some(0), "{}", run_output.0);
     let plot = ["plot", "latest", "--over-time", "messages", "-o", "p.svg"];
-    let plotted = stormglass(folder.path(), &plot);
-    assert_eq!(plotted.1, Some(0), "{}", plotted.0);
+    let plot_output = stormglass(directory.path(), &plot);
+    assert_eq!(plot_output.1, Some(0), "{}", plot_output.0);
 }
 
 #[test]
 fn sweep_reruns_when_a_data_file_changes() {
-    let folder = lossy();
+    let directory = lossy_scenario_dir();
     let sweep = || {
         stormglass(
-            folder.path(),
+            directory.path(),
             &["sweep", "lossy.ron", "-s", "n=2,4", "--seeds", "2"],
         )
     };
     let rows = || {
-        let found = fs::read_to_string(latest(&folder.path().join("runs")).join("runs.csv"));
-        found.expect("a sweep leaves its rows")
+        let contents = fs::read_to_string(latest(&directory.path().join("runs")).join("runs.csv"));
+        contents.expect("the sweep should write runs.csv")
     };
     sweep();
     let before = rows();
-    fs::write(folder.path().join("lossy.csv"), "time_s,delay_ms\n0,70\n").expect("it is written");
+    fs::write(
+        directory.path().join("lossy.csv"),
+        "time_s,delay_ms\n0,70\n",
+    )
+    .expect("writing the file should succeed");
     sweep();
     assert_ne!(rows(), before);
 }
 
 #[test]
 fn scenario_copy_is_all_or_nothing() {
-    let folder = TempDir::new().expect("a folder");
-    let table = folder.path().join("train.csv");
-    fs::write(&table, "mine").expect("it is written");
-    let copy = |name| stormglass(folder.path(), &["new", "scenario", name, "--copy", "train"]);
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let table = directory.path().join("train.csv");
+    fs::write(&table, "mine").expect("writing the file should succeed");
+    let copy = |name| {
+        stormglass(
+            directory.path(),
+            &["new", "scenario", name, "--copy", "recorded-network"],
+        )
+    };
     let (text, exit) = copy("one");
     assert_eq!(exit, Some(2), "{text}");
     assert!(
         text.contains("train.csv already exists; nothing was changed"),
         "{text}"
     );
-    assert!(!folder.path().join("one.ron").exists());
-    fs::remove_file(&table).expect("it was there");
+    assert!(!directory.path().join("one.ron").exists());
+    fs::remove_file(&table).expect("the file should be removable");
     for name in ["one", "two"] {
         let (text, exit) = copy(name);
         assert_eq!(exit, Some(0), "{text}");
     }
 }
 
-/// On Windows, `runs/latest` is a file that holds a path instead of a symbolic link.
+/// On Windows, `runs/latest` is not a symbolic link but a regular file that contains a path.
 #[test]
 fn commands_follow_a_latest_pointer_file() {
-    let folder = TempDir::new().expect("a directory");
-    let runs = folder.path().join("runs");
-    let succeeds = |command: &str| {
-        let words: Vec<&str> = command.split(' ').collect();
-        let (text, code) = stormglass(folder.path(), &words);
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let runs = directory.path().join("runs");
+    let assert_succeeds = |command: &str| {
+        let arguments: Vec<&str> = command.split(' ').collect();
+        let (text, code) = stormglass(directory.path(), &arguments);
         assert_eq!(code, Some(0), "{command}: {text}");
     };
     let cases: [(&str, &[&str]); 3] = [
@@ -138,51 +148,60 @@ fn commands_follow_a_latest_pointer_file() {
         ("udp run eager", &["replay"]),
     ];
     for (producer, consumers) in cases {
-        succeeds(producer);
+        assert_succeeds(producer);
         if let Ok(target) = fs::read_link(runs.join("latest")) {
-            fs::remove_file(runs.join("latest")).expect("it is a link");
+            fs::remove_file(runs.join("latest")).expect("the link should be removable");
             let pointer = format!("stormglass run: {}\n", target.display());
-            fs::write(runs.join("latest"), pointer).expect("a file");
+            fs::write(runs.join("latest"), pointer).expect("writing the file should succeed");
         }
-        consumers.iter().copied().for_each(succeeds);
+        consumers.iter().copied().for_each(assert_succeeds);
     }
 }
 
 #[test]
 fn crlf_line_endings_give_the_same_results() {
     let results = |newline: &str| {
-        let folder = TempDir::new().expect("a directory");
+        let directory = TempDir::new().expect("the temporary directory should be created");
         let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
         for topic in ["links", "overlays"] {
-            for entry in fs::read_dir(library.join(topic)).expect("a directory") {
-                let entry = entry.expect("an entry");
+            for entry in
+                fs::read_dir(library.join(topic)).expect("the directory should be readable")
+            {
+                let entry = entry.expect("the directory entry should be readable");
                 let Ok(text) = fs::read_to_string(entry.path()) else {
                     continue;
                 };
                 let text = text.replace("\r\n", "\n").replace('\n', newline);
-                fs::write(folder.path().join(entry.file_name()), text).expect("a file");
+                fs::write(directory.path().join(entry.file_name()), text)
+                    .expect("writing the file should succeed");
             }
         }
         // These scenarios read data files, whose content is part of a run's id.
-        let scenarios = ["train.ron", "roads.ron", "regions.ron", "graph-file.ron"];
-        let words = [&["run", "--all-variants"][..], &scenarios].concat();
-        let (text, code) = stormglass(folder.path(), &words);
+        let scenarios = [
+            "recorded-network.ron",
+            "roads.ron",
+            "regions.ron",
+            "graph-file.ron",
+        ];
+        let arguments = [&["run", "--all-variants"][..], &scenarios].concat();
+        let (text, code) = stormglass(directory.path(), &arguments);
         assert_eq!(code, Some(0), "{text}");
-        fs::read_to_string(folder.path().join("runs/index.jsonl")).expect("an index")
+        fs::read_to_string(directory.path().join("runs/index.jsonl"))
+            .expect("the index should be readable")
     };
     assert_eq!(results("\r\n"), results("\n"));
 }
 
 #[test]
 fn a_name_that_windows_reserves_is_rejected_everywhere() {
-    let folder = TempDir::new().expect("a directory");
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let commands: [&[&str]; 3] = [
         &["run", "eager", "--set", r#"name="aux""#],
         &["run", "eager", "--set", r#"name="draft.""#],
         &["new", "scenario", "nul", "--copy", "eager"],
     ];
-    for words in commands {
-        let (text, code) = stormglass(folder.path(), words);
+    for arguments in commands {
+        let (text, code) = stormglass(directory.path(), arguments);
         assert_eq!(code, Some(2), "{text}");
         assert!(text.contains("Windows does not allow"), "{text}");
     }

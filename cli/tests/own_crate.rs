@@ -7,50 +7,50 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-fn root() -> PathBuf {
+fn repository_root() -> PathBuf {
     dunce::canonicalize(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))
-        .expect("the repository is above the crate")
+        .expect("the repository root should exist")
 }
 
 /// Generates the crate `token-ring` in a temporary directory.
 fn new_crate() -> (TempDir, PathBuf) {
-    let folder = TempDir::new().expect("a folder");
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let output = Command::new(env!("CARGO_BIN_EXE_stormglass"))
         .args(["new", "protocol", "token-ring", "--stormglass"])
-        .arg(root())
-        .current_dir(folder.path())
+        .arg(repository_root())
+        .current_dir(directory.path())
         .output()
-        .expect("the command can be run");
+        .expect("the command should start");
     assert!(
         output.status.success(),
         "{}",
         String::from_utf8_lossy(&output.stderr)
     );
-    let own = folder.path().join("token-ring");
-    (folder, own)
+    let crate_dir = directory.path().join("token-ring");
+    (directory, crate_dir)
 }
 
 /// Runs `cargo` in the crate, reusing this workspace's build artifacts. Returns whether it succeeded, and its output.
-fn cargo(own: &Path, words: &[&str]) -> (bool, String) {
+fn cargo(crate_dir: &Path, arguments: &[&str]) -> (bool, String) {
     let output = Command::new(env!("CARGO"))
-        .args(words)
-        .current_dir(own)
-        .env("CARGO_TARGET_DIR", root().join("target"))
+        .args(arguments)
+        .current_dir(crate_dir)
+        .env("CARGO_TARGET_DIR", repository_root().join("target"))
         .output()
-        .expect("cargo can be run");
-    let said = [output.stderr, output.stdout].concat();
-    let said = String::from_utf8_lossy(&said).into_owned();
-    (output.status.success(), said)
+        .expect("cargo should start");
+    let printed = [output.stderr, output.stdout].concat();
+    let printed = String::from_utf8_lossy(&printed).into_owned();
+    (output.status.success(), printed)
 }
 
-fn succeeds(own: &Path, words: &[&str]) {
-    let (succeeded, said) = cargo(own, words);
-    assert!(succeeded, "{words:?}: {said}");
+fn assert_cargo_succeeds(crate_dir: &Path, arguments: &[&str]) {
+    let (succeeded, printed) = cargo(crate_dir, arguments);
+    assert!(succeeded, "{arguments:?}: {printed}");
 }
 
 #[test]
 fn new_protocol_generates_a_crate() {
-    let (_folder, own) = new_crate();
+    let (_directory, crate_dir) = new_crate();
     for file in [
         "Cargo.toml",
         "src/lib.rs",
@@ -58,21 +58,27 @@ fn new_protocol_generates_a_crate() {
         "tests/scenarios.rs",
         "scenarios/token-ring.ron",
     ] {
-        let text = fs::read_to_string(own.join(file)).expect("it was written");
-        for mark in ["crate0", "Protocol0", "{ source }"] {
-            assert!(!text.contains(mark), "{file} has a {mark}");
+        let text = fs::read_to_string(crate_dir.join(file)).expect("the file should be readable");
+        for placeholder in ["crate0", "Protocol0", "{ source }"] {
+            assert!(
+                !text.contains(placeholder),
+                "{file} still contains the placeholder {placeholder}"
+            );
         }
     }
-    succeeds(&own, &["metadata", "--no-deps", "--format-version", "1"]);
+    assert_cargo_succeeds(
+        &crate_dir,
+        &["metadata", "--no-deps", "--format-version", "1"],
+    );
 }
 
 #[test]
-#[ignore = "minutes: it compiles Stormglass for a crate outside of this workspace"]
+#[ignore = "slow: compiles Stormglass for a crate outside this workspace"]
 fn a_new_crate_builds_runs_and_passes() {
-    let (_folder, own) = new_crate();
-    succeeds(&own, &["test"]);
-    succeeds(
-        &own,
+    let (_directory, crate_dir) = new_crate();
+    assert_cargo_succeeds(&crate_dir, &["test"]);
+    assert_cargo_succeeds(
+        &crate_dir,
         &[
             "run",
             "--",
@@ -84,12 +90,12 @@ fn a_new_crate_builds_runs_and_passes() {
 }
 
 #[test]
-#[ignore = "minutes: it checks Stormglass for a crate outside of this workspace"]
+#[ignore = "slow: type-checks Stormglass for a crate outside this workspace"]
 fn common_mistakes_produce_domain_specific_errors() {
-    let (_folder, own) = new_crate();
+    let (_directory, crate_dir) = new_crate();
     let mistakes = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/mistakes");
-    fs::create_dir(own.join("examples")).expect("a new folder");
-    for (name, told) in [
+    fs::create_dir(crate_dir.join("examples")).expect("creating the directory should succeed");
+    for (name, expected_error) in [
         (
             "message_without_payload",
             "add `#[payload]` to the type definition",
@@ -100,13 +106,17 @@ fn common_mistakes_produce_domain_specific_errors() {
             "the port `Tickets` cannot be used in scenarios",
         ),
         (
-            "process_in_the_place_of_its_recipe",
+            "process_instead_of_spec",
             "`Process` cannot be used as a protocol in scenarios",
         ),
     ] {
         let file = format!("{name}.rs");
-        fs::copy(mistakes.join(&file), own.join("examples").join(&file)).expect("a copy");
-        let (succeeded, said) = cargo(&own, &["check", "--example", name]);
-        assert!(!succeeded && said.contains(told), "{name}: {said}");
+        fs::copy(mistakes.join(&file), crate_dir.join("examples").join(&file))
+            .expect("copying the file should succeed");
+        let (succeeded, printed) = cargo(&crate_dir, &["check", "--example", name]);
+        assert!(
+            !succeeded && printed.contains(expected_error),
+            "{name}: {printed}"
+        );
     }
 }

@@ -21,7 +21,7 @@ const EXPECT: [&str; 2] = [
     "sweep.expect=[\"exponent(messages, n) in 1.9 .. 2.15\"]",
 ];
 
-fn sweep(out: &Path, more: &[&str]) -> Command {
+fn sweep_command(out: &Path, extra_args: &[&str]) -> Command {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/eager-messages.ron");
     let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
     command
@@ -34,10 +34,10 @@ fn sweep(out: &Path, more: &[&str]) -> Command {
             "150",
             EXPECT[0],
             EXPECT[1],
-            "--runs",
+            "--runs-dir",
         ])
         .arg(out)
-        .args(more);
+        .args(extra_args);
     command
         .stdin(Stdio::null())
         .stdout(Stdio::null())
@@ -45,30 +45,35 @@ fn sweep(out: &Path, more: &[&str]) -> Command {
     command
 }
 
-fn done(mut command: Command) -> Output {
-    let output = command.output().expect("the command runs");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{said}");
+fn run_successfully(mut command: Command) -> Output {
+    let output = command.output().expect("the command should start");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{stderr}");
     output
 }
 
 /// Returns the directory of the only sweep under `out`.
-fn folder(out: &Path) -> Option<PathBuf> {
+fn sweep_dir(out: &Path) -> Option<PathBuf> {
     let entries = fs::read_dir(out.join("eager-messages")).ok()?;
-    let mut folders = entries.map(|entry| entry.expect("a folder").path());
-    folders.next()
+    let mut directories = entries.map(|entry| {
+        entry
+            .expect("the directory entry should be readable")
+            .path()
+    });
+    directories.next()
 }
 
-fn files(out: &Path) -> Vec<Vec<u8>> {
-    let folder = folder(out).expect("there is a sweep");
-    let read =
-        |name: &&str| fs::read(folder.join(name)).unwrap_or_else(|error| panic!("{name}: {error}"));
+fn read_result_files(out: &Path) -> Vec<Vec<u8>> {
+    let directory = sweep_dir(out).expect("the sweep directory should exist");
+    let read = |name: &&str| {
+        fs::read(directory.join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+    };
     FILES.iter().map(read).collect()
 }
 
 /// Returns the current number of lines in the partial results file.
-fn lines(out: &Path) -> usize {
-    let part = folder(out).map(|folder| folder.join("part-1-of-1.jsonl"));
+fn count_result_lines(out: &Path) -> usize {
+    let part = sweep_dir(out).map(|directory| directory.join("part-1-of-1.jsonl"));
     let bytes = part
         .and_then(|part| fs::read(part).ok())
         .unwrap_or_default();
@@ -77,33 +82,50 @@ fn lines(out: &Path) -> usize {
 
 #[test]
 fn killed_sweep_resumes_with_identical_output() {
-    let (peace, war) = (
-        TempDir::new().expect("a folder"),
-        TempDir::new().expect("a folder"),
+    let (uninterrupted, interrupted) = (
+        TempDir::new().expect("the temporary directory should be created"),
+        TempDir::new().expect("the temporary directory should be created"),
     );
-    done(sweep(peace.path(), &["-j1"]));
+    run_successfully(sweep_command(uninterrupted.path(), &["-j1"]));
     let mut killed = 0;
     for jobs in ["-j1", "-j2", "-j3"] {
-        let before = lines(war.path());
-        let mut child = sweep(war.path(), &[jobs])
+        let before = count_result_lines(interrupted.path());
+        let mut child = sweep_command(interrupted.path(), &[jobs])
             .spawn()
-            .expect("the command runs");
+            .expect("the command should start");
         let deadline = Instant::now() + Duration::from_secs(60);
-        while lines(war.path()) < before + 100 && child.try_wait().expect("a child").is_none() {
-            assert!(Instant::now() < deadline, "no run was done in a minute");
+        while count_result_lines(interrupted.path()) < before + 100
+            && child
+                .try_wait()
+                .expect("polling the process should succeed")
+                .is_none()
+        {
+            assert!(
+                Instant::now() < deadline,
+                "the sweep made too little progress within a minute"
+            );
             std::thread::yield_now();
         }
-        let running = child.try_wait().expect("a child").is_none();
+        let running = child
+            .try_wait()
+            .expect("polling the process should succeed")
+            .is_none();
         // On Unix this is SIGKILL.
-        child.kill().expect("it is ours");
-        child.wait().expect("it has ended");
+        child.kill().expect("killing the process should succeed");
+        child
+            .wait()
+            .expect("waiting for the process should succeed");
         killed += usize::from(running);
     }
-    assert!(killed >= 2, "it was killed at work {killed} times");
-    let last = done(sweep(war.path(), &["-j2"]));
-    let said = String::from_utf8_lossy(&last.stderr);
-    assert!(said.contains("were reused"), "{said}");
-    for ((name, a), b) in FILES.iter().zip(files(peace.path())).zip(files(war.path())) {
+    assert!(killed >= 2, "only {killed} kills hit a running sweep");
+    let last = run_successfully(sweep_command(interrupted.path(), &["-j2"]));
+    let stderr = String::from_utf8_lossy(&last.stderr);
+    assert!(stderr.contains("were reused"), "{stderr}");
+    for ((name, a), b) in FILES
+        .iter()
+        .zip(read_result_files(uninterrupted.path()))
+        .zip(read_result_files(interrupted.path()))
+    {
         assert!(a == b, "{name} differs");
     }
 }
@@ -111,25 +133,25 @@ fn killed_sweep_resumes_with_identical_output() {
 /// The shards share a directory and are merged in another one. Each shard's file is truncated to simulate a kill.
 #[test]
 fn merged_shards_are_identical_and_missing_runs_are_reported() {
-    let (whole, parts, merged) = (
-        TempDir::new().expect("a folder"),
-        TempDir::new().expect("a folder"),
-        TempDir::new().expect("a folder"),
+    let (single_process, shards, merged) = (
+        TempDir::new().expect("the temporary directory should be created"),
+        TempDir::new().expect("the temporary directory should be created"),
+        TempDir::new().expect("the temporary directory should be created"),
     );
-    let few = ["--seeds", "7"];
-    let sweep = |out: &Path, more: &[&str]| {
+    let seed_args = ["--seeds", "7"];
+    let sweep = |out: &Path, extra_args: &[&str]| {
         let file =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/eager-messages.ron");
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         command
             .arg("sweep")
             .arg(file)
-            .args(few)
+            .args(seed_args)
             .args(["-s", "n=4,8,16..=64"])
             .args(EXPECT)
-            .arg("--runs")
+            .arg("--runs-dir")
             .arg(out)
-            .args(more)
+            .args(extra_args)
             .stdin(Stdio::null());
         for (name, _) in
             std::env::vars().filter(|(name, _)| name.contains("SHARD") || name.contains("TASK"))
@@ -138,31 +160,34 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
         }
         command
     };
-    let merge = |more: &[&str]| {
+    let merge = |extra_args: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         command
             .arg("merge")
-            .arg(folder(parts.path()).expect("parts"))
-            .arg("--runs")
+            .arg(sweep_dir(shards.path()).expect("the shard directory should exist"))
+            .arg("--runs-dir")
             .arg(merged.path())
-            .args(more);
-        command.output().expect("the command runs")
+            .args(extra_args);
+        command.output().expect("the command should start")
     };
-    done(sweep(whole.path(), &[]));
-    done(sweep(parts.path(), &["--shard", "2/3"]));
-    let mut third = sweep(parts.path(), &["--shard", "auto", "--shards", "3"]);
+    run_successfully(sweep(single_process.path(), &[]));
+    run_successfully(sweep(shards.path(), &["--shard", "2/3"]));
+    let mut third = sweep(shards.path(), &["--shard", "auto", "--shards", "3"]);
     third.env("JOB_COMPLETION_INDEX", "2");
-    done(third);
+    run_successfully(third);
     let missing = merge(&["--missing"]);
     assert_eq!(missing.status.code(), Some(3));
     let list = merged.path().join("todo");
-    fs::write(&list, &missing.stdout).expect("written");
-    let listed = String::from_utf8_lossy(&missing.stdout).lines().count();
-    assert_eq!(listed, 12, "every third of 35");
+    fs::write(&list, &missing.stdout).expect("writing the file should succeed");
+    let listed_count = String::from_utf8_lossy(&missing.stdout).lines().count();
+    assert_eq!(
+        listed_count, 12,
+        "shard 1 of 3 should have 12 of the 35 runs"
+    );
     assert_eq!(merge(&[]).status.code(), Some(3));
 
-    done(sweep(
-        parts.path(),
+    run_successfully(sweep(
+        shards.path(),
         &["--only", &list.display().to_string()],
     ));
     let output = merge(&[]);
@@ -173,8 +198,8 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
         String::from_utf8_lossy(&output.stderr)
     );
     let (a, b) = (
-        folder(whole.path()).expect("there"),
-        folder(merged.path()).expect("there"),
+        sweep_dir(single_process.path()).expect("the sweep results should exist"),
+        sweep_dir(merged.path()).expect("the sweep results should exist"),
     );
     for name in &FILES[..4] {
         assert!(
@@ -188,50 +213,54 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
         "{table}"
     );
 
-    let contradiction = sweep(parts.path(), &["--shard", "2/3", "--shards", "4"])
+    let contradiction = sweep(shards.path(), &["--shard", "2/3", "--shards", "4"])
         .output()
-        .expect("runs");
+        .expect("the command should start");
     assert_eq!(contradiction.status.code(), Some(2));
-    let nothing = sweep(parts.path(), &["--shard", "40/40"])
+    let empty_shard = sweep(shards.path(), &["--shard", "40/40"])
         .output()
-        .expect("runs");
-    assert_eq!(nothing.status.code(), Some(4));
+        .expect("the command should start");
+    assert_eq!(empty_shard.status.code(), Some(4));
 }
 
 #[test]
 fn list_matches_table_order_and_runs_execute_individually() {
-    let out = TempDir::new().expect("a folder");
+    let out = TempDir::new().expect("the temporary directory should be created");
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/eager-messages.ron");
-    let command = |more: &[&str]| {
+    let command = |extra_args: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         command
             .arg("sweep")
             .arg(&file)
-            .args(["-s", "n=4,5", "--seeds", "3", "--runs"])
+            .args(["-s", "n=4,5", "--seeds", "3", "--runs-dir"])
             .arg(out.path())
-            .args(more);
-        command.output().expect("the command runs")
+            .args(extra_args);
+        command.output().expect("the command should start")
     };
-    let listed = command(&["--list"]);
-    let listed = String::from_utf8_lossy(&listed.stdout).into_owned();
-    let ids: Vec<&str> = listed
+    let listing = command(&["--list"]);
+    let listing = String::from_utf8_lossy(&listing.stdout).into_owned();
+    let ids: Vec<&str> = listing
         .lines()
         .filter_map(|line| line.split(' ').next())
         .collect();
-    assert_eq!(ids.len(), 6, "{listed}");
+    assert_eq!(ids.len(), 6, "{listing}");
     assert!(
-        listed
+        listing
             .lines()
             .nth(4)
-            .expect("a line")
+            .expect("the list should have a fifth line")
             .contains(" n=5 replicate=1 seed="),
-        "{listed}"
+        "{listing}"
     );
     assert_eq!(command(&["--run", ids[4]]).status.code(), Some(0));
     assert_eq!(command(&["--run", "0"]).status.code(), Some(2));
     assert_eq!(command(&[]).status.code(), Some(0));
-    let table =
-        fs::read_to_string(folder(out.path()).expect("there").join("runs.csv")).expect("there");
+    let table = fs::read_to_string(
+        sweep_dir(out.path())
+            .expect("the sweep results should exist")
+            .join("runs.csv"),
+    )
+    .expect("the sweep results should exist");
     let rows: Vec<&str> = table
         .lines()
         .skip(1)
@@ -244,77 +273,102 @@ fn list_matches_table_order_and_runs_execute_individually() {
 #[test]
 #[cfg(target_os = "linux")] // appends to the executable, which would break its signature on macOS
 fn different_build_repeats_completed_runs() {
-    let (whole, parts) = (
-        TempDir::new().expect("a folder"),
-        TempDir::new().expect("a folder"),
+    let (single_process, shards) = (
+        TempDir::new().expect("the temporary directory should be created"),
+        TempDir::new().expect("the temporary directory should be created"),
     );
-    let this = Path::new(env!("CARGO_BIN_EXE_stormglass"));
-    let other = whole.path().join("other");
+    let this_build = Path::new(env!("CARGO_BIN_EXE_stormglass"));
+    let other_build = single_process.path().join("other");
     // Copy the file in a child process. An executable cannot run while it is open for writing, and a child of a
     // concurrent test could inherit our handle.
     let copied = Command::new("sh")
         .args(["-c", "cp \"$0\" \"$1\" && echo >> \"$1\""])
-        .args([this, &other])
+        .args([this_build, &other_build])
         .status();
-    assert!(copied.expect("there is a shell").success());
+    assert!(copied.expect("`sh` should start").success());
 
     let run = |program: &Path, args: &[&str]| {
         let mut command = Command::new(program);
         command.args(args).stdin(Stdio::null());
-        let output = command.output().expect("the command runs");
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        (output.status.code(), said)
+        let output = command.output().expect("the command should start");
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        (output.status.code(), stderr)
     };
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/eager-messages.ron");
     let file = file.display().to_string();
-    let sweep = |program: &Path, out: &Path, more: &[&str]| {
+    let sweep = |program: &Path, out: &Path, extra_args: &[&str]| {
         let out = out.display().to_string();
         let axis = ["-s", "n=4,8,16..=64", "--seeds", "2"];
-        let args = [&["sweep", &file, "--runs", &out], &axis[..], &EXPECT, more].concat();
-        let (code, said) = run(program, &args);
-        assert_eq!(code, Some(0), "{said}");
-        said
+        let args = [
+            &["sweep", &file, "--runs-dir", &out],
+            &axis[..],
+            &EXPECT,
+            extra_args,
+        ]
+        .concat();
+        let (code, stderr) = run(program, &args);
+        assert_eq!(code, Some(0), "{stderr}");
+        stderr
     };
-    let table = |out: &Path| fs::read(folder(out).expect("there").join("runs.csv")).expect("there");
+    let table = |out: &Path| {
+        fs::read(
+            sweep_dir(out)
+                .expect("the sweep results should exist")
+                .join("runs.csv"),
+        )
+        .expect("the sweep results should exist")
+    };
 
-    assert_eq!(sweep(this, whole.path(), &[]), "");
-    let first = table(whole.path());
-    let again = "note: repeating 10 runs from another build\n";
+    assert_eq!(sweep(this_build, single_process.path(), &[]), "");
+    let first = table(single_process.path());
+    let repeat_note = "note: repeating 10 runs from another build\n";
     let reused = "note: 10 of these runs were reused from earlier results\n";
-    assert_eq!(sweep(&other, whole.path(), &[]), again);
-    let runs = whole.path().display().to_string();
-    let picture = whole.path().join("plot.svg").display().to_string();
-    let plot = ["plot", "latest", "--runs", &runs, "-o", &picture];
-    assert_eq!(run(&other, &plot), (Some(0), String::new()));
-    let (_, said) = run(this, &plot);
+    assert_eq!(sweep(&other_build, single_process.path(), &[]), repeat_note);
+    let runs = single_process.path().display().to_string();
+    let chart_path = single_process.path().join("plot.svg").display().to_string();
+    let plot = ["plot", "latest", "--runs-dir", &runs, "-o", &chart_path];
+    assert_eq!(run(&other_build, &plot), (Some(0), String::new()));
+    let (_, stderr) = run(this_build, &plot);
     assert!(
-        said.contains("latest has results of another build"),
-        "{said}"
+        stderr.contains("latest has results of another build"),
+        "{stderr}"
     );
-    assert_eq!(sweep(&other, whole.path(), &[]), reused);
-    assert_eq!(sweep(this, whole.path(), &[]), reused);
-    assert!(table(whole.path()) == first, "the protocol is the same");
-
-    assert_eq!(run(this, &["run", &file, "--runs", &runs]).0, Some(0));
-    let trace = ["trace", "latest", "--runs", &runs];
-    assert_eq!(run(this, &trace), (Some(0), String::new()));
-    let (_, said) = run(&other, &trace);
+    assert_eq!(sweep(&other_build, single_process.path(), &[]), reused);
+    assert_eq!(sweep(this_build, single_process.path(), &[]), reused);
     assert!(
-        said.contains("this run was made by another build"),
-        "{said}"
+        table(single_process.path()) == first,
+        "the results should match, because the protocol is unchanged"
     );
 
-    sweep(this, parts.path(), &["--shard", "1/2"]);
-    sweep(&other, parts.path(), &["--shard", "2/2"]);
-    let of_parts = folder(parts.path()).expect("parts").display().to_string();
-    let merged = parts.path().display().to_string();
-    let merge = ["merge", &of_parts, "--runs", &merged];
-    let (code, said) = run(this, &merge);
-    assert_eq!(code, Some(2), "{said}");
-    for words in ["part-1-of-2.jsonl", "part-2-of-2.jsonl", "--mixed-builds"] {
-        assert!(said.contains(words), "no {words} in {said}");
+    assert_eq!(
+        run(this_build, &["run", &file, "--runs-dir", &runs]).0,
+        Some(0)
+    );
+    let trace = ["trace", "latest", "--runs-dir", &runs];
+    assert_eq!(run(this_build, &trace), (Some(0), String::new()));
+    let (_, stderr) = run(&other_build, &trace);
+    assert!(
+        stderr.contains("this run was made by another build"),
+        "{stderr}"
+    );
+
+    sweep(this_build, shards.path(), &["--shard", "1/2"]);
+    sweep(&other_build, shards.path(), &["--shard", "2/2"]);
+    let shard_dir = sweep_dir(shards.path())
+        .expect("the shard directory should exist")
+        .display()
+        .to_string();
+    let merged = shards.path().display().to_string();
+    let merge = ["merge", &shard_dir, "--runs-dir", &merged];
+    let (code, stderr) = run(this_build, &merge);
+    assert_eq!(code, Some(2), "{stderr}");
+    for fragment in ["part-1-of-2.jsonl", "part-2-of-2.jsonl", "--mixed-builds"] {
+        assert!(
+            stderr.contains(fragment),
+            "{fragment} is missing from {stderr}"
+        );
     }
-    let (code, said) = run(this, &[&merge[..], &["--mixed-builds"]].concat());
-    assert_eq!(code, Some(0), "{said}");
-    assert!(table(parts.path()) == first, "runs.csv differs");
+    let (code, stderr) = run(this_build, &[&merge[..], &["--mixed-builds"]].concat());
+    assert_eq!(code, Some(0), "{stderr}");
+    assert!(table(shards.path()) == first, "runs.csv differs");
 }

@@ -14,9 +14,9 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::Counters;
 use udp::clock::Clock;
-use udp::counts::LoopStats;
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
 use udp::platform;
+use udp::stats::LoopStats;
 use udp::store::OpenMode;
 
 use crate::control::{ChildConfig, FromNode, ToNode, read_message, write_message};
@@ -28,8 +28,8 @@ const STATUS_INTERVAL: SimDuration = SimDuration::from_millis(10);
 
 /// Runs one node as a child process of [`RealRun::in_processes`](crate::RealRun::in_processes).
 ///
-/// `input` and `output` are the standard streams, which connect it to the parent. `file` is the scenario's path and
-/// `directory` the run directory. A crash fault terminates the process.
+/// `input` and `output` are the standard streams, which connect the child to its parent. `file` is the scenario's path,
+/// and `directory` is the run directory. A crash fault terminates the process.
 ///
 /// # Errors
 /// Fails if the node cannot run. The error has already been sent to the parent.
@@ -47,13 +47,13 @@ pub fn run_child(
         scenario,
         file,
         local_nodes: BTreeSet::from([id]),
-        first: id,
+        first_node: id,
         cluster: config.cluster,
         addresses: config.addresses,
         group: config.group,
         keys: keys_from_seed(scenario.seed),
         key_fingerprints: Vec::new(),
-        state: directory.join(format!("{id}.redb")),
+        state_path: directory.join(format!("{id}.redb")),
         open_mode: if config.is_fresh {
             OpenMode::Fresh
         } else {
@@ -91,8 +91,8 @@ fn run(
     mut input: impl BufRead + Send + 'static,
     parent: &Parent,
 ) -> Result<(), LoopError> {
-    let id = deployment.first;
-    let (orders, commands) = channel();
+    let id = deployment.first_node;
+    let (command_sender, commands) = channel();
     let (tables, address_tables) = channel();
     let mut node = ManagedNode {
         supervisor: Supervisor::new(&deployment, stop, drain)?,
@@ -101,37 +101,39 @@ fn run(
         address_tables,
         next_report_at: SimTime::ZERO,
         last_report: None,
-        draining: None,
+        drain_command: None,
     };
-    let begin = move |bound: &BoundSockets| {
+    let start_conditions = move |bound: &BoundSockets| {
         parent.send(&FromNode::Ready(
-            bound.address(id).expect("the node is local"),
+            bound.address(id).expect("the node should be local"),
         ));
-        let Some(ToNode::Begin {
+        let Some(ToNode::Start {
             epoch,
-            since,
-            spent: fired_faults,
+            start_time: start_ns,
+            fired_faults,
             disk_lost,
             addresses,
         }) = read_message(&mut input)?
         else {
             return Err(parent_exited().into());
         };
-        tables.send(addresses).expect("the node owns the receiver");
+        tables
+            .send(addresses)
+            .expect("the node should still own the receiver");
         let parent = parent.clone();
-        thread::spawn(move || forward(input, &parent, &orders, &tables, drain));
+        thread::spawn(move || forward(input, &parent, &command_sender, &tables, drain));
         Ok(StartConditions {
             clock: Some(Clock::from_epoch(epoch)),
-            since: SimTime::from_nanos(since),
+            start_time: SimTime::from_nanos(start_ns),
             fired_faults,
-            lost: disk_lost.then_some(id),
+            lost_disk: disk_lost.then_some(id),
         })
     };
-    let outcome = deployment.run(&mut node, begin)?;
+    let outcome = deployment.run(&mut node, start_conditions)?;
     node.supervisor.finish()?;
-    let counts = Box::new(outcome.ran.counts);
+    let counts = Box::new(outcome.loop_outcome.stats);
     let panic = outcome.panicked.map(|panicked| panicked.message);
-    parent.send(&FromNode::Over { counts, panic });
+    parent.send(&FromNode::Finished { counts, panic });
     Ok(())
 }
 
@@ -139,28 +141,29 @@ fn run(
 fn forward(
     mut input: impl BufRead,
     parent: &Parent,
-    orders: &Sender<LoopCommand>,
+    command_sender: &Sender<LoopCommand>,
     tables: &Sender<Vec<SocketAddr>>,
     drain: SimDuration,
 ) {
     // Sending fails only after the event loop has finished, when the process is about to exit.
     while let Ok(Some(message)) = read_message(&mut input) {
         match message {
-            ToNode::End { quiet_since } => {
-                let _ = orders.send(LoopCommand::Stop(quiet_since.map(SimTime::from_nanos)));
+            ToNode::Stop { idle_since } => {
+                let _ = command_sender.send(LoopCommand::Stop(idle_since.map(SimTime::from_nanos)));
             }
             ToNode::Drain => {
-                let _ = orders.send(LoopCommand::Drain(drain));
+                let _ = command_sender.send(LoopCommand::Drain(drain));
             }
             ToNode::Addresses { version, addresses } => {
-                // The event loop empties this channel before it sends, so the table is in effect.
+                // The event loop reads all pending address tables before it sends anything, so the new table can be
+                // acknowledged immediately.
                 let _ = tables.send(addresses);
                 parent.send(&FromNode::AddressesAck(version));
             }
-            ToNode::Begin { .. } => (),
+            ToNode::Start { .. } => (),
         }
     }
-    let _ = orders.send(LoopCommand::Stop(None));
+    let _ = command_sender.send(LoopCommand::Stop(None));
 }
 
 /// The event loop listener of a node that a parent process controls.
@@ -174,14 +177,14 @@ struct ManagedNode<'a> {
     /// The last reported status: idle flag, copies sent and copies received.
     last_report: Option<(bool, u64, u64)>,
     /// The drain command, if the parent has sent one.
-    draining: Option<LoopCommand>,
+    drain_command: Option<LoopCommand>,
 }
 
 impl ManagedNode<'_> {
     fn report_status(&mut self, status: &LoopStatus) {
         let current = (status.is_quiescent, status.sent, status.received);
-        // Report a change immediately if the node is idle. Otherwise report periodically, because the parent treats a
-        // silent node as possibly paused.
+        // If the node is idle and its status has changed, report immediately. In all other cases report periodically,
+        // because the parent treats a silent node as possibly paused.
         let became_idle = self.last_report != Some(current) && status.is_quiescent;
         if !became_idle && status.now < self.next_report_at {
             return;
@@ -189,10 +192,10 @@ impl ManagedNode<'_> {
         (self.last_report, self.next_report_at) =
             (Some(current), status.now.after(STATUS_INTERVAL));
         self.parent.send(&FromNode::Status {
-            quiet: status.is_quiescent,
+            is_idle: status.is_quiescent,
             sent: status.sent,
-            came: status.received,
-            last: status.last_activity.as_nanos(),
+            received: status.received,
+            last_event_at: status.last_activity.as_nanos(),
             now: status.now.as_nanos(),
         });
     }
@@ -206,19 +209,19 @@ impl Listener for ManagedNode<'_> {
     fn command(&mut self, status: &LoopStatus) -> LoopCommand {
         self.report_status(status);
         match self.commands.try_recv() {
-            Ok(order @ LoopCommand::Drain(_)) => self.draining = Some(order),
-            Ok(order) => return order,
+            Ok(command @ LoopCommand::Drain(_)) => self.drain_command = Some(command),
+            Ok(command) => return command,
             Err(_) => (),
         }
-        self.draining
+        self.drain_command
             .unwrap_or_else(|| self.supervisor.command(status))
     }
 
-    fn on_crash(&mut self, _: NodeId, fault: u32, returns: Option<(SimTime, bool)>) {
+    fn on_crash(&mut self, _: NodeId, fault: u32, restart: Option<(SimTime, bool)>) {
         let crash = FromNode::Crash {
             fault,
-            returns: returns.map(|(at, _)| at.as_nanos()),
-            disk_lost: returns.is_some_and(|(_, lost)| lost),
+            restart_at: restart.map(|(at, _)| at.as_nanos()),
+            disk_lost: restart.is_some_and(|(_, lost)| lost),
         };
         self.parent.send(&crash);
         platform::crash();

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
-use udp::counts::LoopStats;
+use udp::stats::LoopStats;
 
 /// The first message that a child process receives.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -39,13 +39,13 @@ pub(crate) enum FromNode {
     /// A status report.
     Status {
         /// Whether the node has no in-flight messages, armed timers or scheduled events.
-        quiet: bool,
+        is_idle: bool,
         /// Number of message copies sent.
         sent: u64,
         /// Number of message copies received.
-        came: u64,
+        received: u64,
         /// Time of the last event, in nanoseconds.
-        last: u64,
+        last_event_at: u64,
         /// Time of this report, in nanoseconds.
         now: u64,
     },
@@ -54,12 +54,12 @@ pub(crate) enum FromNode {
         /// Index of the fault.
         fault: u32,
         /// Restart time in nanoseconds, or `None` if the node stays down.
-        returns: Option<u64>,
+        restart_at: Option<u64>,
         /// Whether the node restarts with an empty disk.
         disk_lost: bool,
     },
     /// The node has finished its run.
-    Over {
+    Finished {
         /// The node's socket counters.
         counts: Box<LoopStats>,
         /// The panic message, if the protocol panicked.
@@ -68,7 +68,7 @@ pub(crate) enum FromNode {
     /// The node failed with this error.
     Failed(String),
     /// The node's standard output was closed.
-    Gone,
+    Disconnected,
 }
 
 /// A message from the parent to a child process.
@@ -82,13 +82,13 @@ pub(crate) enum ToNode {
         addresses: Vec<SocketAddr>,
     },
     /// Starts the node.
-    Begin {
+    Start {
         /// Time zero of the run, in nanoseconds since the Unix epoch.
         epoch: i64,
         /// Start time of this incarnation, in nanoseconds.
-        since: u64,
+        start_time: u64,
         /// Faults that have already fired on this node.
-        spent: BTreeSet<u32>,
+        fired_faults: BTreeSet<u32>,
         /// Whether the node's disk was lost.
         disk_lost: bool,
         /// The address of each node, indexed by node id.
@@ -97,26 +97,26 @@ pub(crate) enum ToNode {
     /// Stops the workload. The node exits once it is idle.
     Drain,
     /// Ends the run because all nodes are idle.
-    End {
+    Stop {
         /// Time at which the cluster became idle, in nanoseconds.
-        quiet_since: Option<u64>,
+        idle_since: Option<u64>,
     },
 }
 
 /// Writes one message as a line of JSON and flushes it.
-pub(crate) fn write_message<T: Serialize>(mut to: impl Write, message: &T) -> io::Result<()> {
+pub(crate) fn write_message<T: Serialize>(mut writer: impl Write, message: &T) -> io::Result<()> {
     let mut line = serde_json::to_string(message).map_err(io::Error::other)?;
     line.push('\n');
-    to.write_all(line.as_bytes())?;
-    to.flush()
+    writer.write_all(line.as_bytes())?;
+    writer.flush()
 }
 
 /// Reads the next message, or returns `None` at the end of the stream.
 pub(crate) fn read_message<T: for<'de> Deserialize<'de>>(
-    from: &mut impl BufRead,
+    reader: &mut impl BufRead,
 ) -> io::Result<Option<T>> {
     let mut line = String::new();
-    if from.read_line(&mut line)? == 0 {
+    if reader.read_line(&mut line)? == 0 {
         return Ok(None);
     }
     serde_json::from_str(&line)

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use scenarios::format::{FaultKind, Scenario, TriggerSpec};
-use scenarios::run::{Keys, Panicked};
+use scenarios::run::{Keys, ProtocolPanic};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use sim_core::kernel::time::SimTime;
@@ -16,7 +16,7 @@ use udp::event_loop::{BoundSockets, Listener, LoopError, LoopOutcome, TransportC
 use udp::host::first_event_number;
 use udp::recording::{Header, RecordingWriter, finish};
 use udp::store::{Identity, OpenMode, Store};
-use udp::wire::Bounds;
+use udp::wire::WireLimits;
 
 /// The configuration of the nodes that run in this process, including their file locations.
 pub struct Deployment<'a> {
@@ -26,8 +26,8 @@ pub struct Deployment<'a> {
     pub file: &'a str,
     /// The nodes that run in this process.
     pub local_nodes: BTreeSet<NodeId>,
-    /// The node whose number range is used for events and messages.
-    pub first: NodeId,
+    /// The node that determines the range of event and message numbers for this process.
+    pub first_node: NodeId,
     /// The cluster name. Datagrams from other clusters are dropped.
     pub cluster: String,
     /// The address of every node in the cluster.
@@ -39,7 +39,7 @@ pub struct Deployment<'a> {
     /// Fingerprints of the keys that were loaded from files.
     pub key_fingerprints: Vec<(NodeId, String)>,
     /// Path of the database.
-    pub state: PathBuf,
+    pub state_path: PathBuf,
     /// Whether to create the database or open an existing one.
     pub open_mode: OpenMode,
     /// Directory for the recording and the metrics.
@@ -52,32 +52,34 @@ pub struct Deployment<'a> {
 
 /// The start conditions of a deployment.
 pub struct StartConditions {
-    /// The run's clock, if another process has started it. Otherwise, the clock starts when the deployment is ready.
+    /// The run's clock, if another process has already started it. If `None`, a new clock starts when the deployment is
+    /// ready.
     pub clock: Option<Clock>,
     /// The start time on that clock.
-    pub since: SimTime,
+    pub start_time: SimTime,
     /// Faults that have already fired.
     pub fired_faults: BTreeSet<u32>,
     /// The node whose stable storage was lost, if any.
-    pub lost: Option<NodeId>,
+    pub lost_disk: Option<NodeId>,
 }
 
 impl StartConditions {
     /// Returns the conditions for a first start at time zero.
     #[must_use]
-    pub fn now() -> StartConditions {
+    pub fn first_start() -> StartConditions {
         StartConditions {
             clock: None,
-            since: SimTime::ZERO,
+            start_time: SimTime::ZERO,
             fired_faults: BTreeSet::new(),
-            lost: None,
+            lost_disk: None,
         }
     }
 
-    /// Returns the conditions for a restart at scenario time `since`. It is unknown which event-triggered crashes have
-    /// already fired, so all of them are disabled. Crashes scheduled for an earlier time do not fire either.
+    /// Returns the conditions for a restart at `start_time`, in scenario time. The new process cannot know which
+    /// event-triggered crashes have already fired, so all of them are disabled. Crashes scheduled before `start_time`
+    /// do not fire either.
     #[must_use]
-    pub fn restart(scenario: &Scenario, since: SimTime) -> StartConditions {
+    pub fn restart(scenario: &Scenario, start_time: SimTime) -> StartConditions {
         let is_event_triggered =
             |trigger: &Option<TriggerSpec>| matches!(trigger, Some(TriggerSpec::When(_)));
         let faults = (0..).zip(&scenario.faults);
@@ -85,9 +87,9 @@ impl StartConditions {
             matches!(fault.kind, FaultKind::Crash { .. }) && is_event_triggered(&fault.trigger)
         });
         StartConditions {
-            since,
+            start_time,
             fired_faults: crashes.map(|(number, _)| number).collect(),
-            ..StartConditions::now()
+            ..StartConditions::first_start()
         }
     }
 }
@@ -95,11 +97,11 @@ impl StartConditions {
 /// The result of a deployment.
 pub struct DeploymentOutcome {
     /// The event loop's stop reason and counters.
-    pub ran: LoopOutcome,
+    pub loop_outcome: LoopOutcome,
     /// The engine's outcome for this instance.
     pub outcome: SimOutcome,
     /// The protocol's panic, if any.
-    pub panicked: Option<Panicked>,
+    pub panicked: Option<ProtocolPanic>,
 }
 
 impl Deployment<'_> {
@@ -119,7 +121,7 @@ impl Deployment<'_> {
         };
         let bound = BoundSockets::new(TransportConfig {
             cluster: self.cluster,
-            // Keys that are derived from the seed are not secret.
+            // Authenticate datagrams only with keys from files, because keys derived from the seed are not secret.
             keys: self
                 .key_fingerprints
                 .first()
@@ -127,64 +129,67 @@ impl Deployment<'_> {
             addresses: self.addresses,
             group: self.group,
             local_nodes: self.local_nodes.clone(),
-            bounds: Bounds::STANDARD,
+            limits: WireLimits::DEFAULT,
         })?;
-        let mut store = Store::open(&self.state, &identity, &nodes, self.open_mode)?;
+        let mut store = Store::open(&self.state_path, &identity, &nodes, self.open_mode)?;
         let StartConditions {
             clock,
-            since,
+            start_time,
             fired_faults,
-            lost,
+            lost_disk,
         } = begin(&bound)?;
-        if let Some(node) = lost {
+        if let Some(node) = lost_disk {
             store.erase(node)?;
         }
         let boot_states = store.begin_incarnations(&nodes)?;
         let incarnation = boot_states
             .first()
             .map_or(0, |incarnation| incarnation.incarnation);
-        let part = InstanceConfig {
-            here: self.local_nodes,
-            since,
-            choices: udp::entropy()?,
-            base: first_event_number(self.first, incarnation)?,
-            spent: fired_faults,
-            own_network: self.own_network,
+        let instance = InstanceConfig {
+            local_nodes: self.local_nodes,
+            start_time,
+            choice_seed: udp::entropy()?,
+            number_offset: first_event_number(self.first_node, incarnation)?,
+            injected_faults: fired_faults,
+            disable_network_model: self.own_network,
         };
         let header = Header {
             model_version: MODEL_VERSION,
-            scenario: self.scenario.resolved(),
+            scenario: self.scenario.resolved_text(),
             // The path is absolute, because the recording may be replayed from another directory.
             file: std::path::absolute(self.file)?.display().to_string(),
-            part: part.clone(),
+            instance: instance.clone(),
             keys: self.key_fingerprints,
         };
         let path = |number: u32| {
             self.directory
                 .join(format!("{}-{number}.recording", self.name))
         };
-        // Number the recording after those of earlier incarnations.
-        let free = (0..u32::MAX).find(|number| incarnation == 0 || !path(*number).exists());
-        let recording = RecordingWriter::create(&path(free.unwrap_or(u32::MAX)), header)?;
-        let mut engine = scenarios::run::real_time_engine(self.scenario, part, self.keys, None);
-        let drive = bound
+        // Use the first unused number, so that the recordings of earlier incarnations are kept.
+        let free_number = (0..u32::MAX).find(|number| incarnation == 0 || !path(*number).exists());
+        let recording = RecordingWriter::create(&path(free_number.unwrap_or(u32::MAX)), header)?;
+        let mut engine = scenarios::run::real_time_engine(self.scenario, instance, self.keys, None);
+        let event_loop = bound
             .into_event_loop(
                 engine.as_mut(),
-                clock.unwrap_or_else(|| Clock::start().with_current_time(since)),
+                clock.unwrap_or_else(|| Clock::start().with_current_time(start_time)),
             )
             .with_store(store)
             .with_recording(recording);
-        let ran = drive.run(&boot_states, listener)?;
-        let outcome = finish(engine.as_mut(), (ran.stop_reason, ran.quiescent_since));
-        let panicked = ran.panic.as_ref().map(|cause| {
+        let loop_outcome = event_loop.run(&boot_states, listener)?;
+        let outcome = finish(
+            engine.as_mut(),
+            (loop_outcome.stop_reason, loop_outcome.quiescent_since),
+        );
+        let panicked = loop_outcome.panic.as_ref().map(|cause| {
             let at = Moment {
-                at: outcome.at,
+                at: outcome.end_time,
                 event: outcome.events.saturating_sub(1),
             };
-            Panicked::from_payload(cause.as_ref(), at)
+            ProtocolPanic::from_payload(cause.as_ref(), at)
         });
         Ok(DeploymentOutcome {
-            ran,
+            loop_outcome,
             outcome,
             panicked,
         })

@@ -39,7 +39,7 @@ impl fmt::Display for KeysError {
                 f.write_str("the peers have public keys: specify this node's secret key")
             }
             KeysError::Missing(node, name) => write!(f, "this run used the key {name} of {node}"),
-            KeysError::InvalidFile(why) => f.write_str(why),
+            KeysError::InvalidFile(message) => f.write_str(message),
         }
     }
 }
@@ -72,24 +72,26 @@ pub fn keys_from_files(
         };
     }
     let cluster = peers.map_or("", Peers::cluster);
-    let mut rings: BTreeMap<NodeId, Keyring> = BTreeMap::new();
+    let mut keyrings: BTreeMap<NodeId, Keyring> = BTreeMap::new();
     let mut fingerprints = Vec::new();
     for file in files {
         let secret = SecretKey::read(file).map_err(invalid_file)?;
-        let own = public.iter().find(|(_, key)| *key == secret.public());
-        let Some((owner, _)) = own else {
+        let entry = public.iter().find(|(_, key)| *key == secret.public_key());
+        let Some((owner, _)) = entry else {
             return Err(invalid_file(format_args!(
                 "{}: the peers file has no node with this key ({})",
                 file.display(),
                 secret.fingerprint()
             )));
         };
-        let ring = secret.derive_keyring(cluster, *owner, &public);
-        rings.insert(*owner, ring.map_err(invalid_file)?);
+        let keyring = secret.derive_keyring(cluster, *owner, &public);
+        keyrings.insert(*owner, keyring.map_err(invalid_file)?);
         fingerprints.push((*owner, secret.fingerprint()));
     }
-    // Remote nodes load their own keys.
-    let keys: Keys = Rc::new(move |node| rings.get(&node).cloned().unwrap_or_else(|| seed(node)));
+    // Only local nodes have key files. The lookup falls back to seed-derived keys for remote nodes, which load their
+    // real keys themselves.
+    let keys: Keys =
+        Rc::new(move |node| keyrings.get(&node).cloned().unwrap_or_else(|| seed(node)));
     Ok(NodeKeys { keys, fingerprints })
 }
 
@@ -113,7 +115,7 @@ pub fn keys_for_recording(
     match header
         .keys
         .iter()
-        .find(|wanted| !fingerprints.contains(wanted))
+        .find(|required| !fingerprints.contains(required))
     {
         Some((node, name)) => Err(KeysError::Missing(*node, name.clone())),
         None => Ok(keys),

@@ -2,7 +2,7 @@
 //!
 //! A [`RealRun`] runs either all nodes in one process or each node in its own process. With separate processes, a crash
 //! is a SIGKILL, and a recovery starts a new process that reopens the node's database. To run a cluster on several
-//! hosts, run a [`Deployment`] on each host and pass the recordings to [`gather`].
+//! hosts, run a [`Deployment`] on each host and pass the recordings to [`merge_recordings`].
 //!
 //! The caller of [`RealRun::in_processes`] supplies the command that starts a child process. That
 //! program must call [`run_child`].
@@ -22,6 +22,6 @@ pub use child::run_child;
 pub use deployment::{Deployment, DeploymentOutcome, StartConditions};
 pub use keys::{KeysError, NodeKeys, keys_for_recording, keys_from_files};
 pub use processes::NODES_MAX;
-pub use recordings::{RecordingFile, consistency_error, merge_recordings, read_all};
-pub use run::{RealOutcome, RealRun, addresses, create_run_directory, multicast_group};
+pub use recordings::{RecordingFile, consistency_error, merge_recordings, read_recordings};
+pub use run::{RealOutcome, RealRun, bind_addresses, create_run_directory, multicast_group};
 pub use supervisor::{StopFlag, Supervisor};

@@ -1,9 +1,9 @@
 //! Runs each node in its own process. A crash is a SIGKILL, and a recovery starts a new process that reopens the node's
 //! database. Only the parent has a global view, which it builds from the children's status reports.
 //!
-//! Each child binds its own port and reports it, so no port is ever chosen before it is bound. A
-//! restarted node gets a new port. It starts only after every running node has acknowledged the new
-//! address, so that responses to its first messages are not lost.
+//! Each child binds a port and then reports it, so another process cannot take the port in the meantime. A restarted
+//! node gets a new port. The node starts only after every running node has acknowledged the new address, so that
+//! responses to its first messages are not lost.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufReader};
@@ -14,15 +14,15 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use scenarios::run::{Panicked, keys_from_seed};
+use scenarios::run::{ProtocolPanic, keys_from_seed};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use udp::clock::Clock;
-use udp::counts::LoopStats;
 use udp::event_loop::LoopError;
+use udp::stats::LoopStats;
 
 use crate::control::{ChildConfig, FromNode, ToNode, read_message, write_message};
-use crate::recordings::{merge_recordings, read_all};
+use crate::recordings::{merge_recordings, read_recordings};
 use crate::run::{RealOutcome, RealRun};
 
 /// Maximum number of node processes in a run.
@@ -44,7 +44,7 @@ struct ChildNode {
     /// The current incarnation. Late messages from earlier incarnations are ignored.
     incarnation: u32,
     state: State,
-    /// Message copies sent and received by earlier incarnations. The next field counts those of the current one.
+    /// Message copies sent and received by earlier incarnations. `current_counts` covers the current incarnation.
     earlier_counts: (u64, u64),
     current_counts: (u64, u64),
     is_idle: bool,
@@ -86,9 +86,9 @@ impl RealRun<'_> {
     ) -> Result<RealOutcome, LoopError> {
         let (sender, receiver) = channel();
         let mut cluster = Coordinator {
-            real: self,
+            config: self,
             command,
-            // A random name separates concurrent runs.
+            // A random cluster name makes the nodes drop datagrams from concurrent runs.
             name: format!("run-{:016x}", udp::entropy()?),
             addresses: self.addresses.clone(),
             version: 0,
@@ -99,24 +99,24 @@ impl RealRun<'_> {
             clock: Clock::start(),
             panic: None,
         };
-        let done = cluster.run();
+        let result = cluster.run();
         // Kill and reap all children, even if the run failed.
         for node in &mut cluster.nodes {
             let _ = node.process.kill();
             let _ = node.process.wait();
         }
-        done?;
+        result?;
         let counts = cluster.nodes.iter().filter_map(|node| node.counts.clone());
         let counts = counts.collect();
-        let (recordings, _) = read_all(self.directory)?;
+        let (recordings, _) = read_recordings(self.directory)?;
         let keys = keys_from_seed(self.scenario.seed);
         let outcome = merge_recordings(self.scenario, &recordings, &keys)
             .map_err(|divergence| LoopError::Io(io::Error::other(divergence)))?;
         let at = Moment {
-            at: outcome.at,
+            at: outcome.end_time,
             event: outcome.events,
         };
-        let panicked = cluster.panic.map(|message| Panicked::new(at, message));
+        let panicked = cluster.panic.map(|message| ProtocolPanic::new(at, message));
         Ok(RealOutcome {
             outcome,
             panicked,
@@ -126,7 +126,7 @@ impl RealRun<'_> {
 }
 
 struct Coordinator<'a> {
-    real: &'a RealRun<'a>,
+    config: &'a RealRun<'a>,
     command: &'a dyn Fn() -> io::Result<Command>,
     name: String,
     /// The address that each node last reported, and the version of this table.
@@ -144,7 +144,7 @@ struct Coordinator<'a> {
 
 impl Coordinator<'_> {
     fn run(&mut self) -> Result<(), LoopError> {
-        for id in (0..self.real.scenario.nodes).map(NodeId) {
+        for id in (0..self.config.scenario.nodes).map(NodeId) {
             let (process, stdin) = self.spawn(id, 0)?;
             self.nodes.push(ChildNode {
                 id,
@@ -165,9 +165,9 @@ impl Coordinator<'_> {
         self.wait_until_ready()?;
         self.clock = Clock::starting_in(START_DELAY);
         for index in 0..self.nodes.len() {
-            self.begin(index, 0, false)?;
+            self.start_node(index, 0, false)?;
         }
-        let mut ended = false;
+        let mut is_stopping = false;
         loop {
             match self.receiver.recv_timeout(POLL_INTERVAL) {
                 Ok((id, incarnation, message)) => self.handle_message(id, incarnation, message)?,
@@ -175,7 +175,7 @@ impl Coordinator<'_> {
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
             self.restart_due_nodes()?;
-            self.begin_announced()?;
+            self.start_announced_nodes()?;
             if self
                 .nodes
                 .iter()
@@ -183,22 +183,22 @@ impl Coordinator<'_> {
             {
                 return Ok(());
             }
-            let quiet_since = self.quiet_since();
-            let stop_requested = self.real.stop.load(Ordering::Relaxed);
+            let idle_since = self.idle_since();
+            let stop_requested = self.config.stop.load(Ordering::Relaxed);
             if stop_requested && !self.is_draining {
                 self.is_draining = true;
                 for node in self.nodes.iter_mut().filter(|node| node.state == State::Up) {
                     let _ = write_message(&mut node.stdin, &ToNode::Drain);
                 }
             }
-            if quiet_since.is_some() && !ended {
-                ended = true;
+            if idle_since.is_some() && !is_stopping {
+                is_stopping = true;
                 for node in self.nodes.iter_mut().filter(|node| node.state == State::Up) {
                     // The write fails if the node has just exited on its own.
-                    let _ = write_message(&mut node.stdin, &ToNode::End { quiet_since });
+                    let _ = write_message(&mut node.stdin, &ToNode::Stop { idle_since });
                 }
             }
-            if ended
+            if is_stopping
                 && self.clock.now().as_nanos()
                     > self.last_event_at()
                         + u64::try_from(EXIT_TIMEOUT.as_nanos()).unwrap_or(u64::MAX)
@@ -221,28 +221,28 @@ impl Coordinator<'_> {
         let mut command = (self.command)()?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.spawn()?;
-        let mut stdin = process.stdin.take().expect("stdin is piped");
+        let mut stdin = process.stdin.take().expect("stdin should be piped");
         let config = ChildConfig {
             id,
             is_fresh: incarnation == 0,
             cluster: self.name.clone(),
-            addresses: self.real.addresses.clone(),
-            group: self.real.group,
-            own_network: self.real.own_network,
-            drain: self.real.drain,
+            addresses: self.config.addresses.clone(),
+            group: self.config.group,
+            own_network: self.config.own_network,
+            drain: self.config.drain,
         };
         // If the child has already exited, the thread below reports that.
         let _ = write_message(&mut stdin, &config);
-        let mut heard = BufReader::new(process.stdout.take().expect("stdout is piped"));
+        let mut reader = BufReader::new(process.stdout.take().expect("stdout should be piped"));
         let sender = self.sender.clone();
         thread::spawn(move || {
-            while let Ok(Some(message)) = read_message(&mut heard) {
+            while let Ok(Some(message)) = read_message(&mut reader) {
                 if sender.send((id, incarnation, message)).is_err() {
                     return;
                 }
             }
             // The child closed its output or sent an invalid message. The parent may already have stopped receiving.
-            let _ = sender.send((id, incarnation, FromNode::Gone));
+            let _ = sender.send((id, incarnation, FromNode::Disconnected));
         });
         Ok((process, stdin))
     }
@@ -262,18 +262,23 @@ impl Coordinator<'_> {
         Ok(())
     }
 
-    fn begin(&mut self, index: usize, since: u64, disk_lost: bool) -> Result<(), LoopError> {
+    fn start_node(
+        &mut self,
+        index: usize,
+        start_time: u64,
+        disk_lost: bool,
+    ) -> Result<(), LoopError> {
         let epoch = self.clock.epoch();
         let node = &mut self.nodes[index];
         node.state = State::Up;
         node.acked_version = self.version;
-        let spent = node.fired_faults.clone();
+        let fired_faults = node.fired_faults.clone();
         write_message(
             &mut node.stdin,
-            &ToNode::Begin {
+            &ToNode::Start {
                 epoch,
-                since,
-                spent,
+                start_time,
+                fired_faults,
                 disk_lost,
                 addresses: self.addresses.clone(),
             },
@@ -293,20 +298,21 @@ impl Coordinator<'_> {
             addresses: self.addresses.clone(),
         };
         for node in self.nodes.iter_mut().filter(|node| node.state == State::Up) {
-            // A node that has just exited leaves the `Up` state and need not acknowledge.
+            // The write fails if the node has just exited. Such a node soon leaves the `Up` state, so its
+            // acknowledgment is not needed.
             let _ = write_message(&mut node.stdin, &table);
         }
     }
 
     /// Starts each restarted node whose address all running nodes have acknowledged.
-    fn begin_announced(&mut self) -> Result<(), LoopError> {
+    fn start_announced_nodes(&mut self) -> Result<(), LoopError> {
         for index in 0..self.nodes.len() {
             let State::Announced { version, disk_lost } = self.nodes[index].state else {
                 continue;
             };
             let mut running = self.nodes.iter().filter(|node| node.state == State::Up);
             if running.all(|node| node.acked_version >= version) {
-                self.begin(index, self.clock.now().as_nanos(), disk_lost)?;
+                self.start_node(index, self.clock.now().as_nanos(), disk_lost)?;
             }
         }
         Ok(())
@@ -332,24 +338,24 @@ impl Coordinator<'_> {
             }
             FromNode::AddressesAck(version) => node.acked_version = version,
             FromNode::Status {
-                quiet,
+                is_idle,
                 sent,
-                came,
-                last,
+                received,
+                last_event_at,
                 now,
             } => {
                 node.last_report_at = now;
-                node.is_idle = quiet;
-                node.current_counts = (sent, came);
-                node.last_event_at = last;
+                node.is_idle = is_idle;
+                node.current_counts = (sent, received);
+                node.last_event_at = last_event_at;
             }
             FromNode::Crash {
                 fault,
-                returns,
+                restart_at,
                 disk_lost,
             } => {
                 node.fired_faults.insert(fault);
-                node.state = State::Down(returns.map(|at| (at, disk_lost)));
+                node.state = State::Down(restart_at.map(|at| (at, disk_lost)));
                 node.earlier_counts = (
                     node.earlier_counts.0 + node.current_counts.0,
                     node.earlier_counts.1 + node.current_counts.1,
@@ -359,18 +365,18 @@ impl Coordinator<'_> {
                 // The child kills itself after this message. Reap it, so that it does not remain a zombie.
                 node.process.wait()?;
             }
-            FromNode::Over { counts, panic } => {
+            FromNode::Finished { counts, panic } => {
                 self.panic = self.panic.take().or(panic);
                 node.state = State::Finished;
                 node.counts = Some(*counts);
                 node.process.wait()?;
             }
-            FromNode::Gone if matches!(node.state, State::Down(_) | State::Finished) => (),
-            FromNode::Gone => {
+            FromNode::Disconnected if matches!(node.state, State::Down(_) | State::Finished) => (),
+            FromNode::Disconnected => {
                 return Err(io::Error::other(format!("{id} exited unexpectedly")).into());
             }
-            FromNode::Failed(why) => {
-                return Err(io::Error::other(format!("{id}: {why}")).into());
+            FromNode::Failed(message_text) => {
+                return Err(io::Error::other(format!("{id}: {message_text}")).into());
             }
         }
         Ok(())
@@ -396,7 +402,7 @@ impl Coordinator<'_> {
     }
 
     /// Returns the time at which the whole cluster became idle, or `None` if it is still active.
-    fn quiet_since(&self) -> Option<u64> {
+    fn idle_since(&self) -> Option<u64> {
         let alive = self
             .nodes
             .iter()
@@ -408,15 +414,16 @@ impl Coordinator<'_> {
             return None;
         }
         let last = self.last_event_at();
-        let sum = |of: fn(&ChildNode) -> u64| self.nodes.iter().map(of).sum::<u64>();
+        let sum = |counter: fn(&ChildNode) -> u64| self.nodes.iter().map(counter).sum::<u64>();
         let sent = sum(|node| node.earlier_counts.0 + node.current_counts.0);
-        let came = sum(|node| node.earlier_counts.1 + node.current_counts.1);
-        // Only reports sent after the last event count. A paused node sends no reports, so the parent waits for it.
-        let up = self.nodes.iter().filter(|node| node.state == State::Up);
-        let heard = up.map(|node| node.last_report_at).min();
-        let heard = heard.unwrap_or_else(|| self.clock.now().as_nanos());
-        let waited = heard.saturating_sub(last);
-        let settled = waited > 5 * u64::try_from(POLL_INTERVAL.as_nanos()).unwrap_or(u64::MAX);
-        (settled && sent == came || waited > GRACE_NS).then_some(last)
+        let received = sum(|node| node.earlier_counts.1 + node.current_counts.1);
+        // Measure the idle time up to the oldest of the nodes' latest reports, not up to the current time. A paused
+        // node sends no reports, so the parent waits for it.
+        let running = self.nodes.iter().filter(|node| node.state == State::Up);
+        let reported_at = running.map(|node| node.last_report_at).min();
+        let reported_at = reported_at.unwrap_or_else(|| self.clock.now().as_nanos());
+        let waited = reported_at.saturating_sub(last);
+        let is_settled = waited > 5 * u64::try_from(POLL_INTERVAL.as_nanos()).unwrap_or(u64::MAX);
+        (is_settled && sent == received || waited > GRACE_NS).then_some(last)
     }
 }

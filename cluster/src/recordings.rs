@@ -20,8 +20,8 @@ use udp::recording::{self, Entry, ParsedRecording, ReplayResult};
 const EXTENSION: &str = "recording";
 
 /// Returns `path` if it is a file, or the recordings in that run directory, sorted by name.
-fn find(path: &Path) -> io::Result<Vec<PathBuf>> {
-    let at = |error| run_directory::at(path, &error);
+fn find_recordings(path: &Path) -> io::Result<Vec<PathBuf>> {
+    let with_path = |error| run_directory::error_with_path(path, &error);
     if !path.exists() {
         let text = format!("{}: no such run directory or recording", path.display());
         return Err(io::Error::new(io::ErrorKind::NotFound, text));
@@ -29,24 +29,27 @@ fn find(path: &Path) -> io::Result<Vec<PathBuf>> {
     if !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
-    #[expect(clippy::disallowed_methods, reason = "what is found is sorted below")]
-    let entries: io::Result<Vec<_>> = fs::read_dir(path).map_err(at)?.collect();
-    let paths = entries.map_err(at)?.into_iter().map(|entry| entry.path());
-    let mut found: Vec<PathBuf> = paths
+    #[expect(clippy::disallowed_methods, reason = "the entries are sorted below")]
+    let entries: io::Result<Vec<_>> = fs::read_dir(path).map_err(with_path)?.collect();
+    let paths = entries
+        .map_err(with_path)?
+        .into_iter()
+        .map(|entry| entry.path());
+    let mut recording_paths: Vec<PathBuf> = paths
         .filter(|path| {
             path.extension()
                 .is_some_and(|extension| extension == EXTENSION)
         })
         .collect();
-    found.sort();
-    if found.is_empty() {
+    recording_paths.sort();
+    if recording_paths.is_empty() {
         let text = format!(
             "{}: no recording of a real run found (recordings are in the nodes' directories, not in the output of `udp collect`)",
             path.display()
         );
         return Err(io::Error::new(io::ErrorKind::NotFound, text));
     }
-    Ok(found)
+    Ok(recording_paths)
 }
 
 /// Reads the recording at `path`, or all recordings in that directory. Also returns a note for each empty recording
@@ -55,9 +58,9 @@ fn find(path: &Path) -> io::Result<Vec<PathBuf>> {
 /// # Errors
 /// Returns [`io::ErrorKind::NotFound`] if there is no recording. Also fails if a recording is unreadable or comes from
 /// another version of Stormglass.
-pub fn read_all(path: &Path) -> io::Result<(Vec<RecordingFile>, Vec<String>)> {
+pub fn read_recordings(path: &Path) -> io::Result<(Vec<RecordingFile>, Vec<String>)> {
     let (mut recordings, mut notes) = (Vec::new(), Vec::new());
-    for file in find(path)? {
+    for file in find_recordings(path)? {
         match RecordingFile::read(file) {
             Ok(recording) => recordings.push(recording),
             // The process was killed before it did anything.
@@ -81,13 +84,13 @@ pub struct RecordingFile {
     /// Path of the file.
     pub path: PathBuf,
     /// The parsed contents.
-    pub recorded: ParsedRecording,
+    pub contents: ParsedRecording,
 }
 
 impl RecordingFile {
     fn read(path: PathBuf) -> io::Result<RecordingFile> {
-        let recorded = recording::read(&path)?;
-        let version = recorded.header.model_version;
+        let contents = recording::read(&path)?;
+        let version = contents.header.model_version;
         if version != MODEL_VERSION {
             let text = format!(
                 "{}: recorded by another version of Stormglass (model version {version}; this is {MODEL_VERSION})",
@@ -95,7 +98,7 @@ impl RecordingFile {
             );
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
-        Ok(RecordingFile { path, recorded })
+        Ok(RecordingFile { path, contents })
     }
 
     /// Parses the recorded scenario.
@@ -103,24 +106,25 @@ impl RecordingFile {
     /// # Errors
     /// Fails if `registry` does not contain the scenario's protocol.
     pub fn scenario(&self, sources: &mut Sources, registry: &Registry) -> io::Result<Scenario> {
-        let header = &self.recorded.header;
-        // A recording from a bundle is untrusted, so its files are looked up in the bundle.
+        let header = &self.contents.header;
+        // A recording from a bundle is untrusted, so the scenario's data files are looked up in the bundle, not at the
+        // recorded path.
         let is_bundled = self
             .path
-            .with_file_name(scenarios::bundle::VERSIONS)
+            .with_file_name(scenarios::bundle::MANIFEST_FILE)
             .exists();
-        let beside = if is_bundled {
+        let base_path = if is_bundled {
             &self.path
         } else {
             Path::new(&header.file)
         };
-        let scenario_path = beside.with_file_name("recorded.ron");
+        let scenario_path = base_path.with_file_name("recorded.ron");
         let source = sources.add(
             scenario_path.display().to_string(),
             header.scenario.as_str(),
         );
-        let reading = read(sources, source, &Overrides::default(), registry.entries());
-        reading.scenario.ok_or_else(|| {
+        let read_result = read(sources, source, &Overrides::default(), registry.entries());
+        read_result.scenario.ok_or_else(|| {
             let text = format!(
                 "{}: cannot load the recorded scenario (was it recorded by a different program?)",
                 self.path.display()
@@ -129,48 +133,50 @@ impl RecordingFile {
         })
     }
 
-    /// Replays the recording against the same protocol. If a history is given, it collects the observations that
-    /// properties receive.
+    /// Replays the recording against the same protocol. If `history` is given, the observations for the checkers are
+    /// collected in it.
     pub fn replay(
         &self,
         scenario: &Scenario,
         keys: Keys,
         history: Option<SharedHistory>,
     ) -> ReplayResult {
-        let part = self.recorded.header.part.clone();
-        let mut engine = scenarios::run::real_time_engine(scenario, part, keys, history);
-        recording::replay(&self.recorded, engine.as_mut())
+        let instance = self.contents.header.instance.clone();
+        let mut engine = scenarios::run::real_time_engine(scenario, instance, keys, history);
+        recording::replay(&self.contents, engine.as_mut())
     }
 
     /// Returns the recorded end of the run, if any.
     fn end(&self) -> Option<RecordedEnd> {
-        match self.recorded.entries.last() {
-            Some(Entry::Ended(ended, quiet)) => Some((*ended, *quiet)),
+        match self.contents.entries.last() {
+            Some(Entry::Ended(stop_reason, idle_since)) => Some((*stop_reason, *idle_since)),
             _ => None,
         }
     }
 
     /// Returns the number of recorded indications.
     fn indication_count(&self) -> usize {
-        let outputs = self.recorded.entries.iter().map(|entry| match entry {
-            Entry::Did(outputs) => outputs.as_slice(),
+        let outputs = self.contents.entries.iter().map(|entry| match entry {
+            Entry::Outputs(outputs) => outputs.as_slice(),
             _ => &[],
         });
         let indications = outputs
             .flatten()
-            .filter(|output| matches!(output, Output::Said(..)));
+            .filter(|output| matches!(output, Output::Indicated(..)));
         indications.count()
     }
 
     /// Returns the nodes that are recorded as crashed and not restarted.
-    fn crashed(&self) -> BTreeSet<NodeId> {
+    fn crashed_nodes(&self) -> BTreeSet<NodeId> {
         let mut down = BTreeSet::new();
-        for entry in &self.recorded.entries {
-            let Entry::Did(outputs) = entry else { continue };
+        for entry in &self.contents.entries {
+            let Entry::Outputs(outputs) = entry else {
+                continue;
+            };
             for output in outputs {
                 match output {
                     Output::Crashed(node, _) => down.insert(*node),
-                    Output::Life(node, _) => down.remove(node),
+                    Output::Restarted(node, _) => down.remove(node),
                     _ => false,
                 };
             }
@@ -188,21 +194,28 @@ pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> O
     let mut incarnations: BTreeMap<(&BTreeSet<NodeId>, u64), &Path> = BTreeMap::new();
     let mut missing: BTreeSet<NodeId> = (0..scenario.nodes).map(NodeId).collect();
     for recording in recordings {
-        let part = &recording.recorded.header.part;
-        if let Some(node) = part.here.iter().find(|node| node.0 >= scenario.nodes) {
+        let instance = &recording.contents.header.instance;
+        if let Some(node) = instance
+            .local_nodes
+            .iter()
+            .find(|node| node.0 >= scenario.nodes)
+        {
             return Some(format!(
                 "{}: the scenario has no {node}",
                 recording.path.display()
             ));
         }
-        if let Some(other) = incarnations.insert((&part.here, part.base), &recording.path) {
+        if let Some(other) = incarnations.insert(
+            (&instance.local_nodes, instance.number_offset),
+            &recording.path,
+        ) {
             return Some(format!(
                 "{} and {} record the same incarnation of the same node: only one run can be checked at a time",
                 other.display(),
                 recording.path.display()
             ));
         }
-        missing.retain(|node| !part.here.contains(node));
+        missing.retain(|node| !instance.local_nodes.contains(node));
     }
     let first = missing.first()?;
     Some(format!(
@@ -231,25 +244,31 @@ pub fn merge_recordings(
             return Err(format!("{}: {divergence}", recording.path.display()));
         }
         let mut observations = history.take();
-        let part = &recording.recorded.header.part;
+        let instance = &recording.contents.header.instance;
         if recording.end().is_none() {
-            // The last loop iteration may be incomplete, and its unrecorded indications were never delivered.
+            // The process may have been killed during its last loop iteration. Drop the indications that the replay
+            // produced but the original process never recorded.
             truncate_unrecorded(&mut observations, recording.indication_count());
             // The process was killed, by an injected fault or externally, so all of its nodes crashed.
             let moment = Moment {
-                at: replayed.outcome.at,
-                event: part.base + replayed.outcome.events,
+                at: replayed.outcome.end_time,
+                event: instance.number_offset + replayed.outcome.events,
             };
-            let known = recording.crashed();
-            let crashed = part.here.iter().filter(|node| !known.contains(node));
+            let known = recording.crashed_nodes();
+            let crashed = instance
+                .local_nodes
+                .iter()
+                .filter(|node| !known.contains(node));
             observations.extend(crashed.map(|node| RecordedObservation {
                 moment,
-                fact: EncodedObservation::Crashed(*node),
+                observation: EncodedObservation::Crashed(*node),
             }));
         }
-        let end = ends.entry(&part.here).or_insert((part.since, None));
-        if end.0 <= part.since {
-            *end = (part.since, recording.end());
+        let end = ends
+            .entry(&instance.local_nodes)
+            .or_insert((instance.start_time, None));
+        if end.0 <= instance.start_time {
+            *end = (instance.start_time, recording.end());
         }
         parts.push(PartRun {
             outcome: replayed.outcome,
@@ -257,48 +276,50 @@ pub fn merge_recordings(
         });
     }
     let ends: Vec<Option<RecordedEnd>> = ends.into_values().map(|(_, end)| end).collect();
-    let (ended, quiet_since) = combine_ends(&ends);
-    let whole = scenario.nodes as usize == recordings[0].recorded.header.part.here.len();
+    let (stop_reason, quiet_since) = combine_ends(&ends);
+    let has_all_nodes =
+        scenario.nodes as usize == recordings[0].contents.header.instance.local_nodes.len();
     Ok(match <[PartRun; 1]>::try_from(parts) {
-        Ok([only]) if whole => only.outcome,
-        Ok([only]) => scenarios::run::merge_parts(scenario, vec![only], ended, quiet_since),
-        Err(parts) => scenarios::run::merge_parts(scenario, parts, ended, quiet_since),
+        Ok([only]) if has_all_nodes => only.outcome,
+        Ok([only]) => scenarios::run::merge_parts(scenario, vec![only], stop_reason, quiet_since),
+        Err(parts) => scenarios::run::merge_parts(scenario, parts, stop_reason, quiet_since),
     })
 }
 
 /// Truncates the observations at the first indication that was not recorded.
-fn truncate_unrecorded(seen: &mut Vec<RecordedObservation>, indications: usize) {
-    let mut indicated = seen
-        .iter()
-        .enumerate()
-        .filter(|(_, seen)| matches!(seen.fact, EncodedObservation::Indicated(..)));
+fn truncate_unrecorded(observations: &mut Vec<RecordedObservation>, indications: usize) {
+    let mut indicated = observations.iter().enumerate().filter(|(_, observations)| {
+        matches!(observations.observation, EncodedObservation::Indicated(..))
+    });
     if let Some((first, _)) = indicated.nth(indications) {
-        seen.truncate(first);
+        observations.truncate(first);
     }
 }
 
-/// Combines the ends of all processes into the end of the run. Processes that stayed down are ignored.
+/// Combines the stop reasons and idle times of all processes into those of the whole run. Ignores processes that stayed
+/// down.
 fn combine_ends(ends: &[Option<RecordedEnd>]) -> RecordedEnd {
     let known: Vec<RecordedEnd> = ends.iter().flatten().copied().collect();
-    let any = |wanted: StopReason| known.iter().any(|(ended, _)| *ended == wanted);
+    let has_reason =
+        |reason: StopReason| known.iter().any(|(stop_reason, _)| *stop_reason == reason);
     for worst in [StopReason::Panicked, StopReason::Memory, StopReason::Events] {
-        if any(worst) {
+        if has_reason(worst) {
             return (worst, None);
         }
     }
-    let quiet = known
+    let idle_since = known
         .iter()
-        .map(|(_, quiet)| *quiet)
+        .map(|(_, idle_since)| *idle_since)
         .collect::<Option<Vec<_>>>();
-    let quiet = quiet.and_then(|quiet| quiet.into_iter().max());
-    let ended = if !known.is_empty()
+    let idle_since = idle_since.and_then(|idle_since| idle_since.into_iter().max());
+    let stop_reason = if !known.is_empty()
         && known
             .iter()
-            .all(|(ended, _)| *ended == StopReason::Quiescent)
+            .all(|(stop_reason, _)| *stop_reason == StopReason::Quiescent)
     {
         StopReason::Quiescent
     } else {
         StopReason::Time
     };
-    (ended, quiet)
+    (stop_reason, idle_since)
 }

@@ -6,14 +6,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use scenarios::format::Scenario;
-use scenarios::overlay::Shape;
-use scenarios::run::{Panicked, keys_from_seed};
-use scenarios::run_directory::at;
+use scenarios::overlay::TopologySpec;
+use scenarios::run::{ProtocolPanic, keys_from_seed};
+use scenarios::run_directory::error_with_path;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::SimOutcome;
-use udp::counts::LoopStats;
 use udp::event_loop::LoopError;
+use udp::stats::LoopStats;
 use udp::store::OpenMode;
 
 use crate::deployment::{Deployment, StartConditions};
@@ -28,7 +28,7 @@ pub struct RealRun<'a> {
     pub file: &'a str,
     /// The run directory, which holds recordings, databases and metrics.
     pub directory: &'a Path,
-    /// The address on which each node listens; see [`addresses`].
+    /// The address on which each node listens; see [`bind_addresses`].
     pub addresses: Vec<SocketAddr>,
     /// The multicast group, if any; see [`multicast_group`].
     pub group: Option<SocketAddr>,
@@ -40,12 +40,12 @@ pub struct RealRun<'a> {
     pub stop: &'a StopFlag,
 }
 
-/// The result of a real run, which `scenarios::run::report_results` checks.
+/// The result of a real run, ready to be checked against the scenario's assertions.
 pub struct RealOutcome {
     /// The outcome, in the same form as for a simulation.
     pub outcome: SimOutcome,
     /// The protocol's panic, if any.
-    pub panicked: Option<Panicked>,
+    pub panicked: Option<ProtocolPanic>,
     /// Socket counters of each process that ran to completion.
     pub counts: Vec<LoopStats>,
 }
@@ -60,25 +60,25 @@ impl RealRun<'_> {
             scenario: self.scenario,
             file: self.file,
             local_nodes: (0..self.scenario.nodes).map(NodeId).collect(),
-            first: NodeId(0),
+            first_node: NodeId(0),
             cluster: format!("{} {}", self.scenario.name, udp::entropy()?),
             addresses: self.addresses.clone(),
             group: self.group,
             keys: keys_from_seed(self.scenario.seed),
             key_fingerprints: Vec::new(),
-            state: self.directory.join("state.redb"),
+            state_path: self.directory.join("state.redb"),
             open_mode: OpenMode::Fresh,
             directory: self.directory.to_owned(),
             name: "all".to_owned(),
             own_network: self.own_network,
         };
         let mut supervisor = Supervisor::new(&deployment, self.stop, self.drain)?;
-        let outcome = deployment.run(&mut supervisor, |_| Ok(StartConditions::now()))?;
+        let outcome = deployment.run(&mut supervisor, |_| Ok(StartConditions::first_start()))?;
         supervisor.finish()?;
         Ok(RealOutcome {
             outcome: outcome.outcome,
             panicked: outcome.panicked,
-            counts: vec![outcome.ran.counts],
+            counts: vec![outcome.loop_outcome.stats],
         })
     }
 }
@@ -90,7 +90,7 @@ impl RealRun<'_> {
 /// Fails if the directory cannot be created.
 pub fn create_run_directory(root: &Path, name: &str) -> io::Result<(PathBuf, PathBuf)> {
     let parent = root.join(name);
-    fs::create_dir_all(&parent).map_err(|error| at(&parent, &error))?;
+    fs::create_dir_all(&parent).map_err(|error| error_with_path(&parent, &error))?;
     let mut number = 1_u64;
     loop {
         let id = PathBuf::from(format!("{name}/udp-{number}"));
@@ -98,17 +98,17 @@ pub fn create_run_directory(root: &Path, name: &str) -> io::Result<(PathBuf, Pat
         match fs::create_dir(&directory) {
             Ok(()) => return Ok((id, directory)),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
-            Err(error) => return Err(at(&directory, &error)),
+            Err(error) => return Err(error_with_path(&directory, &error)),
         }
     }
 }
 
-/// Returns the address that each node binds: consecutive ports from `port`, or port 0 so that the
-/// operating system chooses.
+/// Returns the address that each node binds. The nodes use consecutive ports starting at `port`. If `port` is `None`,
+/// they all use port 0, which lets the operating system choose.
 ///
 /// # Errors
 /// [`io::ErrorKind::InvalidInput`] if the range would exceed port 65535.
-pub fn addresses(bind: IpAddr, port: Option<u16>, nodes: u32) -> io::Result<Vec<SocketAddr>> {
+pub fn bind_addresses(bind: IpAddr, port: Option<u16>, nodes: u32) -> io::Result<Vec<SocketAddr>> {
     let Some(port) = port else {
         return Ok(vec![SocketAddr::new(bind, 0); nodes as usize]);
     };
@@ -128,5 +128,6 @@ pub fn multicast_group(scenario: &Scenario, bind: IpAddr) -> Option<SocketAddr> 
         IpAddr::V4(_) => "239.77.83.71:41999",
         IpAddr::V6(_) => "[ff15::4d53]:41999",
     };
-    (scenario.topology == Shape::Bus).then(|| group.parse().expect("it is an address"))
+    (scenario.topology == TopologySpec::Bus)
+        .then(|| group.parse().expect("the group address should parse"))
 }

@@ -5,12 +5,12 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use scenarios::run_directory::at;
+use scenarios::run_directory::error_with_path;
 use serde_json::json;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::Counters;
-use udp::counts::LoopStats;
 use udp::event_loop::{Listener, LoopCommand, LoopStatus};
+use udp::stats::LoopStats;
 
 use crate::deployment::Deployment;
 
@@ -22,7 +22,7 @@ pub struct Supervisor {
     stop: StopFlag,
     drain: SimDuration,
     metrics: File,
-    failed: Option<io::Error>,
+    write_error: Option<io::Error>,
 }
 
 impl Supervisor {
@@ -43,8 +43,8 @@ impl Supervisor {
         Ok(Supervisor {
             stop: StopFlag::clone(stop),
             drain,
-            metrics: metrics.map_err(|error| at(&path, &error))?,
-            failed: None,
+            metrics: metrics.map_err(|error| error_with_path(&path, &error))?,
+            write_error: None,
         })
     }
 
@@ -53,7 +53,7 @@ impl Supervisor {
     /// # Errors
     /// Returns the first write error.
     pub fn finish(self) -> io::Result<()> {
-        match self.failed {
+        match self.write_error {
             Some(error) => {
                 let text = format!("cannot write the metrics: {error}");
                 Err(io::Error::new(error.kind(), text))
@@ -86,7 +86,7 @@ impl Listener for Supervisor {
         // A failed metrics write does not stop the run. `finish` reports it.
         let line = format!("{line}\n");
         if let Err(error) = self.metrics.write_all(line.as_bytes()) {
-            self.failed.get_or_insert(error);
+            self.write_error.get_or_insert(error);
         }
     }
 }

@@ -28,17 +28,19 @@ fn main() {
 const NODES: u32 = 1_000;
 const HOPS: u32 = 1_000;
 
-fn uniform() -> Sampler {
+fn uniform_latency() -> Sampler {
     let delay = Delay::Uniform {
         min: SimDuration::from_millis(1),
         max: SimDuration::from_millis(10),
     };
-    delay.sampler().expect("the delay distribution is valid")
+    delay
+        .sampler()
+        .expect("the delay distribution should be valid")
 }
 
 /// A protocol that forwards each message to a random process until its hop count reaches zero.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Forward;
+struct RandomForwarder;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct HopsLeft(u32);
@@ -50,24 +52,25 @@ impl fmt::Display for HopsLeft {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Start;
+struct StartPort;
 
-impl Port for Start {
+impl Port for StartPort {
     type Request = HopsLeft;
     type Indication = Never;
 }
 
-impl Protocol for Forward {
-    type Offers = Start;
+impl Protocol for RandomForwarder {
+    type Offers = StartPort;
     type Needs = Net<HopsLeft>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        if let Event::Request(left) | Event::Indication(Arrival { msg: left, .. }) = event {
-            if left.0 > 0 {
+        if let Event::Request(hops_left) | Event::Indication(Arrival { msg: hops_left, .. }) = event
+        {
+            if hops_left.0 > 0 {
                 let to = fx.pick("next", NODES);
-                fx.send(NodeId(to), HopsLeft(left.0 - 1));
+                fx.send(NodeId(to), HopsLeft(hops_left.0 - 1));
             }
         }
     }
@@ -77,10 +80,10 @@ impl Protocol for Forward {
 fn hold_stormglass(bencher: Bencher) {
     bencher.counter(ItemsCount::new(NODES * HOPS)).bench(|| {
         let mut setup = Setup::new(NODES, 1);
-        setup.network.default_channel.latency = uniform();
+        setup.network.default_channel.latency = uniform_latency();
         setup.limits.max_events = u64::MAX;
         setup.limits.max_time = SimDuration::MAX;
-        let mut sim = Sim::new(setup, |_| Forward);
+        let mut sim = Sim::new(setup, |_| RandomForwarder);
         for node in 0..NODES {
             sim.request(SimDuration::ZERO, NodeId(node), HopsLeft(HOPS));
         }
@@ -89,18 +92,18 @@ fn hold_stormglass(bencher: Bencher) {
 }
 
 #[divan::bench(sample_count = 5, sample_size = 1)]
-fn hold_bare(bencher: Bencher) {
+fn hold_bare_loop(bencher: Bencher) {
     bencher.counter(ItemsCount::new(NODES * HOPS)).bench(|| {
-        let (next, delay) = (
+        let (receiver_key, delay) = (
             DrawKey::new(1, Purpose::Choice),
             DrawKey::new(1, Purpose::Delay),
         );
-        let (mut queue, mut fold, mut draw_counts) = (
+        let (mut queue, mut hasher, mut draw_counts) = (
             EventQueue::new(),
             StableHasher::default(),
             vec![0_u64; NODES as usize],
         );
-        let latency = uniform();
+        let latency = uniform_latency();
         for node in 0..NODES {
             queue.push(QueueEntry {
                 at: 0,
@@ -109,23 +112,23 @@ fn hold_bare(bencher: Bencher) {
             });
         }
         while let Some(QueueEntry { at, node, handle }) = queue.pop() {
-            fold.write_word(at ^ u64::from(node) << 40);
+            hasher.write_word(at ^ u64::from(node) << 40);
             if handle > 0 {
                 let ordinal = &mut draw_counts[node as usize];
-                let to = next
+                let to = receiver_key
                     .at(u64::from(node), *ordinal)
                     .below(0, u64::from(NODES));
-                let to = u32::try_from(to).expect("the node id is below NODES");
-                let after = latency.sample(delay.at(u64::from(node), *ordinal), to);
+                let to = u32::try_from(to).expect("the node ID should fit in u32");
+                let message_delay = latency.sample(delay.at(u64::from(node), *ordinal), to);
                 *ordinal += 1;
                 queue.push(QueueEntry {
-                    at: at + after.as_nanos(),
+                    at: at + message_delay.as_nanos(),
                     node: to,
                     handle: handle - 1,
                 });
             }
         }
-        fold.finish()
+        hasher.finish()
     });
 }
 
@@ -135,10 +138,10 @@ fn eager_stormglass(bencher: Bencher, nodes: u32) {
         .counter(ItemsCount::new(nodes * (nodes - 1)))
         .bench(|| {
             let mut setup = Setup::new(nodes, 1);
-            setup.network.default_channel.latency = uniform();
+            setup.network.default_channel.latency = uniform_latency();
             setup.limits.max_events = u64::MAX;
             let mut sim = Sim::new(setup, |_| {
-                Eager::<u32>::new(Originator::AtOnce, Relaying::On)
+                Eager::<u32>::new(Originator::Immediate, Relaying::On)
                     .over(Basic::<_, Perfect>::new())
                     .over(AssumedLink::new())
             });
@@ -153,17 +156,17 @@ fn eager_stormglass(bencher: Bencher, nodes: u32) {
 }
 
 #[divan::bench(args = [1_000, 2_000], sample_count = 3, sample_size = 1)]
-fn eager_bare(bencher: Bencher, nodes: u32) {
+fn eager_bare_loop(bencher: Bencher, nodes: u32) {
     bencher
         .counter(ItemsCount::new(nodes * (nodes - 1)))
         .bench(|| {
             let key = DrawKey::new(1, Purpose::Delay);
-            let (mut queue, mut fold, mut seen) = (
+            let (mut queue, mut hasher, mut seen) = (
                 EventQueue::new(),
                 StableHasher::default(),
                 vec![false; nodes as usize],
             );
-            let latency = uniform();
+            let latency = uniform_latency();
             let broadcast = |queue: &mut EventQueue, from: u32, at: u64| {
                 let draws: Draws = key.at(u64::from(from), 0);
                 for to in (0..nodes).filter(|to| *to != from) {
@@ -177,11 +180,11 @@ fn eager_bare(bencher: Bencher, nodes: u32) {
             seen[0] = true;
             broadcast(&mut queue, 0, 0);
             while let Some(QueueEntry { at, node, .. }) = queue.pop() {
-                fold.write_word(at ^ u64::from(node) << 40);
+                hasher.write_word(at ^ u64::from(node) << 40);
                 if !std::mem::replace(&mut seen[node as usize], true) {
                     broadcast(&mut queue, node, at);
                 }
             }
-            black_box(fold.finish())
+            black_box(hasher.finish())
         });
 }

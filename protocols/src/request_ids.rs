@@ -1,8 +1,8 @@
-//! Request ids for a replicated log, so that equal commands from different requests stay distinct.
+//! Request IDs for a replicated log, so that equal commands from different requests stay distinct.
 //!
-//! Source: Ongaro 2014, section 6.3, and the client timestamps of Castro and Liskov 1999, section 4.1.
-//! A log recognizes a retransmitted command by equality. Without ids it would also merge two requests
-//! that happen to be equal, and commit only one. Cost: no messages, and three integers per command.
+//! Source: Ongaro 2014, section 6.3, and the client timestamps of Castro and Liskov 1999, section 4.1. A log recognizes
+//! a retransmitted command by equality. Without IDs, the log would also merge two requests that happen to be equal, and
+//! commit only one. Cost: no messages, and three integers per command.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -12,16 +12,16 @@ use sim_core::kernel::prelude::*;
 
 use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
-/// A command with the id of the request that submitted it. It is displayed as the command alone.
+/// A command with the ID of the request that submitted it. `Display` prints only the command.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CommandWithId<C> {
     /// The command from the layer above.
     pub command: C,
     /// The node that received the request.
     pub client: NodeId,
-    /// That node's incarnation.
+    /// The incarnation of `client`.
     pub incarnation: u32,
-    /// The number of the request within that incarnation, from 0.
+    /// Sequence number of the request within the incarnation, starting at 0.
     pub sequence: u32,
 }
 
@@ -31,7 +31,7 @@ impl<C: fmt::Display> fmt::Display for CommandWithId<C> {
     }
 }
 
-/// A layer that adds an id to each appended command, and removes it from each committed one.
+/// A layer that adds an ID to each appended command, and removes the ID when the command commits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RequestIds<C> {
     incarnation: u32,
@@ -73,7 +73,7 @@ impl<C: Payload> Protocol for RequestIds<C> {
                     LogRequest::Compact { last_index, state } => {
                         LogRequest::Compact { last_index, state }
                     }
-                    LogRequest::Read(number) => LogRequest::Read(number),
+                    LogRequest::Read(read_id) => LogRequest::Read(read_id),
                     LogRequest::Add(node) => LogRequest::Add(node),
                     LogRequest::Remove(node) => LogRequest::Remove(node),
                 };
@@ -88,7 +88,7 @@ impl<C: Payload> Protocol for RequestIds<C> {
                 LogIndication::Restored { index, state } => {
                     LogIndication::Restored { index, state }
                 }
-                LogIndication::Readable(number) => LogIndication::Readable(number),
+                LogIndication::Readable(read_id) => LogIndication::Readable(read_id),
             }),
             Event::Timer(never) => match never {},
         }

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 
 use crate::format::{Scenario, Sources};
 use crate::metrics::{MetricValue, statistics};
-use crate::run::{AssertionResult, Reason, Run};
+use crate::run::{AssertionResult, ExplanationStep, Run};
 use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::StopReason;
@@ -21,29 +21,34 @@ pub fn document(runs: Vec<Value>) -> Value {
     json!({ "schema": SCHEMA, "model_version": MODEL_VERSION, "runs": runs })
 }
 
-/// Returns the JSON object for one run. It depends only on the scenario, the seed and the options that affect the
-/// simulation.
+/// Returns the JSON object for one run. The object depends only on the scenario, the seed and the options that affect
+/// the simulation.
 #[must_use]
-pub fn run(sources: &Sources, scenario: &Scenario, run: &Run, again: &str) -> Value {
+pub fn run_to_json(
+    sources: &Sources,
+    scenario: &Scenario,
+    run: &Run,
+    reproduce_command: &str,
+) -> Value {
     let (name, variant) = scenario.name_and_variant();
     let params: Map<String, Value> = scenario
         .params
         .iter()
-        .map(|(name, value)| (name.clone(), parameter(value)))
+        .map(|(name, value)| (name.clone(), parameter_to_json(value)))
         .collect();
     let metrics: Map<String, Value> = run
         .metrics
-        .single()
+        .scalars()
         .into_iter()
-        .map(|(name, value)| (name.to_owned(), value.map_or(Value::Null, figure)))
-        .chain(run.metrics.sampled().map(samples))
-        .chain(run.metrics.pairs().map(pairs))
-        .chain([("messages_by_kind".to_owned(), kinds(run))])
+        .map(|(name, value)| (name.to_owned(), value.map_or(Value::Null, metric_to_json)))
+        .chain(run.metrics.histograms().map(samples_to_json))
+        .chain(run.metrics.pair_counts().map(pair_counts_to_json))
+        .chain([("messages_by_kind".to_owned(), message_counts_to_json(run))])
         .collect();
     let faults: Vec<Value> = run
         .faults
         .iter()
-        .map(|fault| json!({ "id": fault.id, "what": fault.description, "fired": fault.fired, "line": fault.span.map(|place| sources.line(place)) }))
+        .map(|fault| json!({ "id": fault.id, "description": fault.description, "fired": fault.fired, "line": fault.span.map(|span| sources.line(span)) }))
         .collect();
     let marks: Map<String, Value> = run
         .marks
@@ -53,7 +58,7 @@ pub fn run(sources: &Sources, scenario: &Scenario, run: &Run, again: &str) -> Va
     let mut document = json!({
         "scenario": name,
         "variant": variant,
-        "about": scenario.about,
+        "description": scenario.description,
         "seed": scenario.seed,
         "params": params,
         "nodes": scenario.nodes,
@@ -61,62 +66,64 @@ pub fn run(sources: &Sources, scenario: &Scenario, run: &Run, again: &str) -> Va
         "protocol_brief": scenario.protocol_brief,
         "links": scenario.links.to_string(),
         "verdict": run.verdict.as_str(),
-        "ended": ended_word(run.ended),
-        "properties": run.assertions.iter().map(|each| finding(sources, each)).collect::<Vec<_>>(),
+        "stop_reason": stop_reason_keyword(run.stop_reason),
+        "properties": run.assertions.iter().map(|item| assertion_to_json(sources, item)).collect::<Vec<_>>(),
         "faults": faults,
         "marks": marks,
         "metrics": metrics,
         "fingerprint": format_fingerprint(run.fingerprint),
-        "again": again,
+        "reproduce": reproduce_command,
     });
     if let Some(panicked) = &run.panicked {
-        let why: Vec<Value> = panicked
+        let explanation: Vec<Value> = panicked
             .explanation
             .iter()
-            .map(|each| reason(sources, each))
+            .map(|item| reason_to_json(sources, item))
             .collect();
-        document["panic"] =
-            json!({ "message": panicked.message, "location": panicked.location, "why": why });
+        document["panic"] = json!({ "message": panicked.message, "location": panicked.location, "explanation": explanation });
     }
     document
 }
 
-fn figure(figure: MetricValue) -> Value {
-    match figure {
-        MetricValue::Whole(count) => json!(count),
-        MetricValue::Ratio(..) => json!(figure.number()),
+fn metric_to_json(value: MetricValue) -> Value {
+    match value {
+        MetricValue::Integer(count) => json!(count),
+        MetricValue::Ratio(..) => json!(value.to_f64()),
     }
 }
 
-/// Returns the sample count and the statistics, in nanoseconds, of a sampled metric.
-fn samples((name, times): (String, &Histogram)) -> (String, Value) {
-    let statistics = statistics(times).map(|(name, value)| (name.to_owned(), json!(value)));
+/// Returns the name of a sampled metric, and a JSON object with its sample count and statistics. Durations are in
+/// nanoseconds.
+fn samples_to_json((name, histogram): (String, &Histogram)) -> (String, Value) {
+    let statistics = statistics(histogram).map(|(name, value)| (name.to_owned(), json!(value)));
     (name, Value::Object(Map::from_iter(statistics)))
 }
 
 /// Returns a metric's counts per pair of nodes: `"mistakes_by_node": { "2": { "0": 3 } }`.
-fn pairs((name, pairs): (&str, &BTreeMap<(NodeId, NodeId), u64>)) -> (String, Value) {
-    let mut by = Map::new();
-    for ((who, whom), count) in pairs {
-        by.entry(who.0.to_string()).or_insert_with(|| json!({}))[whom.0.to_string()] = json!(count);
+fn pair_counts_to_json((name, pairs): (&str, &BTreeMap<(NodeId, NodeId), u64>)) -> (String, Value) {
+    let mut by_node = Map::new();
+    for ((node, peer), count) in pairs {
+        by_node
+            .entry(node.0.to_string())
+            .or_insert_with(|| json!({}))[peer.0.to_string()] = json!(count);
     }
-    (format!("{name}_by_node"), Value::Object(by))
+    (format!("{name}_by_node"), Value::Object(by_node))
 }
 
 /// Returns the message counts by kind.
-fn kinds(run: &Run) -> Value {
+fn message_counts_to_json(run: &Run) -> Value {
     let kinds = run.metrics.counters.kinds.iter();
     Value::Object(
         kinds
-            .map(|(kind, copies)| (kind.to_owned(), json!(copies.net)))
+            .map(|(kind, count)| (kind.to_owned(), json!(count.to_others)))
             .collect(),
     )
 }
 
 /// Returns the keyword for the reason that a run stopped.
 #[must_use]
-pub const fn ended_word(ended: StopReason) -> &'static str {
-    match ended {
+pub const fn stop_reason_keyword(reason: StopReason) -> &'static str {
+    match reason {
         StopReason::Quiescent => "quiescent",
         StopReason::Time => "time",
         StopReason::Events => "events",
@@ -125,39 +132,39 @@ pub const fn ended_word(ended: StopReason) -> &'static str {
     }
 }
 
-fn finding(sources: &Sources, finding: &AssertionResult) -> Value {
-    let violation = finding.violation.as_ref().map(|violation| {
+fn assertion_to_json(sources: &Sources, result: &AssertionResult) -> Value {
+    let violation = result.violation.as_ref().map(|violation| {
         json!({
-            "what": violation.message,
-            "before_event": violation.conflicts_with.map(|before| before.event),
+            "message": violation.message,
+            "conflicts_with_event": violation.conflicts_with.map(|earlier| earlier.event),
             "since_event": violation.since.event,
             "since_ns": violation.since.at.as_nanos(),
             "nodes": violation.nodes.iter().map(|node| node.0).collect::<Vec<_>>(),
-            "why": finding.explanation.iter().map(|each| reason(sources, each)).collect::<Vec<_>>(),
+            "explanation": result.explanation.iter().map(|item| reason_to_json(sources, item)).collect::<Vec<_>>(),
         })
     });
     json!({
-        "expect": finding.text,
-        "kind": finding.kind,
-        "name": finding.subject,
-        "number": finding.label,
-        "meaning": finding.definition,
-        "verdict": finding.status.as_str(),
-        "meant_to_break": finding.expects_violation,
-        "fine": finding.is_as_expected(),
-        "detail": finding.detail,
-        "line": sources.line(finding.span),
+        "expect": result.text,
+        "kind": result.kind,
+        "name": result.subject,
+        "number": result.label,
+        "definition": result.definition,
+        "verdict": result.status.as_str(),
+        "expects_violation": result.expects_violation,
+        "as_expected": result.is_as_expected(),
+        "detail": result.detail,
+        "line": sources.line(result.span),
         "violation": violation,
     })
 }
 
-fn reason(sources: &Sources, reason: &Reason) -> Value {
+fn reason_to_json(sources: &Sources, reason: &ExplanationStep) -> Value {
     let event = (reason.event > 0).then_some(reason.event);
-    json!({ "event": event, "text": reason.text, "cause": reason.cause, "line": reason.span.map(|place| sources.line(place)) })
+    json!({ "event": event, "text": reason.text, "cause": reason.cause, "line": reason.span.map(|span| sources.line(span)) })
 }
 
 /// Converts a parameter to JSON, as a number if it is numeric.
-pub(crate) fn parameter(text: &str) -> Value {
+pub(crate) fn parameter_to_json(text: &str) -> Value {
     serde_json::from_str::<serde_json::Number>(text).map_or_else(
         |_| match text {
             "true" => Value::Bool(true),

@@ -9,6 +9,7 @@
 #![forbid(unsafe_code)]
 
 pub mod bundle;
+pub mod engine_builder;
 pub mod format;
 pub mod history;
 pub mod json;
@@ -25,9 +26,8 @@ pub mod registry;
 pub mod run;
 pub mod run_directory;
 pub mod search;
-pub mod stage;
 pub mod sweep;
 pub mod testing;
 pub mod trace;
 
-pub use ports::{Services, body, conditions};
+pub use ports::{Services, parse_header_filters, parse_message_body};

@@ -1,4 +1,4 @@
-//! Built-in scenarios, which are looked up by name if no file with that name exists.
+//! Built-in scenarios. If a scenario name does not match a file on disk, it is looked up among these.
 
 /// A built-in file: a scenario, or a graph that a scenario references.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,34 +12,34 @@ pub struct LibraryFile {
 impl LibraryFile {
     /// Returns the name of the file's directory: `multicast`.
     #[must_use]
-    pub fn folder(&self) -> &'static str {
+    pub fn directory(&self) -> &'static str {
         self.path.rsplit('/').nth(1).unwrap_or_default()
     }
 
-    /// Returns the scenario's name, such as `eager`, or `None` for a graph.
+    /// Returns the scenario's name, such as `eager`. Returns `None` if this file is a graph rather than a scenario.
     #[must_use]
-    pub fn scenario(&self) -> Option<&'static str> {
+    pub fn scenario_name(&self) -> Option<&'static str> {
         self.path.rsplit('/').next()?.strip_suffix(".ron")
     }
 
-    /// Returns whether a name refers to this file. Accepts `eager`, `eager.ron`, `multicast/eager` or the full path.
+    /// Returns whether `query` refers to this file. Accepts `eager`, `eager.ron`, `multicast/eager` or the full path.
     #[must_use]
-    pub fn is_called(&self, asked: &str) -> bool {
-        let asked = asked.replace('\\', "/");
-        let asked = asked.strip_suffix(".ron").unwrap_or(&asked);
+    pub fn matches_name(&self, query: &str) -> bool {
+        let query = query.replace('\\', "/");
+        let query = query.strip_suffix(".ron").unwrap_or(&query);
         let path = self.path.strip_suffix(".ron").unwrap_or_default();
-        let before = path.strip_suffix(asked).filter(|_| !asked.is_empty());
-        before.is_some_and(|before| before.is_empty() || before.ends_with('/'))
+        let prefix = path.strip_suffix(query).filter(|_| !query.is_empty());
+        prefix.is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('/'))
     }
 
     /// Returns the first sentence of the scenario's description.
     #[must_use]
-    pub fn about(&self) -> &'static str {
-        let after = self.text.split("\n    about: \"").nth(1);
-        let about = after.and_then(|after| after.split("\",\n").next());
-        let about = about.and_then(|about| about.split("\",\r\n").next());
-        let about = about.unwrap_or_default();
-        let first = about.split(". ").next().unwrap_or_default();
+    pub fn summary(&self) -> &'static str {
+        let rest = self.text.split("\n    about: \"").nth(1);
+        let description = rest.and_then(|rest| rest.split("\",\n").next());
+        let description = description.and_then(|description| description.split("\",\r\n").next());
+        let description = description.unwrap_or_default();
+        let first = description.split(". ").next().unwrap_or_default();
         first.trim_end_matches('.')
     }
 }
@@ -49,16 +49,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_scenario_has_a_name_and_a_sentence() {
+    fn extracts_name_and_summary() {
         let file = LibraryFile {
             path: "scenarios/links/lost-acks.ron",
             text: "Scenario(\n    name: \"lost-acks\",\n    about: \"An ack is lost. Again.\",\n)",
         };
         assert_eq!(
-            (file.folder(), file.scenario()),
+            (file.directory(), file.scenario_name()),
             ("links", Some("lost-acks"))
         );
-        assert_eq!(file.about(), "An ack is lost");
+        assert_eq!(file.summary(), "An ack is lost");
         for name in [
             "lost-acks",
             "lost-acks.ron",
@@ -66,10 +66,10 @@ mod tests {
             "links\\lost-acks",
             file.path,
         ] {
-            assert!(file.is_called(name), "{name}");
+            assert!(file.matches_name(name), "{name}");
         }
         for name in ["acks", "", ".ron", "lost"] {
-            assert!(!file.is_called(name), "{name}");
+            assert!(!file.matches_name(name), "{name}");
         }
     }
 }

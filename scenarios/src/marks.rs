@@ -10,7 +10,7 @@ pub const COMMON: &[MarkInfo] = &[
         "a link received a duplicate of a delivered message",
     ),
     mark(
-        "link_gave_up",
+        "link_retries_exhausted",
         "a link reached its retransmission limit without an acknowledgment",
     ),
     mark(
@@ -22,15 +22,15 @@ pub const COMMON: &[MarkInfo] = &[
         "a link received a message beyond its receive window",
     ),
     mark(
-        "link_former_life",
+        "link_stale_incarnation",
         "a link received a message from or for an earlier incarnation",
     ),
     mark(
-        "link_misplaced",
+        "link_wrong_frame_type",
         "a link received a frame from a different type of link",
     ),
     mark(
-        "link_said_again",
+        "link_redelivered",
         "a logged link redelivered its last logged message to a recovered node",
     ),
     mark(
@@ -46,24 +46,24 @@ pub const COMMON: &[MarkInfo] = &[
         "a message arrived too far out of order and was dropped",
     ),
     mark(
-        "fifo_waiting_full",
+        "fifo_buffer_full",
         "too many messages are waiting for a recovered peer to respond",
     ),
-    mark("forged_refused", "a message failed authentication"),
+    mark("forgery_rejected", "a message failed authentication"),
     mark(
         "no_key",
         "an authenticated link dropped a message because it has no key for the peer",
     ),
     mark(
-        "flood_again",
+        "flood_higher_ttl",
         "a flooded message arrived again with a higher TTL",
     ),
     mark(
-        "flood_no_hops",
-        "a flooded message arrived that should not have been sent",
+        "flood_ttl_expired",
+        "a flooded message arrived with a TTL of 0, which no correct node sends",
     ),
     mark(
-        "hop_misplaced",
+        "routing_mode_mismatch",
         "a frame arrived that uses a different routing mode",
     ),
     mark("byzantine_silent", "a Byzantine node withheld a message"),

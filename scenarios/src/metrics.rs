@@ -1,6 +1,6 @@
 //! The metrics of a run.
 
-mod counted;
+mod builtin;
 mod value;
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::{Counters, GaugeStats, MetricsSnapshot, SimOutcome};
 
 use crate::format::{MetricExpr, MetricInfo, MetricKind, MetricUnit, Statistic};
-use counted::COUNTED;
+use builtin::BUILTIN_METRICS;
 pub use value::MetricValue;
 
 /// An alias for the indication count, available on ports whose only indication is message delivery.
@@ -26,18 +26,18 @@ pub(crate) const MEMORY: MetricInfo = MetricInfo {
     name: "memory",
     unit: MetricUnit::Size,
     kind: MetricKind::Gauge,
-    course: Windowing::LastValue,
-    by_kind: false,
+    windowing: Windowing::LastValue,
+    is_filterable_by_kind: false,
     description: "size of a node's state, including its disk, as counted by `stop.memory`",
 };
 
-/// Returns whether every run has a metric with this name.
-pub(crate) fn is_counted(name: &str) -> bool {
-    name == MEMORY.name || COUNTED.iter().any(|known| known.name == name)
+/// Returns whether `name` is a built-in metric, which is available with every protocol.
+pub(crate) fn is_builtin(name: &str) -> bool {
+    name == MEMORY.name || BUILTIN_METRICS.iter().any(|entry| entry.name == name)
 }
 
 /// Returns the reason why a run has no value for a metric.
-pub(crate) fn absent(name: &str) -> &'static str {
+pub(crate) fn missing_value_reason(name: &str) -> &'static str {
     match name {
         "steps" => "not measured in a run of this size",
         "rounds" => {
@@ -52,8 +52,8 @@ fn is_size(name: &str) -> bool {
 }
 
 /// Returns the metrics available to assertions: the common ones, and those of the port or protocol.
-pub fn all(of_protocol: Vec<Metric>) -> impl Iterator<Item = MetricInfo> {
-    let counted = COUNTED.iter().map(|metric| MetricInfo {
+pub fn available_metrics(protocol_metrics: Vec<Metric>) -> impl Iterator<Item = MetricInfo> {
+    let builtin = BUILTIN_METRICS.iter().map(|metric| MetricInfo {
         name: metric.name,
         unit: if is_size(metric.name) {
             MetricUnit::Size
@@ -61,11 +61,11 @@ pub fn all(of_protocol: Vec<Metric>) -> impl Iterator<Item = MetricInfo> {
             metric.unit
         },
         kind: MetricKind::Scalar,
-        course: metric.course,
-        by_kind: metric.of_kind.is_some(),
-        description: metric.what,
+        windowing: metric.windowing,
+        is_filterable_by_kind: metric.extract_for_kind.is_some(),
+        description: metric.description,
     });
-    let measured = of_protocol.into_iter().map(|metric| {
+    let measured = protocol_metrics.into_iter().map(|metric| {
         let (unit, kind) = match metric.kind {
             property::MetricKind::Number => (MetricUnit::Number, MetricKind::Scalar),
             property::MetricKind::Durations => (MetricUnit::Time, MetricKind::Distribution),
@@ -78,61 +78,62 @@ pub fn all(of_protocol: Vec<Metric>) -> impl Iterator<Item = MetricInfo> {
             name: metric.name,
             unit,
             kind,
-            course: metric.windowing,
-            by_kind: false,
+            windowing: metric.windowing,
+            is_filterable_by_kind: false,
             description: metric.description,
         }
     });
-    counted.chain([MEMORY]).chain(measured)
+    builtin.chain([MEMORY]).chain(measured)
 }
 
-/// Returns the standard summary statistics of a histogram by name, in nanoseconds. An empty histogram has no values.
+/// Returns the standard summary statistics of a histogram, each with its name. Durations are in nanoseconds. If the
+/// histogram is empty, every statistic except `count` is `None`.
 #[must_use]
-pub fn statistics(times: &Histogram) -> [(&'static str, Option<u64>); 7] {
-    let of = |statistic| statistic_of(times, statistic).map(SimDuration::as_nanos);
+pub fn statistics(histogram: &Histogram) -> [(&'static str, Option<u64>); 7] {
+    let nanos = |statistic| histogram_statistic(histogram, statistic).map(SimDuration::as_nanos);
     [
-        ("count", Some(times.count())),
-        ("mean", of(Statistic::Mean)),
-        ("min", of(Statistic::Min)),
-        ("max", of(Statistic::Max)),
-        ("p50", of(Statistic::Percentile(500))),
-        ("p90", of(Statistic::Percentile(900))),
-        ("p99", of(Statistic::Percentile(990))),
+        ("count", Some(histogram.count())),
+        ("mean", nanos(Statistic::Mean)),
+        ("min", nanos(Statistic::Min)),
+        ("max", nanos(Statistic::Max)),
+        ("p50", nanos(Statistic::Percentile(500))),
+        ("p90", nanos(Statistic::Percentile(900))),
+        ("p99", nanos(Statistic::Percentile(990))),
     ]
 }
 
-fn statistic_of(times: &Histogram, statistic: Statistic) -> Option<SimDuration> {
+fn histogram_statistic(histogram: &Histogram, statistic: Statistic) -> Option<SimDuration> {
     match statistic {
-        Statistic::Mean => times.mean(),
-        Statistic::Min => times.min(),
-        Statistic::Max => times.max(),
-        Statistic::Percentile(thousandths) => times.percentile(thousandths),
+        Statistic::Mean => histogram.mean(),
+        Statistic::Min => histogram.min(),
+        Statistic::Max => histogram.max(),
+        Statistic::Percentile(thousandths) => histogram.percentile(thousandths),
     }
 }
 
 /// The statistics available for a gauge.
-pub(crate) const LEVEL_STATISTICS: [(&str, Statistic); 3] = [
+pub(crate) const GAUGE_STATISTICS: [(&str, Statistic); 3] = [
     ("min", Statistic::Min),
     ("mean", Statistic::Mean),
     ("max", Statistic::Max),
 ];
 
-fn of_level(level: &GaugeStats, statistic: Statistic) -> Option<MetricValue> {
+fn gauge_statistic(gauge: &GaugeStats, statistic: Statistic) -> Option<MetricValue> {
     match statistic {
-        Statistic::Min => (level.min <= level.max).then_some(level.min.into()),
-        Statistic::Max => (level.min <= level.max).then_some(level.max.into()),
+        Statistic::Min => (gauge.min <= gauge.max).then_some(gauge.min.into()),
+        Statistic::Max => (gauge.min <= gauge.max).then_some(gauge.max.into()),
         Statistic::Mean => {
-            // Shift both values by the same amount so that they fit.
-            let bits = 128 - (level.area | level.time).leading_zeros();
-            let beyond = bits.saturating_sub(64);
-            let half = |number: u128| u64::try_from(number >> beyond).unwrap_or(u64::MAX);
-            MetricValue::ratio(half(level.area), half(level.time))
+            // Shift both values by the same amount so that they fit in 64 bits.
+            let bits = 128 - (gauge.area | gauge.time).leading_zeros();
+            let shift = bits.saturating_sub(64);
+            let scale_down = |number: u128| u64::try_from(number >> shift).unwrap_or(u64::MAX);
+            MetricValue::ratio(scale_down(gauge.area), scale_down(gauge.time))
         }
         Statistic::Percentile(_) => None,
     }
 }
 
-/// Subtracts `earlier`, leaving only later measurements.
+/// Subtracts `earlier` from `quantity`, so that `quantity` covers only what was measured after `earlier`.
 fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
     if let (
         MeasuredValue::RatioOverCorrect {
@@ -144,7 +145,8 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
     ) = (&*quantity, earlier)
     {
         let denominator = now.1.saturating_sub(then.1);
-        // A late result may belong to the earlier window, so cap the numerator.
+        // An operation can enter the denominator in the earlier window and the numerator in this one. Cap the
+        // numerator so that the ratio does not exceed 1.
         let numerator = now.0.saturating_sub(then.0).min(denominator);
         *quantity = MeasuredValue::Ratio {
             numerator,
@@ -162,8 +164,8 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
             }
             pairs.retain(|_, count| *count > 0);
         }
-        (MeasuredValue::Durations(times), MeasuredValue::Durations(before)) => {
-            *times = times.since(before)
+        (MeasuredValue::Durations(histogram), MeasuredValue::Durations(before)) => {
+            *histogram = histogram.since(before)
         }
         (
             MeasuredValue::Ratio {
@@ -171,12 +173,12 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
                 denominator,
             },
             MeasuredValue::Ratio {
-                numerator: part_before,
-                denominator: whole_before,
+                numerator: earlier_numerator,
+                denominator: earlier_denominator,
             },
         ) => {
-            *numerator = numerator.saturating_sub(*part_before);
-            *denominator = denominator.saturating_sub(*whole_before);
+            *numerator = numerator.saturating_sub(*earlier_numerator);
+            *denominator = denominator.saturating_sub(*earlier_denominator);
         }
         _ => (),
     }
@@ -187,8 +189,8 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
 pub struct Metrics {
     /// The engine's counters.
     pub counters: Counters,
-    /// Latency of the last delivery in message delays. `None` if computing it needs extra work that was not requested
-    /// or was too expensive.
+    /// Latency of the last delivery in message delays. `None` if the latency was not computed, because it was not
+    /// requested or the run was too large.
     pub steps: Option<u32>,
     /// Number of events, as numbered in the trace.
     pub events: u64,
@@ -199,21 +201,21 @@ pub struct Metrics {
     /// Number of nodes.
     pub nodes: u32,
     /// The metrics available at the port.
-    pub of_port: Vec<Metric>,
+    pub port_metrics: Vec<Metric>,
     /// The requested measurements from the port.
-    pub measured: Vec<Measurement>,
+    pub measurements: Vec<Measurement>,
     /// The gauges that nodes reported, if any gauge was requested.
-    pub levels: Vec<(&'static str, GaugeStats)>,
+    pub gauges: Vec<(&'static str, GaugeStats)>,
 }
 
 impl Metrics {
     /// Returns the metrics of `outcome`, given the metrics available at its port.
     #[must_use]
-    pub fn of(
+    pub fn from_outcome(
         outcome: &SimOutcome,
         nodes: u32,
         steps: Option<u32>,
-        of_port: Vec<Metric>,
+        port_metrics: Vec<Metric>,
     ) -> Metrics {
         let measured = outcome
             .verdicts
@@ -224,29 +226,33 @@ impl Metrics {
             });
         Metrics {
             nodes,
-            of_port,
-            measured: measured.flatten().collect(),
+            port_metrics,
+            measurements: measured.flatten().collect(),
             counters: outcome.counters.clone(),
             steps,
             events: outcome.events,
-            virtual_time_ns: outcome.at.as_nanos(),
+            virtual_time_ns: outcome.end_time.as_nanos(),
             in_flight: outcome.in_flight,
-            levels: outcome.gauges.clone(),
+            gauges: outcome.gauges.clone(),
         }
     }
 
     /// Returns the metrics of a run in progress, from a snapshot.
-    pub(crate) fn so_far(reading: MetricsSnapshot, nodes: u32, of_port: Vec<Metric>) -> Metrics {
+    pub(crate) fn from_snapshot(
+        snapshot: MetricsSnapshot,
+        nodes: u32,
+        port_metrics: Vec<Metric>,
+    ) -> Metrics {
         Metrics {
-            counters: reading.counters,
+            counters: snapshot.counters,
             steps: None,
-            events: reading.events,
-            virtual_time_ns: reading.at.as_nanos(),
-            in_flight: reading.in_flight,
+            events: snapshot.events,
+            virtual_time_ns: snapshot.at.as_nanos(),
+            in_flight: snapshot.in_flight,
             nodes,
-            of_port,
-            measured: reading.measures,
-            levels: reading.gauges,
+            port_metrics,
+            measurements: snapshot.measurements,
+            gauges: snapshot.gauges,
         }
     }
 
@@ -255,14 +261,14 @@ impl Metrics {
         self.counters.subtract(&earlier.counters);
         self.events -= earlier.events;
         self.virtual_time_ns -= earlier.virtual_time_ns;
-        let is_flow = |name: &str| {
-            let mut known = self.of_port.iter();
-            known.any(|metric| metric.name == name && metric.windowing == Windowing::Delta)
+        let is_delta = |name: &str| {
+            let mut port_metrics = self.port_metrics.iter();
+            port_metrics.any(|metric| metric.name == name && metric.windowing == Windowing::Delta)
         };
-        for measure in &mut self.measured {
-            let mut before = earlier.measured.iter();
+        for measure in &mut self.measurements {
+            let mut before = earlier.measurements.iter();
             let before = before.find(|before| before.name == measure.name);
-            if let Some(before) = before.filter(|_| is_flow(measure.name)) {
+            if let Some(before) = before.filter(|_| is_delta(measure.name)) {
                 subtract(&mut measure.value, &before.value);
             }
         }
@@ -270,9 +276,12 @@ impl Metrics {
     }
 
     /// Returns the value of the port metric `name`.
-    fn measured(&self, name: &str) -> Option<MetricValue> {
-        let found = self.measured.iter().find(|measure| measure.name == name)?;
-        match &found.value {
+    fn measured_value(&self, name: &str) -> Option<MetricValue> {
+        let measurement = self
+            .measurements
+            .iter()
+            .find(|measure| measure.name == name)?;
+        match &measurement.value {
             MeasuredValue::Count(count) => Some((*count).into()),
             MeasuredValue::CountPerPair(pairs) => Some(pairs.values().sum::<u64>().into()),
             MeasuredValue::Ratio {
@@ -288,19 +297,23 @@ impl Metrics {
         }
     }
 
-    /// Returns the histograms of the requested sampled metrics, by JSON name.
-    pub fn sampled(&self) -> impl Iterator<Item = (String, &Histogram)> {
-        self.measured
+    /// Returns the histogram of each requested sampled metric, with the name that the metric has in JSON output.
+    pub fn histograms(&self) -> impl Iterator<Item = (String, &Histogram)> {
+        self.measurements
             .iter()
             .filter_map(|measure| match &measure.value {
-                MeasuredValue::Durations(times) => Some((format!("{}_ns", measure.name), times)),
+                MeasuredValue::Durations(histogram) => {
+                    Some((format!("{}_ns", measure.name), histogram))
+                }
                 _ => None,
             })
     }
 
     /// Returns the metrics that are counted per pair of nodes.
-    pub fn pairs(&self) -> impl Iterator<Item = (&'static str, &BTreeMap<(NodeId, NodeId), u64>)> {
-        self.measured
+    pub fn pair_counts(
+        &self,
+    ) -> impl Iterator<Item = (&'static str, &BTreeMap<(NodeId, NodeId), u64>)> {
+        self.measurements
             .iter()
             .filter_map(|measure| match &measure.value {
                 MeasuredValue::CountPerPair(pairs) => Some((measure.name, pairs)),
@@ -308,45 +321,56 @@ impl Metrics {
             })
     }
 
-    /// Returns the start and end of a metric's longest sample.
-    pub(crate) fn slowest(&self, name: &str) -> Option<(SimTime, Moment)> {
-        match &self.measured.iter().find(|it| it.name == name)?.value {
-            MeasuredValue::Durations(times) => times.slowest(),
+    /// Returns the start and end of the longest duration that was recorded for the metric `name`.
+    pub(crate) fn slowest_sample(&self, name: &str) -> Option<(SimTime, Moment)> {
+        match &self
+            .measurements
+            .iter()
+            .find(|item| item.name == name)?
+            .value
+        {
+            MeasuredValue::Durations(histogram) => histogram.slowest(),
             _ => None,
         }
     }
 
-    /// Returns when a gauge started to rise and when it first reached its maximum.
-    pub(crate) fn highest(&self, name: &str) -> Option<(SimTime, Moment)> {
-        let (_, level) = self.levels.iter().find(|(known, _)| *known == name)?;
-        level.peak
+    /// Returns the time at which the gauge `name` started rising toward its maximum, and the moment at which it first
+    /// reached that maximum.
+    pub(crate) fn gauge_peak(&self, name: &str) -> Option<(SimTime, Moment)> {
+        let (_, gauge) = self.gauges.iter().find(|(entry, _)| *entry == name)?;
+        gauge.peak
     }
 
     /// Returns a statistic of a metric's samples, or `None` if there are none. Durations are in nanoseconds.
     #[must_use]
     pub fn statistic(&self, name: &str, statistic: Statistic) -> Option<MetricValue> {
-        if let Some((_, level)) = self.levels.iter().find(|(known, _)| *known == name) {
-            return of_level(level, statistic);
+        if let Some((_, gauge)) = self.gauges.iter().find(|(entry, _)| *entry == name) {
+            return gauge_statistic(gauge, statistic);
         }
-        let found = self.measured.iter().find(|measure| measure.name == name)?;
-        let MeasuredValue::Durations(times) = &found.value else {
+        let measurement = self
+            .measurements
+            .iter()
+            .find(|measure| measure.name == name)?;
+        let MeasuredValue::Durations(histogram) = &measurement.value else {
             return None;
         };
-        statistic_of(times, statistic).map(|time| time.as_nanos().into())
+        histogram_statistic(histogram, statistic).map(|time| time.as_nanos().into())
     }
 
     /// Returns the value of the metric `name`, or `None` if it is unknown. Durations are in nanoseconds.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<MetricValue> {
-        if let Some(known) = COUNTED.iter().find(|known| known.name == name) {
-            return (known.read)(self);
+        if let Some(entry) = BUILTIN_METRICS.iter().find(|entry| entry.name == name) {
+            return (entry.extract)(self);
         }
-        self.measured(name).or_else(|| match name {
+        self.measured_value(name).or_else(|| match name {
             "deliveries" => Some(self.counters.indications.into()),
             // For a protocol without explicit rounds, each communication step counts as a round, as in textbooks.
             "rounds" => self.steps.map(|steps| u64::from(steps).into()),
-            "messages_per_entry" => match self.measured("entries")? {
-                MetricValue::Whole(entries) => MetricValue::ratio(self.counters.messages, entries),
+            "messages_per_entry" => match self.measured_value("entries")? {
+                MetricValue::Integer(entries) => {
+                    MetricValue::ratio(self.counters.messages, entries)
+                }
                 MetricValue::Ratio(..) => None,
             },
             _ => None,
@@ -355,52 +379,55 @@ impl Metrics {
 
     /// Returns the value of the metric that an assertion refers to.
     #[must_use]
-    pub fn figure(&self, term: &MetricExpr) -> Option<MetricValue> {
-        match (term.statistic, &term.kind) {
-            (Some(statistic), _) => self.statistic(&term.metric, statistic),
-            (None, Some(kind)) => self.of_kind(&term.metric, kind),
-            (None, None) => self.get(&term.metric),
+    pub fn evaluate(&self, expr: &MetricExpr) -> Option<MetricValue> {
+        match (expr.statistic, &expr.kind) {
+            (Some(statistic), _) => self.statistic(&expr.metric, statistic),
+            (None, Some(kind)) => self.value_for_kind(&expr.metric, kind),
+            (None, None) => self.get(&expr.metric),
         }
     }
 
-    /// Returns the contribution of one message kind, if the metric is a sum over messages.
+    /// Returns the value of the metric `name`, counting only messages of the given `kind`. Returns `None` if the metric
+    /// is not a sum over messages.
     #[must_use]
-    pub fn of_kind(&self, name: &str, kind: &str) -> Option<MetricValue> {
-        let known = COUNTED.iter().find(|known| known.name == name)?;
-        Some(known.of_kind?(self.counters.kinds.get(kind)).into())
+    pub fn value_for_kind(&self, name: &str, kind: &str) -> Option<MetricValue> {
+        let entry = BUILTIN_METRICS.iter().find(|entry| entry.name == name)?;
+        Some(entry.extract_for_kind?(self.counters.kinds.get(kind)).into())
     }
 
     /// Returns all values by column name, in a fixed order: scalar metrics first, then the statistics of sampled
     /// metrics, such as `delivery_latency_ns.p99`.
     #[must_use]
-    pub fn all(&self) -> Vec<(String, Option<MetricValue>)> {
-        let single = self.single().into_iter();
-        let single = single.map(|(name, figure)| (name.to_owned(), figure));
-        let sampled = self.sampled().flat_map(|(name, times)| {
-            statistics(times)
+    pub fn columns(&self) -> Vec<(String, Option<MetricValue>)> {
+        let scalars = self.scalars().into_iter();
+        let scalars = scalars.map(|(name, value)| (name.to_owned(), value));
+        let sampled = self.histograms().flat_map(|(name, histogram)| {
+            statistics(histogram)
                 .map(|(statistic, ns)| (format!("{name}.{statistic}"), ns.map(MetricValue::from)))
         });
-        let levels = self.levels.iter().flat_map(|(name, level)| {
-            LEVEL_STATISTICS.map(|(word, it)| (format!("{name}.{word}"), of_level(level, it)))
+        let gauges = self.gauges.iter().flat_map(|(name, gauge)| {
+            GAUGE_STATISTICS
+                .map(|(word, item)| (format!("{name}.{word}"), gauge_statistic(gauge, item)))
         });
-        single.chain(sampled).chain(levels).collect()
+        scalars.chain(sampled).chain(gauges).collect()
     }
 
-    /// Returns the scalar metrics by JSON name, in a fixed order. `None` is serialized as null.
+    /// Returns the scalar metrics in a fixed order, with the names that they have in JSON output. `None` is serialized
+    /// as null.
     #[must_use]
-    pub fn single(&self) -> Vec<(&'static str, Option<MetricValue>)> {
+    pub fn scalars(&self) -> Vec<(&'static str, Option<MetricValue>)> {
         let json = |name| match name {
             "virtual_time" => "virtual_time_ns",
             name => name,
         };
-        let figures = COUNTED
+        let builtin_values = BUILTIN_METRICS
             .iter()
-            .map(|known| (json(known.name), (known.read)(self)));
-        let numbers = self.of_port.iter();
+            .map(|entry| (json(entry.name), (entry.extract)(self)));
+        let numbers = self.port_metrics.iter();
         let numbers = numbers.filter(|metric| metric.kind == property::MetricKind::Number);
-        figures
+        builtin_values
             .chain(numbers.map(|metric| (metric.name, self.get(metric.name))))
-            .chain([("pending_max", Some(self.counters.pending_max.into()))])
+            .chain([("pending_max", Some(self.counters.peak_pending.into()))])
             .collect()
     }
 }

@@ -7,8 +7,8 @@ use sim_core::kernel::time::SimDuration;
 
 use crate::format::{Fields, Variation};
 
-/// A port that scenarios can use, shared by all protocols that implement it. This is the only place where its
-/// operations, properties and metrics are declared.
+/// A port that scenarios can use. The implementation of this trait is the only place that declares the port's
+/// operations, properties and metrics. All protocols that offer the port share it.
 #[diagnostic::on_unimplemented(
     message = "the port `{Self}` cannot be used in scenarios",
     label = "this port does not implement `PortSpec`",
@@ -19,31 +19,31 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// The names of the workload operations, such as `Multicast`.
     const OPERATIONS: &'static [&'static str];
 
-    /// The operations that `check --vary-settings` adds to a workload. It replaces `{n}` with a unique number and `{node}` with a
-    /// random node.
+    /// The operations that `check --vary-settings` adds to a workload. In each operation, `{n}` is replaced with a
+    /// unique number and `{node}` with a random node.
     const SAMPLE_OPERATIONS: &'static [Variation] = &[];
 
     /// Whether the port's only indication is message delivery. If so, runs have a `deliveries` metric.
-    const DELIVERS: bool = false;
+    const HAS_DELIVERY_METRIC: bool = false;
 
     /// Parses one operation, such as `Multicast("hello")`. Returns `None` if it is not in [`PortSpec::OPERATIONS`].
     fn read(operation: &mut Fields<'_>) -> Option<Self::Request>;
 
-    /// Returns the request for the n-th repetition of a job. Most properties identify messages by content, so each
-    /// repetition should have a distinct payload.
-    fn again(request: &Self::Request, _n: u64) -> Self::Request {
+    /// Returns the request for the n-th repetition of a workload entry. Most properties identify messages by content,
+    /// so each repetition should have a distinct payload.
+    fn nth_request(request: &Self::Request, _n: u64) -> Self::Request {
         request.clone()
     }
 
     /// Returns the properties that scenarios can assert.
     fn properties() -> Vec<PropertySpec<Self>>;
 
-    /// The properties, such as agreement, that only several nodes together can violate. A violation cannot be
-    /// attributed to a single node.
-    const BETWEEN_PROCESSES: &'static [&'static str] = &[];
+    /// The properties that relate several nodes, such as agreement. A violation of such a property cannot be attributed
+    /// to a single node.
+    const CROSS_NODE_PROPERTIES: &'static [&'static str] = &[];
 
     /// Returns whether the port guarantees a property. Other properties can be asserted but may not hold.
-    fn promises(_property: &str) -> bool {
+    fn guarantees(_property: &str) -> bool {
         true
     }
 
@@ -54,25 +54,25 @@ pub trait PortSpec: Port<Request: Send + Sync> {
 }
 
 /// A function that creates a property checker for a cluster with the given overlay.
-pub type Checker<P> = dyn Fn(&Overlay) -> Box<dyn Property<P>>;
+pub type CheckerFactory<P> = dyn Fn(&Overlay) -> Box<dyn Property<P>>;
 
 /// A property of a port and its checker.
 pub struct PropertySpec<P: Port> {
     /// The property's name, kind and description.
-    pub about: PropertyInfo,
+    pub info: PropertyInfo,
     /// Creates the checker for a cluster with the given overlay.
-    pub checker: Box<Checker<P>>,
+    pub checker: Box<CheckerFactory<P>>,
 }
 
 impl<P: Port> PropertySpec<P> {
     /// Declares a safety property, asserted as `always name`.
     pub fn safety<J: Property<P> + 'static>(
         name: &'static str,
-        meaning: &'static str,
+        description: &'static str,
         checker: impl Fn(&Overlay) -> J + 'static,
     ) -> PropertySpec<P> {
         PropertySpec::new(
-            PropertyInfo::new(name, PropertyKind::Safety, meaning),
+            PropertyInfo::new(name, PropertyKind::Safety, description),
             checker,
         )
     }
@@ -80,22 +80,22 @@ impl<P: Port> PropertySpec<P> {
     /// Declares a liveness property, asserted as `eventually name within 1s`.
     pub fn liveness<J: Property<P> + 'static>(
         name: &'static str,
-        meaning: &'static str,
+        description: &'static str,
         checker: impl Fn(&Overlay) -> J + 'static,
     ) -> PropertySpec<P> {
         PropertySpec::new(
-            PropertyInfo::new(name, PropertyKind::Liveness, meaning),
+            PropertyInfo::new(name, PropertyKind::Liveness, description),
             checker,
         )
     }
 
-    /// Declares the property `about`, whose checker is created by `checker`.
+    /// Declares a property from its metadata and a function that creates its checker.
     pub fn new<J: Property<P> + 'static>(
-        about: PropertyInfo,
+        info: PropertyInfo,
         checker: impl Fn(&Overlay) -> J + 'static,
     ) -> PropertySpec<P> {
         PropertySpec {
-            about,
+            info,
             checker: Box::new(move |overlay| Box::new(checker(overlay))),
         }
     }
@@ -109,11 +109,12 @@ pub struct MetricSpec<P: Port> {
     pub observer: fn(&Overlay, Option<SimDuration>) -> Box<dyn Property<P>>,
 }
 
-/// Returns the properties available to every protocol with this port: the port's own, plus quiescence.
+/// Returns the port's properties plus the built-in `quiescent` property. Every protocol that offers the port can use
+/// them.
 pub(crate) fn property_specs<P: PortSpec>() -> Vec<PropertySpec<P>> {
-    let mut all = P::properties();
-    all.push(PropertySpec::new(Quiescence::INFO, |_| {
+    let mut specs = P::properties();
+    specs.push(PropertySpec::new(Quiescence::INFO, |_| {
         Quiescence::default()
     }));
-    all
+    specs
 }

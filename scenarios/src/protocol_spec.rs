@@ -1,7 +1,7 @@
 //! The interface that a protocol implements to be usable in scenarios.
 //!
 //! A [`ProtocolSpec`] defines one protocol: its settings, its layer stack and its documentation. A [`PortSpec`] defines
-//! the operations and properties of a port, shared by all protocols that implement it. A
+//! the operations and properties of a port, and is shared by all protocols that offer that port. A
 //! [`Registry`](crate::registry::Registry) holds the available protocols.
 
 use std::fmt::Debug;
@@ -27,23 +27,23 @@ use crate::port_spec::PortSpec;
 )]
 pub trait ProtocolSpec: Clone + Debug + Send + Sync + 'static {
     /// The description printed by `stormglass list protocols`.
-    const ABOUT: ProtocolInfo;
+    const INFO: ProtocolInfo;
     /// The marks that the protocol can emit.
     const MARKS: &'static [MarkInfo] = &[];
     /// The gauges that the protocol reports, such as a queue length: `Metric::gauge(name, meaning)`.
     const GAUGES: &'static [Metric] = &[];
-    /// The properties that are guaranteed only without message loss, late messages and crashes. Random fault injection
-    /// skips them unless they are explicitly requested.
+    /// The properties that are guaranteed only in runs without message loss, late messages or crashes. When random
+    /// faults are injected, these properties are not checked unless they are explicitly requested.
     const FAULT_FREE_ONLY: &'static [&'static str] = &[];
     /// The names of the [`MARKS`](Self::MARKS) that can explain a violation, such as an expired timeout or a truncated
     /// log. If the description of such a mark names a setting in backticks, a minimized scenario shows that setting.
-    const WARNINGS: &'static [&'static str] = &[];
+    const WARNING_MARKS: &'static [&'static str] = &[];
     /// Whether the protocol's fault model is crash-recovery. If so, `check --chaos` restarts nodes even if they persist
     /// nothing.
     const CRASH_RECOVERY: bool = false;
     /// The port's properties that this protocol does not guarantee. They can still be asserted, but generated scenarios
     /// omit them.
-    const NOT_PROMISED: &'static [&'static str] = &[];
+    const NOT_GUARANTEED: &'static [&'static str] = &[];
     /// The template for new scenarios that use this protocol.
     const TEMPLATE: Template = Template::DEFAULT;
     /// The top-level port.
@@ -60,18 +60,20 @@ pub trait ProtocolSpec: Clone + Debug + Send + Sync + 'static {
     fn check(&self, _operation: &Fields<'_>, _request: &Req<Self::Port>) {}
 
     /// Returns the round duration of a round-based protocol.
-    fn period(&self) -> Option<SimDuration> {
+    fn round_duration(&self) -> Option<SimDuration> {
         None
     }
 
-    /// Returns the number of faulty nodes tolerated in a group of `nodes`, if the guarantees depend on such a bound.
+    /// Returns the maximum number of faulty nodes that the protocol tolerates in a cluster of the given size. Returns
+    /// `None` if its guarantees do not depend on such a bound.
     fn fault_tolerance(&self, _nodes: u32) -> Option<FaultTolerance> {
         None
     }
 
-    /// Returns the reason why this family of faults is outside the fault model, if it is. `check --chaos` then injects it
-    /// only when the family is named explicitly.
-    fn excludes(&self, _family: FaultFamily) -> Option<&'static str> {
+    /// Returns the reason why the given fault family is outside the protocol's fault model. Returns `None` if the
+    /// protocol does not exclude the family. `check --chaos` injects an excluded family only if the user names it
+    /// explicitly.
+    fn exclusion_reason(&self, _family: FaultFamily) -> Option<&'static str> {
         None
     }
 
@@ -83,21 +85,21 @@ pub trait ProtocolSpec: Clone + Debug + Send + Sync + 'static {
     /// Adapts the settings to links that can deliver a message more than once.
     fn expect_duplicates(&mut self) {}
 
-    /// Returns whether `node` accepts requests. A job that targets a set of nodes skips those that do not.
-    fn takes_requests(&self, _node: NodeId) -> bool {
+    /// Returns whether `node` accepts requests. A workload entry skips the nodes that do not.
+    fn accepts_requests(&self, _node: NodeId) -> bool {
         true
     }
 
     /// Returns the role of `node`, for protocols whose nodes have different roles.
     fn role(&self, node: NodeId) -> &'static str {
-        match self.takes_requests(node) {
+        match self.accepts_requests(node) {
             true => "client",
             false => "server",
         }
     }
 
-    /// Returns whether an operation started at `node` has the cost stated in [`ProtocolSpec::ABOUT`].
-    fn costs_as_stated(&self, _node: NodeId) -> bool {
+    /// Returns whether an operation started at `node` has the cost stated in [`ProtocolSpec::INFO`].
+    fn has_documented_cost(&self, _node: NodeId) -> bool {
         true
     }
 
@@ -112,33 +114,33 @@ pub trait ProtocolSpec: Clone + Debug + Send + Sync + 'static {
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a link guarantee",
     label = "expected a link guarantee",
-    note = "write `FairLoss`, `Stubborn`, `Perfect`, `Logged`, `Fifo` or `Authentic`"
+    note = "write `FairLoss`, `Stubborn`, `Perfect`, `Logged`, `Fifo` or `Authenticated`"
 )]
 pub trait LinkRequirement: Guarantee {
     /// The guarantee as a value.
-    const NEED: LinkGuarantee;
+    const GUARANTEE: LinkGuarantee;
 }
 
 impl LinkRequirement for FairLoss {
-    const NEED: LinkGuarantee = LinkGuarantee::FairLoss;
+    const GUARANTEE: LinkGuarantee = LinkGuarantee::FairLoss;
 }
 
 impl LinkRequirement for Stubborn {
-    const NEED: LinkGuarantee = LinkGuarantee::Stubborn;
+    const GUARANTEE: LinkGuarantee = LinkGuarantee::Stubborn;
 }
 
 impl LinkRequirement for Perfect {
-    const NEED: LinkGuarantee = LinkGuarantee::Reliable;
+    const GUARANTEE: LinkGuarantee = LinkGuarantee::Reliable;
 }
 
 impl LinkRequirement for Logged {
-    const NEED: LinkGuarantee = LinkGuarantee::Logged;
+    const GUARANTEE: LinkGuarantee = LinkGuarantee::Logged;
 }
 
 impl LinkRequirement for Fifo {
-    const NEED: LinkGuarantee = LinkGuarantee::Fifo;
+    const GUARANTEE: LinkGuarantee = LinkGuarantee::Fifo;
 }
 
 impl LinkRequirement for Authenticated {
-    const NEED: LinkGuarantee = LinkGuarantee::Authenticated;
+    const GUARANTEE: LinkGuarantee = LinkGuarantee::Authenticated;
 }

@@ -13,6 +13,7 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
 
+use crate::engine_builder::{Experiment, MonitorConfig, RecordedObservation, assemble_engine};
 use crate::format::{
     ConfiguredProtocol, FaultFamily, FaultTolerance, Fields, LinkGuarantee, MarkInfo, MetricInfo,
     ProtocolInfo, RegistryEntry, Template, Variation,
@@ -20,13 +21,12 @@ use crate::format::{
 use crate::library::LibraryFile;
 use crate::port_spec::{PortSpec, property_specs};
 use crate::protocol_spec::{LinkRequirement, ProtocolSpec};
-use crate::stage::{Experiment, RecordedObservation, Watched, stage};
 use crate::{marks, metrics};
 
 /// The protocols that scenarios can use.
 ///
 /// ```ignore
-/// Registry::new().with::<Flood>().with::<Echo>().and(shipped())
+/// Registry::new().with::<Flood>().with::<Echo>().and(builtin_registry())
 /// ```
 #[derive(Clone, Default)]
 pub struct Registry {
@@ -50,7 +50,7 @@ impl Registry {
     /// Panics if a port metric has the same name as a common metric, or if two properties have the same name.
     #[must_use]
     pub fn with<R: ProtocolSpec>(mut self) -> Registry {
-        let entry = &Registered::<R>(PhantomData);
+        let entry = &SpecEntry::<R>(PhantomData);
         assert_unambiguous(entry);
         self.entries.push(entry);
         self
@@ -86,13 +86,13 @@ impl Registry {
     /// Returns the metrics of all registered protocols. A name that two ports define differently appears twice.
     #[must_use]
     pub fn metrics(&self) -> Vec<MetricInfo> {
-        let mut of_ports: Vec<Metric> = Vec::new();
+        let mut all_port_metrics: Vec<Metric> = Vec::new();
         for metric in self.entries.iter().flat_map(|entry| entry.metrics()) {
-            if !of_ports.contains(&metric) {
-                of_ports.push(metric);
+            if !all_port_metrics.contains(&metric) {
+                all_port_metrics.push(metric);
             }
         }
-        metrics::all(of_ports).collect()
+        metrics::available_metrics(all_port_metrics).collect()
     }
 }
 
@@ -100,34 +100,34 @@ impl Registry {
 fn assert_unambiguous(entry: &dyn RegistryEntry) {
     let protocol = entry.info().name;
     for metric in entry.metrics() {
-        let (name, is_taken) = (metric.name, metrics::is_counted(metric.name));
+        let (name, is_taken) = (metric.name, metrics::is_builtin(metric.name));
         assert!(
             !is_taken,
             "{protocol}: `{name}` is a built-in metric; rename the port's metric"
         );
     }
     let mut known: Vec<PropertyAbout> = Vec::new();
-    for about in entry.properties() {
-        let other = known.iter().find(|other| other.name == about.name);
+    for info in entry.properties() {
+        let other = known.iter().find(|other| other.name == info.name);
         assert!(
             other.is_none(),
             "{protocol}: two properties are named `{}`; rename one of them",
-            about.name
+            info.name
         );
-        known.push(about);
+        known.push(info);
     }
 }
 
 /// The registry entry for a [`ProtocolSpec`].
-struct Registered<R>(PhantomData<fn() -> R>);
+struct SpecEntry<R>(PhantomData<fn() -> R>);
 
-impl<R: ProtocolSpec> RegistryEntry for Registered<R> {
+impl<R: ProtocolSpec> RegistryEntry for SpecEntry<R> {
     fn info(&self) -> &ProtocolInfo {
-        &R::ABOUT
+        &R::INFO
     }
 
     fn required_links(&self) -> LinkGuarantee {
-        R::Links::NEED
+        R::Links::GUARANTEE
     }
 
     fn properties(&self) -> Vec<PropertyAbout> {
@@ -135,7 +135,7 @@ impl<R: ProtocolSpec> RegistryEntry for Registered<R> {
     }
 
     fn guarantees(&self, property: &str) -> bool {
-        R::Port::promises(property) && !R::NOT_PROMISED.contains(&property)
+        R::Port::guarantees(property) && !R::NOT_GUARANTEED.contains(&property)
     }
 
     fn template(&self) -> Template {
@@ -143,7 +143,7 @@ impl<R: ProtocolSpec> RegistryEntry for Registered<R> {
     }
 
     fn metrics(&self) -> Vec<Metric> {
-        measured::<R>()
+        protocol_metrics::<R>()
     }
 
     fn marks(&self) -> &'static [MarkInfo] {
@@ -151,8 +151,8 @@ impl<R: ProtocolSpec> RegistryEntry for Registered<R> {
     }
 
     fn read(&self, args: &mut Fields<'_>) -> Box<dyn ConfiguredProtocol> {
-        Box::new(ConfiguredRecipe {
-            recipe: R::read(args),
+        Box::new(ConfiguredSpec {
+            spec: R::read(args),
             requests: Vec::new(),
         })
     }
@@ -160,8 +160,8 @@ impl<R: ProtocolSpec> RegistryEntry for Registered<R> {
 
 /// A configured protocol and the requests of its workload.
 #[derive(Debug)]
-struct ConfiguredRecipe<R: ProtocolSpec> {
-    recipe: R,
+struct ConfiguredSpec<R: ProtocolSpec> {
+    spec: R,
     requests: Vec<Req<R::Port>>,
 }
 
@@ -171,19 +171,19 @@ fn properties<R: ProtocolSpec>() -> Vec<PropertyAbout> {
     fn invariants<R: ProtocolSpec, P: Protocol>(_: fn(R, NodeId) -> P) -> Vec<Invariant> {
         P::invariants()
     }
-    with_invariants(judged::<R::Port>(), &invariants(R::layers))
+    with_invariants(port_properties::<R::Port>(), &invariants(R::layers))
 }
 
 /// Returns the properties of a port.
-fn judged<P: PortSpec>() -> Vec<PropertyAbout> {
-    let judges = property_specs::<P>().into_iter();
-    judges.map(|judge| judge.about).collect()
+fn port_properties<P: PortSpec>() -> Vec<PropertyAbout> {
+    let specs = property_specs::<P>().into_iter();
+    specs.map(|property| property.info).collect()
 }
 
 fn with_invariants(mut all: Vec<PropertyAbout>, invariants: &[Invariant]) -> Vec<PropertyAbout> {
-    let of_port = all.len();
+    let port_property_count = all.len();
     for invariant in invariants {
-        if !all[of_port..].contains(&invariant.info) {
+        if !all[port_property_count..].contains(&invariant.info) {
             all.push(invariant.info);
         }
     }
@@ -191,14 +191,14 @@ fn with_invariants(mut all: Vec<PropertyAbout>, invariants: &[Invariant]) -> Vec
 }
 
 /// Returns the metrics of a protocol's port and the protocol's gauges.
-fn measured<R: ProtocolSpec>() -> Vec<Metric> {
-    [&measured_at::<R::Port>()[..], R::GAUGES].concat()
+fn protocol_metrics<R: ProtocolSpec>() -> Vec<Metric> {
+    [&port_metrics::<R::Port>()[..], R::GAUGES].concat()
 }
 
-fn measured_at<P: PortSpec>() -> Vec<Metric> {
+fn port_metrics<P: PortSpec>() -> Vec<Metric> {
     let observers = P::observers().into_iter();
     let metrics = observers.flat_map(|observer| observer.metrics).copied();
-    let deliveries = P::DELIVERS.then_some(metrics::DELIVERIES);
+    let deliveries = P::HAS_DELIVERY_METRIC.then_some(metrics::DELIVERIES);
     deliveries.into_iter().chain(metrics).collect()
 }
 
@@ -208,12 +208,13 @@ fn names<T>(all: &[T], name: fn(&T) -> &'static str) -> Vec<&'static str> {
     all.iter().map(name).collect()
 }
 
-/// Returns the kinds of the link layers' own messages, plus the kind of their frames if the payload has no kind.
-fn kinds_of_links(carry_unnamed: bool) -> Option<Vec<&'static str>> {
+/// Returns the message kinds of the link layers. The kind of the frame that carries the protocol's payload is included
+/// only if `payload_has_no_kind` is set.
+fn link_message_kinds(payload_has_no_kind: bool) -> Option<Vec<&'static str>> {
     #[derive(Deserialize)]
     struct Named;
 
-    if carry_unnamed {
+    if payload_has_no_kind {
         return message_kinds::<Hop<AnyFrame<()>>>();
     }
     let mut all = message_kinds::<Hop<AnyFrame<Named>>>()?;
@@ -222,20 +223,20 @@ fn kinds_of_links(carry_unnamed: bool) -> Option<Vec<&'static str>> {
 }
 
 /// Appends the items of `others` that are not already in `all`.
-fn together(mut all: Vec<&'static str>, others: Vec<&'static str>) -> Vec<&'static str> {
-    for one in others {
-        if !all.contains(&one) {
-            all.push(one);
+fn append_missing(mut all: Vec<&'static str>, others: Vec<&'static str>) -> Vec<&'static str> {
+    for item in others {
+        if !all.contains(&item) {
+            all.push(item);
         }
     }
     all
 }
 
-impl<R: ProtocolSpec> ConfiguredProtocol for ConfiguredRecipe<R> {
+impl<R: ProtocolSpec> ConfiguredProtocol for ConfiguredSpec<R> {
     fn read_operation(&mut self, operation: &mut Fields<'_>) -> bool {
         let request = R::Port::read(operation);
-        if let Some(request) = request.as_ref().filter(|_| !operation.describing()) {
-            self.recipe.check(operation, request);
+        if let Some(request) = request.as_ref().filter(|_| !operation.is_describing()) {
+            self.spec.check(operation, request);
         }
         let known = request.is_some();
         self.requests.extend(request);
@@ -252,62 +253,62 @@ impl<R: ProtocolSpec> ConfiguredProtocol for ConfiguredRecipe<R> {
 
     fn invariants(&self) -> Vec<&'static str> {
         let all = &properties::<R>()[property_specs::<R::Port>().len()..];
-        names(all, |about| about.name)
+        names(all, |info| info.name)
     }
 
     fn cross_node_properties(&self) -> &'static [&'static str] {
-        R::Port::BETWEEN_PROCESSES
+        R::Port::CROSS_NODE_PROPERTIES
     }
 
     fn metrics(&self) -> Vec<Metric> {
-        measured::<R>()
+        protocol_metrics::<R>()
     }
 
     fn message_kinds(&self) -> Option<Vec<&'static str>> {
         let own = message_kinds::<R::Message>()?;
-        let links = kinds_of_links(own.is_empty())?;
-        Some(together(own, links))
+        let links = link_message_kinds(own.is_empty())?;
+        Some(append_missing(own, links))
     }
 
     fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        self.recipe.fault_tolerance(nodes)
+        self.spec.fault_tolerance(nodes)
     }
 
-    fn warning(&self, name: &str) -> Option<&'static MarkInfo> {
+    fn warning_mark(&self, name: &str) -> Option<&'static MarkInfo> {
         let mark = R::MARKS.iter().find(|mark| mark.name == name)?;
-        R::WARNINGS.contains(&name).then_some(mark)
+        R::WARNING_MARKS.contains(&name).then_some(mark)
     }
 
     fn tolerates_restarts(&self) -> bool {
         R::CRASH_RECOVERY
     }
 
-    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
-        self.recipe.excludes(family)
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
+        self.spec.exclusion_reason(family)
     }
 
     fn sample_operations(&self) -> &'static [Variation] {
-        self.recipe.sample_operations(&self.requests)
+        self.spec.sample_operations(&self.requests)
     }
 
     fn fault_free_only(&self) -> &'static [&'static str] {
         R::FAULT_FREE_ONLY
     }
 
-    fn period(&self) -> Option<SimDuration> {
-        self.recipe.period()
+    fn round_duration(&self) -> Option<SimDuration> {
+        self.spec.round_duration()
     }
 
     fn accepts_requests(&self, node: NodeId) -> bool {
-        self.recipe.takes_requests(node)
+        self.spec.accepts_requests(node)
     }
 
     fn role(&self, node: NodeId) -> &'static str {
-        self.recipe.role(node)
+        self.spec.role(node)
     }
 
     fn has_documented_cost(&self, node: NodeId) -> bool {
-        self.recipe.costs_as_stated(node)
+        self.spec.has_documented_cost(node)
     }
 
     fn marks(&self) -> Vec<&'static str> {
@@ -315,15 +316,15 @@ impl<R: ProtocolSpec> ConfiguredProtocol for ConfiguredRecipe<R> {
     }
 
     fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>> {
-        stage(&self.recipe, &self.requests, experiment)
+        assemble_engine(&self.spec, &self.requests, experiment)
     }
 
     fn check(
         &self,
-        watched: &Watched,
-        seen: &[RecordedObservation],
+        watched: &MonitorConfig,
+        observations: &[RecordedObservation],
         end: &RunEnd,
     ) -> Vec<PropertyVerdict> {
-        watched.check_history::<R::Port>(seen, end)
+        watched.check_history::<R::Port>(observations, end)
     }
 }

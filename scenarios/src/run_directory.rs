@@ -44,23 +44,23 @@ const HOST: &str = "host.json";
 
 /// Name of the link to the most recent run.
 const LATEST: &str = "latest";
-/// Prefix of a `latest` file that replaces a symbolic link.
+/// Prefix of the pointer file that is used for `latest` where symbolic links are unavailable.
 const POINTER_PREFIX: &str = "stormglass run: ";
 
 /// Returns the path of a run relative to the root directory: `eager-sender-crash/no-relay/s42-5d1e0c`.
 #[must_use]
 pub fn id(scenario: &Scenario) -> PathBuf {
-    let mut fold = StableHasher::default();
-    fold.write_bytes(scenario.identity().as_bytes());
-    fold.write_word(u64::from(MODEL_VERSION));
-    let hash = format!("{:016x}", fold.finish());
+    let mut hasher = StableHasher::default();
+    hasher.write_bytes(scenario.identity().as_bytes());
+    hasher.write_word(u64::from(MODEL_VERSION));
+    let hash = format!("{:016x}", hasher.finish());
     // Forward slashes on every platform, because the id appears in result files.
     format!("{}/s{}-{}", scenario.name, scenario.seed, &hash[..6]).into()
 }
 
 /// The files of a run, ready to be written.
 #[derive(Clone, Debug)]
-pub struct Files<'a> {
+pub struct RunFiles<'a> {
     /// The scenario that was run.
     pub scenario: &'a Scenario,
     /// The path of the run relative to the root directory; see [`id`].
@@ -81,11 +81,11 @@ pub struct Files<'a> {
 
 /// The result of writing a run directory.
 #[derive(Debug)]
-pub struct Saved {
+pub struct SavedRun {
     /// The run directory.
     pub path: PathBuf,
     /// The error that prevented a recorded trace from being written completely.
-    pub no_trace: Option<io::Error>,
+    pub trace_error: Option<io::Error>,
     /// The last event in the trace, if the size limit truncated it.
     pub trace_full_at: Option<u64>,
     /// The last event in the trace, if it was truncated for any reason.
@@ -99,16 +99,16 @@ pub struct Saved {
 /// Fails on an I/O error. The message includes the path.
 pub fn write(
     root: &Path,
-    files: &Files<'_>,
+    files: &RunFiles<'_>,
     trace: io::Result<Option<TraceFile>>,
-) -> io::Result<Saved> {
-    let folder = root.join(&files.id);
-    fs::create_dir_all(&folder).map_err(|error| at(&folder, &error))?;
-    let resolved = files.scenario.resolved_in(&folder);
-    put(&folder.join(RESOLVED), resolved.as_bytes())?;
-    let saved = write_results(&folder, files, trace)?;
-    index(root, files)?;
-    point_latest(root, &folder)?;
+) -> io::Result<SavedRun> {
+    let directory = root.join(&files.id);
+    fs::create_dir_all(&directory).map_err(|error| error_with_path(&directory, &error))?;
+    let resolved = files.scenario.resolved_text_in(&directory);
+    write_atomically(&directory.join(RESOLVED), resolved.as_bytes())?;
+    let saved = write_results(&directory, files, trace)?;
+    append_to_index(root, files)?;
+    update_latest(root, &directory)?;
     Ok(saved)
 }
 
@@ -117,34 +117,34 @@ pub fn write(
 /// # Errors
 /// Fails on an I/O error. The message includes the path.
 pub fn write_results(
-    folder: &Path,
-    files: &Files<'_>,
+    directory: &Path,
+    files: &RunFiles<'_>,
     trace: io::Result<Option<TraceFile>>,
-) -> io::Result<Saved> {
+) -> io::Result<SavedRun> {
     let mut result = serde_json::to_string_pretty(files.result).map_err(io::Error::other)?;
     result.push('\n');
-    put(&folder.join(RESULT), result.as_bytes())?;
-    put(&folder.join(REPORT), files.report.as_bytes())?;
+    write_atomically(&directory.join(RESULT), result.as_bytes())?;
+    write_atomically(&directory.join(REPORT), files.report.as_bytes())?;
     let mut metrics = String::from("metric,value\n");
     for (name, value) in files.metrics {
         let value = value.map(|value| value.to_string()).unwrap_or_default();
         metrics.push_str(&format!("{name},{value}\n"));
     }
-    put(&folder.join("metrics.csv"), metrics.as_bytes())?;
-    let full = |trace: &Option<TraceFile>| trace.as_ref()?.writer.full_at();
+    write_atomically(&directory.join("metrics.csv"), metrics.as_bytes())?;
+    let full = |trace: &Option<TraceFile>| trace.as_ref()?.writer.size_limit_reached_at();
     let trace_full_at = trace.as_ref().ok().and_then(full);
-    let end = |trace: &Option<TraceFile>| trace.as_ref()?.writer.ends_at();
+    let end = |trace: &Option<TraceFile>| trace.as_ref()?.writer.truncated_at();
     let trace_ends_at = trace.as_ref().ok().and_then(end);
-    let no_trace = match trace {
+    let trace_error = match trace {
         Ok(Some(trace)) => trace.finish(files.fingerprint).err(),
-        Ok(None) => absent(folder).err(),
+        Ok(None) => remove_stale_trace(directory).err(),
         Err(error) => Some(error),
     };
     let host = serde_json::json!({ "build": files.build, "wall_ms": files.wall_ms });
-    put(&folder.join(HOST), format!("{host}\n").as_bytes())?;
-    Ok(Saved {
-        path: folder.to_owned(),
-        no_trace,
+    write_atomically(&directory.join(HOST), format!("{host}\n").as_bytes())?;
+    Ok(SavedRun {
+        path: directory.to_owned(),
+        trace_error,
         trace_full_at,
         trace_ends_at,
     })
@@ -152,9 +152,12 @@ pub fn write_results(
 
 /// Returns the build that wrote `file`, if its run directory records it.
 #[must_use]
-pub fn build_of(file: &Path) -> Option<String> {
-    // After an interrupted run, the other files may be from an earlier run.
-    if file.extension().is_some_and(|ending| ending == "part") {
+pub fn read_build_id(file: &Path) -> Option<String> {
+    // A `.part` file comes from an interrupted run, so the `host.json` next to it may be from an earlier run.
+    if file
+        .extension()
+        .is_some_and(|extension| extension == "part")
+    {
         return None;
     }
     let host = fs::read(file.with_file_name(HOST)).ok()?;
@@ -163,11 +166,13 @@ pub fn build_of(file: &Path) -> Option<String> {
 }
 
 /// Removes a stale trace left by an earlier run.
-fn absent(folder: &Path) -> io::Result<()> {
+fn remove_stale_trace(directory: &Path) -> io::Result<()> {
     for name in [TRACE, TRACE_PART] {
-        let path = folder.join(name);
+        let path = directory.join(name);
         match fs::remove_file(&path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(at(&path, &error)),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(error_with_path(&path, &error));
+            }
             _ => (),
         }
     }
@@ -175,7 +180,7 @@ fn absent(folder: &Path) -> io::Result<()> {
 }
 
 /// Appends the run to the index.
-fn index(root: &Path, files: &Files<'_>) -> io::Result<()> {
+fn append_to_index(root: &Path, files: &RunFiles<'_>) -> io::Result<()> {
     let path = root.join(INDEX);
     let field = |name: &str| files.result.get(name).cloned().unwrap_or_default();
     let line = serde_json::json!({
@@ -190,10 +195,10 @@ fn index(root: &Path, files: &Files<'_>) -> io::Result<()> {
         .create(true)
         .append(true)
         .open(&path)
-        .map_err(|error| at(&path, &error))?;
+        .map_err(|error| error_with_path(&path, &error))?;
     // Use a single write, because other processes may append concurrently.
     file.write_all(format!("{line}\n").as_bytes())
-        .map_err(|error| at(&path, &error))
+        .map_err(|error| error_with_path(&path, &error))
 }
 
 /// Points `latest` at `directory`.
@@ -203,19 +208,20 @@ fn index(root: &Path, files: &Files<'_>) -> io::Result<()> {
 ///
 /// # Errors
 /// Fails on an I/O error, or if `latest` is a file that Stormglass did not create.
-pub fn point_latest(root: &Path, folder: &Path) -> io::Result<()> {
+pub fn update_latest(root: &Path, directory: &Path) -> io::Result<()> {
     let latest = root.join(LATEST);
-    let target = folder.strip_prefix(root).unwrap_or(folder);
+    let target = directory.strip_prefix(root).unwrap_or(directory);
     if !latest.is_symlink() && latest.exists() && read_pointer(&latest).is_none() {
         let error = io::Error::other("not a link created by Stormglass; refusing to replace it");
-        return Err(at(&latest, &error));
+        return Err(error_with_path(&latest, &error));
     }
     #[cfg(unix)]
     {
-        let temporary = temporary(&latest);
+        let temporary = temporary_path(&latest);
         let _ = fs::remove_file(&temporary);
         if std::os::unix::fs::symlink(target, &temporary).is_ok() {
-            return fs::rename(&temporary, &latest).map_err(|error| at(&latest, &error));
+            return fs::rename(&temporary, &latest)
+                .map_err(|error| error_with_path(&latest, &error));
         }
     }
     write_pointer(&latest, target)
@@ -230,7 +236,7 @@ pub fn latest(root: &Path) -> PathBuf {
 
 fn write_pointer(path: &Path, target: &Path) -> io::Result<()> {
     let target = target.to_string_lossy().replace(MAIN_SEPARATOR, "/");
-    put(path, format!("{POINTER_PREFIX}{target}\n").as_bytes())
+    write_atomically(path, format!("{POINTER_PREFIX}{target}\n").as_bytes())
 }
 
 fn read_pointer(path: &Path) -> Option<PathBuf> {
@@ -262,7 +268,7 @@ pub fn is_portable_file_name(name: &str) -> bool {
 
 /// Returns a temporary path for writing `path`. It is unique because another process may write the same file
 /// concurrently.
-fn temporary(path: &Path) -> PathBuf {
+fn temporary_path(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.{}.new", process::id()))
 }
@@ -271,19 +277,19 @@ fn temporary(path: &Path) -> PathBuf {
 ///
 /// # Errors
 /// Fails on an I/O error. The message includes the path.
-pub fn put(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let temporary = temporary(path);
-    let written = fs::write(&temporary, bytes).and_then(|()| fs::rename(&temporary, path));
-    written.map_err(|error| {
+pub fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let temporary = temporary_path(path);
+    let result = fs::write(&temporary, bytes).and_then(|()| fs::rename(&temporary, path));
+    result.map_err(|error| {
         let _ = fs::remove_file(&temporary);
-        at(path, &error)
+        error_with_path(path, &error)
     })
 }
 
 /// A trace file that is written during the run. It has a temporary name until it is complete.
 pub struct TraceFile {
     writer: TraceWriter<File>,
-    part: PathBuf,
+    partial_path: PathBuf,
     /// A second handle that keeps the file locked until it is renamed.
     lock: File,
 }
@@ -294,32 +300,41 @@ impl TraceFile {
     /// # Errors
     /// Fails on an I/O error. The message includes the path.
     pub fn create(root: &Path, id: &Path, header: &TraceHeader) -> io::Result<TraceFile> {
-        let folder = root.join(id);
-        fs::create_dir_all(&folder).map_err(|error| at(&folder, &error))?;
-        let mut part = folder.join(TRACE_PART);
+        let directory = root.join(id);
+        fs::create_dir_all(&directory).map_err(|error| error_with_path(&directory, &error))?;
+        let mut partial_path = directory.join(TRACE_PART);
         let options = || {
             File::options()
                 .write(true)
                 .create(true)
                 .truncate(false)
-                .open(&part)
+                .open(&partial_path)
         };
-        let mut file = options().map_err(|error| at(&part, &error))?;
-        if file.try_lock().is_ok() && is_at(&file, &part) {
-            file.set_len(0).map_err(|error| at(&part, &error))?;
+        let mut file = options().map_err(|error| error_with_path(&partial_path, &error))?;
+        if file.try_lock().is_ok() && is_same_file(&file, &partial_path) {
+            file.set_len(0)
+                .map_err(|error| error_with_path(&partial_path, &error))?;
         } else {
             // Another process is executing the same run. Use a separate file so that the writes do not interleave.
-            part = folder.join(format!("trace.{}.part", process::id()));
-            file = File::create(&part).map_err(|error| at(&part, &error))?;
+            partial_path = directory.join(format!("trace.{}.part", process::id()));
+            file = File::create(&partial_path)
+                .map_err(|error| error_with_path(&partial_path, &error))?;
         }
-        let lock = file.try_clone().map_err(|error| at(&part, &error))?;
-        let writer = TraceWriter::new(file, header).map_err(|error| at(&part, &error))?;
-        Ok(TraceFile { writer, part, lock })
+        let lock = file
+            .try_clone()
+            .map_err(|error| error_with_path(&partial_path, &error))?;
+        let writer = TraceWriter::new(file, header)
+            .map_err(|error| error_with_path(&partial_path, &error))?;
+        Ok(TraceFile {
+            writer,
+            partial_path,
+            lock,
+        })
     }
 
     /// Sets the size in bytes at which recording stops.
-    pub const fn limit(&mut self, bytes: u64) {
-        self.writer.limit(bytes);
+    pub const fn set_size_limit(&mut self, bytes: u64) {
+        self.writer.set_size_limit(bytes);
     }
 
     /// Returns the sink for the run's events.
@@ -328,50 +343,56 @@ impl TraceFile {
     }
 
     /// Writes all events of an in-memory trace.
-    pub fn keep(&mut self, trace: &Trace) {
+    pub fn write_trace(&mut self, trace: &Trace) {
         self.writer.write_trace(trace);
     }
 
     /// Finishes and renames the file. An incomplete trace keeps its temporary name.
     fn finish(self, fingerprint: u64) -> io::Result<()> {
-        let TraceFile { writer, part, lock } = self;
+        let TraceFile {
+            writer,
+            partial_path,
+            lock,
+        } = self;
         writer
             .finish(fingerprint)
-            .map_err(|error| at(&part, &error))?;
-        let whole = part.with_file_name(TRACE);
-        let renamed = fs::rename(&part, &whole).map_err(|error| at(&whole, &error));
+            .map_err(|error| error_with_path(&partial_path, &error))?;
+        let complete = partial_path.with_file_name(TRACE);
+        let renamed = fs::rename(&partial_path, &complete)
+            .map_err(|error| error_with_path(&complete, &error));
         drop(lock);
         renamed
     }
 }
 
-/// Reads a text file from a run directory and returns its content and path. `run` is a directory, or `latest` under
-/// `root`.
+/// Reads a text file from a run directory and returns its content and path. `run` is a directory or the word `latest`,
+/// which is resolved under `root`.
 ///
 /// # Errors
 /// Fails if the run or the file does not exist.
 pub fn read(root: &Path, run: &str, name: &str) -> io::Result<(String, PathBuf)> {
-    let folder = named(root, run)?;
-    let path = folder.join(name);
+    let directory = resolve_run(root, run)?;
+    let path = directory.join(name);
     match fs::read_to_string(&path) {
         Ok(text) => Ok((text, path)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let text = match (folder.is_dir(), run) {
-                (false, "latest") => no_run(root),
+            let text = match (directory.is_dir(), run) {
+                (false, "latest") => no_runs_message(root),
                 (false, _) => format!("{run}: no such run directory"),
                 (true, _) => format!(
                     "{}: `{name}` not found; expected the directory of a single run",
-                    folder.display()
+                    directory.display()
                 ),
             };
             Err(io::Error::new(io::ErrorKind::NotFound, text))
         }
-        Err(error) => Err(at(&path, &error)),
+        Err(error) => Err(error_with_path(&path, &error)),
     }
 }
 
-/// Resolves `run`, which is `latest` under `root`, a path or a bundle. A bundle is unpacked.
-fn named(root: &Path, run: &str) -> io::Result<PathBuf> {
+/// Resolves `run` to a path. `run` is a directory, a file or the word `latest`, which is resolved under `root`. If the
+/// file is a bundle, it is unpacked first.
+fn resolve_run(root: &Path, run: &str) -> io::Result<PathBuf> {
     match Path::new(run) {
         _ if run == "latest" => Ok(latest(root)),
         path if bundle::is_bundle(path) => bundle::unpack(root, path),
@@ -379,18 +400,17 @@ fn named(root: &Path, run: &str) -> io::Result<PathBuf> {
     }
 }
 
-fn no_run(root: &Path) -> String {
+fn no_runs_message(root: &Path) -> String {
     format!(
         "no runs in {} (create one with `stormglass run FILE`)",
         root.display()
     )
 }
 
-/// Returns whether `path` still refers to this open file. Another process may have renamed it after finishing its
-/// trace.
-fn is_at(file: &File, path: &Path) -> bool {
+/// Returns whether `path` still refers to `file`. Another process may have renamed the file after finishing its trace.
+fn is_same_file(file: &File, path: &Path) -> bool {
     let open = file.try_clone().and_then(Handle::from_file);
-    matches!((open, Handle::from_path(path)), (Ok(open), Ok(named)) if open == named)
+    matches!((open, Handle::from_path(path)), (Ok(open), Ok(at_path)) if open == at_path)
 }
 
 /// An open trace and its path.
@@ -401,41 +421,43 @@ pub struct OpenTrace {
     pub path: PathBuf,
 }
 
-/// Opens the trace of `run`, which is a run directory, a trace file or `latest` under `root`. The trace of a killed run
-/// may be partial.
+/// Opens the trace of `run`, which is a run directory, a trace file or the word `latest`. The trace of a killed run may
+/// be partial.
 ///
 /// # Errors
 /// Fails if there is no trace, or if the file is not a trace of this version. The message suggests a fix.
 pub fn open_trace(root: &Path, run: &str) -> io::Result<OpenTrace> {
-    let mut path = named(root, run)?;
-    let absent = |text: String| io::Error::new(io::ErrorKind::NotFound, text);
-    let shown = path.display().to_string();
+    let mut path = resolve_run(root, run)?;
+    let not_found = |text: String| io::Error::new(io::ErrorKind::NotFound, text);
+    let display_path = path.display().to_string();
     if path.is_dir() {
-        let whole = path.join(TRACE);
+        let complete = path.join(TRACE);
         let part = path.join(TRACE_PART);
-        path = if whole.exists() { whole } else { part };
+        path = if complete.exists() { complete } else { part };
         if !path.exists() {
             let text = "this run has no trace (`--trace messages` or `--trace full` records one)";
-            return Err(absent(format!("{shown}: {text}")));
+            return Err(not_found(format!("{display_path}: {text}")));
         }
     }
     let file = File::open(&path).map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound if run == "latest" => absent(no_run(root)),
-        io::ErrorKind::NotFound => absent(format!("{shown}: no such run directory or trace file")),
-        _ => at(&path, &error),
+        io::ErrorKind::NotFound if run == "latest" => not_found(no_runs_message(root)),
+        io::ErrorKind::NotFound => not_found(format!(
+            "{display_path}: no such run directory or trace file"
+        )),
+        _ => error_with_path(&path, &error),
     })?;
     // Windows enforces the writer's lock on readers too.
     if cfg!(windows) {
         if matches!(file.try_lock_shared(), Err(fs::TryLockError::WouldBlock)) {
             let text =
                 "the run is in progress; on Windows, its trace can be read only after it ends";
-            return Err(absent(format!("{shown}: {text}")));
+            return Err(not_found(format!("{display_path}: {text}")));
         }
         let _ = file.unlock();
     }
     match TraceReader::new(BufReader::new(file)) {
         Ok(reader) => Ok(OpenTrace { reader, path }),
-        Err(error) => Err(unreadable(&path, error)),
+        Err(error) => Err(trace_io_error(&path, error)),
     }
 }
 
@@ -446,16 +468,16 @@ pub fn open_trace(root: &Path, run: &str) -> io::Result<OpenTrace> {
 pub fn read_trace(root: &Path, run: &str) -> io::Result<(LoadedTrace, PathBuf)> {
     let OpenTrace { reader, path } = open_trace(root, run)?;
     match reader.read_all() {
-        Ok(whole) => Ok((whole, path)),
-        Err(error) => Err(unreadable(&path, error)),
+        Ok(loaded) => Ok((loaded, path)),
+        Err(error) => Err(trace_io_error(&path, error)),
     }
 }
 
 /// Converts a trace read error to an I/O error that includes the path.
 #[must_use]
-pub fn unreadable(path: &Path, error: TraceError) -> io::Error {
+pub fn trace_io_error(path: &Path, error: TraceError) -> io::Error {
     match error {
-        TraceError::Io(error) => at(path, &error),
+        TraceError::Io(error) => error_with_path(path, &error),
         error => io::Error::new(
             io::ErrorKind::InvalidData,
             format!("{}: {error}", path.display()),
@@ -465,7 +487,7 @@ pub fn unreadable(path: &Path, error: TraceError) -> io::Error {
 
 /// Adds the path to an error's message.
 #[must_use]
-pub fn at(path: &Path, error: &io::Error) -> io::Error {
+pub fn error_with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
@@ -481,16 +503,16 @@ mod tests {
         assert_eq!(latest(root), root.join("a/s1"));
 
         fs::create_dir(root.join("b")).unwrap();
-        point_latest(root, &root.join("b")).unwrap();
+        update_latest(root, &root.join("b")).unwrap();
         assert!(same_file::is_same_file(latest(root), root.join("b")).unwrap());
     }
 
     #[test]
-    fn a_foreign_file_named_latest_is_preserved() {
+    fn unrelated_file_named_latest_is_preserved() {
         let root = tempfile::tempdir().unwrap();
         let path = root.path().join(LATEST);
         fs::write(&path, "notes").unwrap();
-        assert!(point_latest(root.path(), Path::new("a")).is_err());
+        assert!(update_latest(root.path(), Path::new("a")).is_err());
         assert_eq!(fs::read_to_string(path).unwrap(), "notes");
     }
 

@@ -14,17 +14,19 @@ use std::path::Path;
 
 use sim_core::trace::{format_fingerprint, text};
 
-use crate::format::{Look, Overrides, Scenario, Severity, Sources, human, read};
+use crate::format::{
+    DiagnosticStyle, Overrides, Scenario, Severity, Sources, read, render_diagnostic,
+};
 use crate::registry::Registry;
 use crate::run::{Run, RunOptions, Verdict, run};
 
-/// Maximum number of trace lines that a snapshot includes in full.
-const WHOLE_MAX: usize = 300;
+/// A snapshot includes the whole trace if it has at most this many lines.
+const FULL_TRACE_LINES_MAX: usize = 300;
 /// Number of lines kept at each end of a longer trace.
-const ENDS: usize = 20;
+const EDGE_LINES: usize = 20;
 
 /// The node count above which a scenario runs only in release builds.
-pub const LARGE: u32 = 20_000;
+pub const LARGE_NODE_COUNT: u32 = 20_000;
 
 /// Returns whether a scenario file is too large for the regular library tests. The release suite runs such scenarios.
 ///
@@ -37,23 +39,23 @@ pub fn is_large(registry: &Registry, path: impl AsRef<Path>) -> bool {
         fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let mut sources = Sources::new();
     let file = sources.add(path.display().to_string(), text);
-    let reading = read(&sources, file, &Overrides::default(), registry.entries());
-    let scenario = reading.scenario;
+    let result = read(&sources, file, &Overrides::default(), registry.entries());
+    let scenario = result.scenario;
     scenario
-        .unwrap_or_else(|| panic!("{}: {:?}", path.display(), reading.diagnostics))
+        .unwrap_or_else(|| panic!("{}: {:?}", path.display(), result.diagnostics))
         .nodes
-        > LARGE
+        > LARGE_NODE_COUNT
 }
 
 /// The checked run of a scenario or one of its variants.
 #[derive(Debug)]
-pub struct Tested {
+pub struct TestRun {
     scenario: Scenario,
     run: Run,
 }
 
-/// Runs a scenario file and all its variants with the protocols in `registry`. Given a directory, runs all its scenario
-/// files in name order.
+/// Runs a scenario file and all its variants with the protocols in `registry`. If `path` is a directory, runs all
+/// scenario files in that directory in name order.
 ///
 /// # Panics
 /// Panics if a file cannot be read or is invalid, or if an assertion fails.
@@ -62,59 +64,63 @@ pub struct Tested {
     clippy::disallowed_methods,
     reason = "the entries are sorted afterward"
 )]
-pub fn runs(registry: &Registry, path: impl AsRef<Path>) -> Vec<Tested> {
+pub fn runs(registry: &Registry, path: impl AsRef<Path>) -> Vec<TestRun> {
     let path = path.as_ref();
     let Ok(entries) = fs::read_dir(path) else {
-        return runs_of_file(registry, path);
+        return run_file(registry, path);
     };
     let files = entries.flatten().map(|entry| entry.path());
     let mut files: Vec<_> = files
         .filter(|file| file.extension().is_some_and(|extension| extension == "ron"))
         .collect();
     files.sort();
-    let runs = files.iter().flat_map(|file| runs_of_file(registry, file));
+    let runs = files.iter().flat_map(|file| run_file(registry, file));
     runs.collect()
 }
 
-fn runs_of_file(registry: &Registry, path: &Path) -> Vec<Tested> {
+fn run_file(registry: &Registry, path: &Path) -> Vec<TestRun> {
     let text =
         fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let mut sources = Sources::new();
     let file = sources.add(path.display().to_string(), text);
-    let plain = read(&sources, file, &Overrides::default(), registry.entries());
-    let variants = plain
+    let base = read(&sources, file, &Overrides::default(), registry.entries());
+    let variants = base
         .variants
         .iter()
         .map(|variant| Some(variant.name.clone()));
     let all = [None].into_iter().chain(variants);
     all.map(|variant| {
-        let chosen = variant
+        let variant_source = variant
             .as_ref()
             .map(|name| sources.add("variant", name.as_str()));
         let overrides = Overrides {
-            variant: chosen,
+            variant: variant_source,
             ..Overrides::default()
         };
-        let reading = read(&sources, file, &overrides, registry.entries());
-        let errors = reading
+        let result = read(&sources, file, &overrides, registry.entries());
+        let errors = result
             .diagnostics
             .iter()
-            .filter(|problem| problem.severity == Severity::Error);
+            .filter(|diagnostic| diagnostic.severity == Severity::Error);
         let errors: Vec<String> = errors
-            .map(|problem| human(&sources, problem, Look::Plain))
+            .map(|diagnostic| render_diagnostic(&sources, diagnostic, DiagnosticStyle::Plain))
             .collect();
-        let Some(scenario) = reading.scenario else {
+        let Some(scenario) = result.scenario else {
             panic!("{}", errors.join("\n"))
         };
         let run = run(&scenario, RunOptions::default());
-        assert!(run.verdict == Verdict::Pass, "{}", report(&scenario, &run));
-        Tested { scenario, run }
+        assert!(
+            run.verdict == Verdict::Pass,
+            "{}",
+            describe_failure(&scenario, &run)
+        );
+        TestRun { scenario, run }
     })
     .collect()
 }
 
 /// Describes why a run failed.
-fn report(scenario: &Scenario, run: &Run) -> String {
+fn describe_failure(scenario: &Scenario, run: &Run) -> String {
     let mut report = format!(
         "{}, seed {}: {}\n",
         scenario.name,
@@ -127,23 +133,23 @@ fn report(scenario: &Scenario, run: &Run) -> String {
             panicked.at.event, panicked.message
         ));
     }
-    for finding in run
+    for assertion in run
         .assertions
         .iter()
-        .filter(|finding| !finding.is_as_expected())
+        .filter(|assertion| !assertion.is_as_expected())
     {
-        report.push_str(&format!("  {}   {}\n", finding.text, finding.detail));
-        if let Some(violation) = &finding.violation {
+        report.push_str(&format!("  {}   {}\n", assertion.text, assertion.detail));
+        if let Some(violation) = &assertion.violation {
             report.push_str(&format!("    {}\n", violation.message));
         }
-        for reason in &finding.explanation {
-            report.push_str(&format!("      {}\n", reason.text));
+        for step in &assertion.explanation {
+            report.push_str(&format!("      {}\n", step.text));
         }
     }
     report
 }
 
-impl Tested {
+impl TestRun {
     /// Returns the snapshot name, which identifies the scenario and variant.
     #[must_use]
     pub fn title(&self) -> &str {
@@ -172,7 +178,7 @@ impl Tested {
             trace,
             ..
         } = &self.run;
-        let mut shown = format!(
+        let mut snapshot = format!(
             "{}  seed {}  {} events  {} messages ({} with self)  {} deliveries\nfingerprint {}\n",
             self.scenario.name,
             self.scenario.seed,
@@ -182,20 +188,20 @@ impl Tested {
             metrics.counters.indications,
             format_fingerprint(*fingerprint),
         );
-        let Some(trace) = trace else { return shown };
+        let Some(trace) = trace else { return snapshot };
         let all = text::render(trace);
         let lines: Vec<&str> = all.lines().collect();
-        if lines.len() <= WHOLE_MAX {
-            shown.push_str(&all);
-            return shown;
+        if lines.len() <= FULL_TRACE_LINES_MAX {
+            snapshot.push_str(&all);
+            return snapshot;
         }
-        for line in &lines[..ENDS] {
-            shown.push_str(&format!("{line}\n"));
+        for line in &lines[..EDGE_LINES] {
+            snapshot.push_str(&format!("{line}\n"));
         }
-        shown.push_str(&format!("… {} lines …\n", lines.len() - 2 * ENDS));
-        for line in &lines[lines.len() - ENDS..] {
-            shown.push_str(&format!("{line}\n"));
+        snapshot.push_str(&format!("… {} lines …\n", lines.len() - 2 * EDGE_LINES));
+        for line in &lines[lines.len() - EDGE_LINES..] {
+            snapshot.push_str(&format!("{line}\n"));
         }
-        shown
+        snapshot
     }
 }

@@ -14,12 +14,12 @@ use scenarios::protocol_spec::ProtocolSpec;
 pub struct BestEffortMulticast;
 
 impl ProtocolSpec for BestEffortMulticast {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "BestEffortMulticast",
         description: "best-effort broadcast: send to every node once",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "n-1",
+            to_others: "n-1",
             with_self: "n",
             steps: "1",
             kinds: &[],

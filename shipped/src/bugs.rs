@@ -23,19 +23,19 @@ pub static RAFT: Vocabulary = Vocabulary::new(
             "A candidate appends commands before it has won the election",
         ),
         Word::named(
-            "MistakesFirstForNone",
+            "SkipsFirstEntryCheck",
             "A follower skips the consistency check for its first entry and keeps a conflicting one",
         ),
         Word::named(
-            "CommitsCommonest",
+            "CommitsMostCommonIndex",
             "The leader commits the most common match index instead of the one that a majority has reached",
         ),
         Word::named(
-            "CutsLog",
+            "TruncatesOnStaleAppend",
             "A follower truncates its log after a stale AppendEntries",
         ),
         Word::named(
-            "BelievesLateReply",
+            "AcceptsStaleResponse",
             "The leader lets a stale response lower a follower's match index",
         ),
         Word::named(
@@ -47,7 +47,7 @@ pub static RAFT: Vocabulary = Vocabulary::new(
             "The leader commits entries from earlier terms by counting replicas (Figure 8)",
         ),
         Word::named(
-            "BelievesLateRejection",
+            "AcceptsStaleRejection",
             "The leader acts on a stale rejection and forgets later acknowledgments",
         ),
         Word::named(
@@ -59,7 +59,7 @@ pub static RAFT: Vocabulary = Vocabulary::new(
             "The vote is not persisted, so a restarted node votes again in the same term",
         ),
         Word::named(
-            "ReadsAtOnce",
+            "SkipsReadIndex",
             "The leader serves reads without confirming its leadership (`ReplicatedService` only)",
         ),
         Word::named(
@@ -88,7 +88,7 @@ pub static PAXOS: Vocabulary = Vocabulary::new(
 pub static BEN_OR: Vocabulary = Vocabulary::new(
     "protocol: BenOr(bug: ..)",
     &[Word::named(
-        "CountsThoseHeard",
+        "UsesMajorityOfReceived",
         "A node counts a majority of the received messages instead of a majority of all nodes",
     )],
 );
@@ -111,8 +111,8 @@ pub static MAEKAWA: Vocabulary = Vocabulary::new(
             "An arbiter never sends INQUIRE, so nodes that each hold some locks can deadlock",
         ),
         Word::named(
-            "HidesOvertaking",
-            "An arbiter does not send FAILED to a request that an older one displaces, as in the 1985 paper",
+            "OmitsFailed",
+            "An arbiter does not send FAILED when an older request displaces a queued one (a bug in the 1985 paper)",
         ),
     ],
 );
@@ -126,7 +126,7 @@ pub static SAGA: Vocabulary = Vocabulary::new(
             "The coordinator does not persist its log, so a crash leaves sagas unfinished",
         ),
         Word::named(
-            "CompensatesAgain",
+            "CompensatesTwice",
             "Compensation is not idempotent: a service compensates again on every request",
         ),
     ],
@@ -137,10 +137,10 @@ mod tests {
     use protocols::raft::Bug;
 
     #[test]
-    fn every_bug_of_raft_is_explained() {
+    fn every_raft_bug_has_a_description() {
         for bug in Bug::ALL {
             let name = format!("{bug:?}");
-            assert_ne!(super::RAFT.meaning(&name), "", "{name}");
+            assert_ne!(super::RAFT.description(&name), "", "{name}");
         }
     }
 }

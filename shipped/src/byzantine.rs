@@ -12,29 +12,29 @@ use sim_core::kernel::text::Text;
 
 use scenarios::format::{
     FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, flag,
-    one_of, whole,
+    integer, one_of,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
-const NOT_FROM_ITS_ORIGIN: MarkInfo = MarkInfo {
-    name: "not_from_its_origin",
+const WRONG_SENDER: MarkInfo = MarkInfo {
+    name: "wrong_origin",
     description: "a node sent a message that only the original sender may send",
 };
-const NO_SUCH_ORIGIN: MarkInfo = MarkInfo {
+const UNKNOWN_SENDER: MarkInfo = MarkInfo {
     name: "no_such_origin",
     description: "a message named a sender that does not exist",
 };
 
-/// The trusted dealer's secret, from which signing keys are derived. It can be public because simulated Byzantine nodes
-/// never use it to forge signatures.
-pub const SECRET: [u8; 32] = *b"a secret of the dealer, not kept";
+/// The trusted dealer's secret, from which signing keys are derived. The secret can be public because simulated
+/// Byzantine nodes never use it to forge signatures.
+pub const DEALER_SECRET: [u8; 32] = *b"a secret of the dealer, not kept";
 
 /// Parses the number of Byzantine nodes to tolerate and the quorum size.
-pub fn quorums(args: &mut Fields<'_>) -> Quorums {
+pub fn read_quorums(args: &mut Fields<'_>) -> Quorums {
     let doc = "Number of Byzantine nodes to tolerate. Default: the largest f with n > 3*f.";
-    let f = args.optional("f", whole(0..=1_000_000), doc);
+    let f = args.optional("f", integer(0..=1_000_000), doc);
     let doc = "Quorum size. Default: more than (n+f)/2.";
-    let quorum = args.optional("quorum", whole(1..=1_000_000), doc);
+    let quorum = args.optional("quorum", integer(1..=1_000_000), doc);
     Quorums::new(f, quorum)
 }
 
@@ -43,7 +43,7 @@ pub fn fault_tolerance(quorums: &Quorums, nodes: u32) -> Option<FaultTolerance> 
     Some(FaultTolerance {
         max_faulty: quorums.fault_tolerance(nodes),
         rule: "n > 3f",
-        among: FaultTolerance::ANY_NODE,
+        faultable_nodes: FaultTolerance::ANY_NODE,
     })
 }
 
@@ -54,12 +54,12 @@ pub struct AuthenticatedEcho {
 }
 
 impl ProtocolSpec for AuthenticatedEcho {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "AuthenticatedEcho",
         description: "Byzantine consistent broadcast with a quorum of echoes",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "n*n-1",
+            to_others: "n*n-1",
             with_self: "n*n+n",
             steps: "2",
             kinds: &[],
@@ -67,14 +67,14 @@ impl ProtocolSpec for AuthenticatedEcho {
         source: "CGR 3.16",
         layers: &["AuthenticatedEcho"],
     };
-    const MARKS: &'static [MarkInfo] = &[NOT_FROM_ITS_ORIGIN, NO_SUCH_ORIGIN];
+    const MARKS: &'static [MarkInfo] = &[WRONG_SENDER, UNKNOWN_SENDER];
     type Port = Multicast<Text, Consistent>;
     type Message = EchoMessage<Text>;
     type Links = Authenticated;
 
     fn read(args: &mut Fields<'_>) -> Self {
         AuthenticatedEcho {
-            quorums: quorums(args),
+            quorums: read_quorums(args),
         }
     }
 
@@ -98,12 +98,12 @@ pub struct SignedEcho {
 }
 
 impl ProtocolSpec for SignedEcho {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "SignedEcho",
         description: "Byzantine consistent broadcast with a quorum of signatures",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "3*(n-1)",
+            to_others: "3*(n-1)",
             with_self: "3*n",
             steps: "3",
             kinds: &[],
@@ -112,9 +112,9 @@ impl ProtocolSpec for SignedEcho {
         layers: &["SignedEcho"],
     };
     const MARKS: &'static [MarkInfo] = &[
-        NOT_FROM_ITS_ORIGIN,
+        WRONG_SENDER,
         MarkInfo {
-            name: "signature_refused",
+            name: "signature_rejected",
             description: "a signature was invalid, or a certificate had too few signatures",
         },
     ];
@@ -123,7 +123,7 @@ impl ProtocolSpec for SignedEcho {
     type Links = Authenticated;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let quorums = quorums(args);
+        let quorums = read_quorums(args);
         let scheme = one_of([SignatureScheme::Symbolic, SignatureScheme::Ed25519])
             .or(SignatureScheme::Symbolic);
         let doc = "Signature scheme: fast symbolic signatures, or real Ed25519";
@@ -144,7 +144,7 @@ impl ProtocolSpec for SignedEcho {
     {
         Signing::new(
             self.quorums,
-            SignatureKeys::from_dealer_secret(self.scheme, SECRET),
+            SignatureKeys::from_dealer_secret(self.scheme, DEALER_SECRET),
         )
     }
 }
@@ -157,12 +157,12 @@ pub struct Bracha {
 }
 
 impl ProtocolSpec for Bracha {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "Bracha",
         description: "Byzantine reliable broadcast (double echo)",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "(n-1)*(2*n+1)",
+            to_others: "(n-1)*(2*n+1)",
             with_self: "2*n*n+n",
             // With n <= 3, f is 0. Each node sends READY after one step and delivers on the first READY that it
             // receives.
@@ -173,8 +173,8 @@ impl ProtocolSpec for Bracha {
         layers: &["DoubleEcho"],
     };
     const MARKS: &'static [MarkInfo] = &[
-        NOT_FROM_ITS_ORIGIN,
-        NO_SUCH_ORIGIN,
+        WRONG_SENDER,
+        UNKNOWN_SENDER,
         MarkInfo {
             name: "ready_amplified",
             description: "a node sent READY after more than f READY messages, without a quorum of echoes",
@@ -185,7 +185,7 @@ impl ProtocolSpec for Bracha {
     type Links = Authenticated;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let quorums = quorums(args);
+        let quorums = read_quorums(args);
         let doc = "Whether a node sends READY once it has received more than f READY messages";
         let amplify = args.field("amplify", flag().or(true), doc);
         Bracha {

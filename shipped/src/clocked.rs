@@ -19,12 +19,12 @@ pub struct ClockedMulticast {
 }
 
 impl ProtocolSpec for ClockedMulticast {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "ClockedMulticast",
         description: "best-effort broadcast with logical clock timestamps",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "n-1",
+            to_others: "n-1",
             with_self: "n",
             steps: "1",
             kinds: &[],
@@ -33,7 +33,7 @@ impl ProtocolSpec for ClockedMulticast {
         layers: &["Timestamping", "Basic"],
     };
     const MARKS: &'static [MarkInfo] = &[MarkInfo {
-        name: "stamp_refused",
+        name: "timestamp_rejected",
         description: "a message had an invalid timestamp",
     }];
     type Port = Clocked<Text, AnyTime, BestEffort>;

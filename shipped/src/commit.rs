@@ -11,11 +11,11 @@ use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
     FaultFamily, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, Template, node,
-    time_above_zero,
+    positive_time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
-fn coordinator(args: &mut Fields<'_>) -> NodeId {
+fn read_coordinator(args: &mut Fields<'_>) -> NodeId {
     args.field("coordinator", node().or(NodeId(0)), "Coordinator node")
 }
 
@@ -27,7 +27,7 @@ pub struct TwoPhaseCommit {
 
 impl ProtocolSpec for TwoPhaseCommit {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "TwoPhaseCommit",
         description: "atomic commit of a distributed transaction (2PC)",
         messages: MessageComplexity::Approximate("4*(n-1)"),
@@ -44,9 +44,9 @@ impl ProtocolSpec for TwoPhaseCommit {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let coordinator = coordinator(args);
-        let time = |ms| time_above_zero().or(SimDuration::from_millis(ms));
-        let doc = "Time after which the coordinator aborts if votes are missing, and a participant aborts if it has not been asked to vote";
+        let coordinator = read_coordinator(args);
+        let time = |ms| positive_time().or(SimDuration::from_millis(ms));
+        let doc = "Timeout after which the coordinator aborts if votes are missing. A participant that has received no vote request also aborts.";
         let timeout = args.field("timeout", time(2000).vary(&[r#""4s""#]), doc);
         let doc = "Interval at which the coordinator retransmits unanswered messages";
         let retry_interval =
@@ -75,7 +75,7 @@ pub struct ThreePhaseCommit {
 }
 
 impl ProtocolSpec for ThreePhaseCommit {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "ThreePhaseCommit",
         description: "non-blocking atomic commit in a synchronous system (3PC)",
         messages: MessageComplexity::Approximate("5*(n-1)"),
@@ -94,10 +94,10 @@ impl ProtocolSpec for ThreePhaseCommit {
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let coordinator = coordinator(args);
+        let coordinator = read_coordinator(args);
         let doc =
             "Timeout after which a silent node is considered crashed; must exceed every round trip";
-        let timeout = time_above_zero().or(SimDuration::from_millis(500));
+        let timeout = positive_time().or(SimDuration::from_millis(500));
         ThreePhaseCommit {
             settings: ThreePhaseSettings {
                 coordinator,
@@ -106,7 +106,7 @@ impl ProtocolSpec for ThreePhaseCommit {
         }
     }
 
-    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
         (family == FaultFamily::Restarts)
             .then_some("three-phase commit blocks once every node has been down")
     }

@@ -11,14 +11,14 @@ use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
 use super::bugs;
-use super::over::majority;
+use super::underlying_broadcast::majority;
 use scenarios::format::{
     FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, Template,
-    one_of, time, time_above_zero, whole,
+    integer, one_of, positive_time, time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
-const BUG: &str = "Bug to plant in the protocol";
+const BUG_DOC: &str = "Bug to plant in the protocol";
 
 /// Parameters of `Paxos`.
 #[derive(Clone, Copy, Debug)]
@@ -28,12 +28,12 @@ pub struct Paxos {
 
 impl ProtocolSpec for Paxos {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "Paxos",
         description: "single-decree consensus with majority quorums",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "5*(n-1)",
+            to_others: "5*(n-1)",
             with_self: "5*n",
             steps: "5",
             kinds: &[],
@@ -43,19 +43,19 @@ impl ProtocolSpec for Paxos {
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
-            name: "ballot_begun",
+            name: "ballot_started",
             description: "a proposer started a ballot",
         },
         MarkInfo {
-            name: "ballot_overtaken",
+            name: "ballot_preempted",
             description: "a proposer abandoned its ballot because of a higher one",
         },
         MarkInfo {
-            name: "vote_refused",
+            name: "ballot_rejected",
             description: "an acceptor rejected a ballot below the one that it had promised",
         },
         MarkInfo {
-            name: "paxos_message_refused",
+            name: "paxos_message_rejected",
             description: "a node received an unexpected message",
         },
     ];
@@ -65,10 +65,11 @@ impl ProtocolSpec for Paxos {
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "Minimum time without a decision before a node that has proposed or accepted starts a new ballot; grows with each attempt";
+        let doc = "Minimum time that a node waits for a decision after proposing or accepting, before it starts a new \
+            ballot. Grows with each attempt.";
         let timeout = args.field(
             "timeout",
-            time_above_zero()
+            positive_time()
                 .or(SimDuration::from_secs(1))
                 .vary(&[r#""200ms""#, r#""500ms""#]),
             doc,
@@ -81,12 +82,16 @@ impl ProtocolSpec for Paxos {
                 .vary(&[r#""10ms""#, r#""200ms""#]),
             doc,
         );
-        let mistakes = [PaxosBug::KeepsVotesInMemory, PaxosBug::IgnoresVotes];
+        let variants = [PaxosBug::KeepsVotesInMemory, PaxosBug::IgnoresVotes];
         Paxos {
             settings: PaxosSettings {
                 timeout,
                 backoff,
-                bug: args.optional("bug", one_of(mistakes).explained(&bugs::PAXOS), BUG),
+                bug: args.optional(
+                    "bug",
+                    one_of(variants).with_vocabulary(&bugs::PAXOS),
+                    BUG_DOC,
+                ),
             },
         }
     }
@@ -110,7 +115,7 @@ pub struct BenOr {
 }
 
 impl ProtocolSpec for BenOr {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "BenOr",
         description: "randomized binary consensus",
         messages: MessageComplexity::Approximate(
@@ -125,7 +130,7 @@ impl ProtocolSpec for BenOr {
             description: "a node saw no majority and flipped a coin",
         },
         MarkInfo {
-            name: "consensus_message_refused",
+            name: "consensus_message_rejected",
             description: "a node received an unexpected message",
         },
     ];
@@ -135,21 +140,21 @@ impl ProtocolSpec for BenOr {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let doc = "Number of crashes to tolerate; a node waits for n-f messages. Default: the largest f with n > 2*f.";
-        let faulty = args.optional("f", whole(0..=1_000_000_u32), doc);
+        let max_faulty = args.optional("f", integer(0..=1_000_000_u32), doc);
         let bug = args.optional(
             "bug",
-            one_of([BenOrBug::CountsThoseHeard]).explained(&bugs::BEN_OR),
-            BUG,
+            one_of([BenOrBug::UsesMajorityOfReceived]).with_vocabulary(&bugs::BEN_OR),
+            BUG_DOC,
         );
         BenOr {
-            settings: BenOrSettings { faulty, bug },
+            settings: BenOrSettings { max_faulty, bug },
         }
     }
 
     fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         let majority = majority(nodes);
         Some(FaultTolerance {
-            max_faulty: majority.max_faulty.min(self.settings.faulty(nodes)),
+            max_faulty: majority.max_faulty.min(self.settings.max_faulty(nodes)),
             ..majority
         })
     }

@@ -2,7 +2,7 @@
 
 use sim_core::kernel::time::SimDuration;
 
-use scenarios::format::{Fields, Form, MarkInfo, time_above_zero};
+use scenarios::format::{Fields, Form, MarkInfo, positive_time};
 
 /// The mark that [`ExcludeOnTimeout`](protocols::detector::ExcludeOnTimeout) emits when it detects a crash.
 pub(super) const PROCESS_DETECTED: MarkInfo = MarkInfo {
@@ -11,8 +11,8 @@ pub(super) const PROCESS_DETECTED: MarkInfo = MarkInfo {
 };
 
 /// Parses the period of the failure detector.
-pub(super) fn detect_every(args: &mut Fields<'_>) -> SimDuration {
+pub(super) fn read_detection_period(args: &mut Fields<'_>) -> SimDuration {
     let doc = "Period of the failure detector; a node that does not respond within it is declared crashed";
-    let period = time_above_zero().or(SimDuration::from_secs(1));
+    let period = positive_time().or(SimDuration::from_secs(1));
     args.field("detect_every", period.vary(&[r#""500ms""#]), doc)
 }

@@ -1,9 +1,9 @@
 //! Failure detectors. They accept no requests, so their workloads have no operations.
 
 use protocols::detector::{
-    AccrualSettings, Accurate, Alive, Detector, EventuallyAccurate, ExcludeOnTimeout, FixedTimeout,
-    HeartbeatMessage, Heartbeats, IncreasingTimeout, InterArrivalModel, PHI_MAX, PhiAccrual,
-    WINDOW_MAX,
+    AccrualSettings, Accurate, Detector, EventuallyAccurate, ExcludeOnTimeout, FixedTimeout,
+    Heartbeat, HeartbeatMessage, Heartbeats, IncreasingTimeout, InterArrivalModel, MAX_PHI,
+    MAX_WINDOW_SIZE, PhiAccrual,
 };
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link, Perfect};
@@ -12,14 +12,14 @@ use sim_core::kernel::time::SimDuration;
 
 use super::crash_detection::PROCESS_DETECTED;
 use scenarios::format::{
-    Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, one_of, time, time_above_zero, whole,
+    Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, integer, one_of, positive_time, time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
 const SECOND: SimDuration = SimDuration::from_secs(1);
 
 const SUSPICION_REVOKED: MarkInfo = MarkInfo {
-    name: "suspicion_taken_back",
+    name: "suspicion_revoked",
     description: "a heartbeat arrived from a suspected node, which was restored",
 };
 
@@ -30,7 +30,7 @@ pub struct PerfectDetector {
 }
 
 impl ProtocolSpec for PerfectDetector {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "PerfectDetector",
         description: "perfect failure detector: exclude on timeout",
         messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
@@ -47,7 +47,7 @@ impl ProtocolSpec for PerfectDetector {
         PerfectDetector {
             period: args.field(
                 "period",
-                time_above_zero().or(SECOND).vary(&[r#""500ms""#]),
+                positive_time().or(SECOND).vary(&[r#""500ms""#]),
                 "Heartbeat timeout; must exceed every round trip",
             ),
         }
@@ -57,7 +57,7 @@ impl ProtocolSpec for PerfectDetector {
         self,
         _: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<HeartbeatMessage, Perfect>> {
-        ExcludeOnTimeout::every(self.period)
+        ExcludeOnTimeout::new(self.period)
     }
 }
 
@@ -69,7 +69,7 @@ pub struct EventuallyPerfectDetector {
 }
 
 impl ProtocolSpec for EventuallyPerfectDetector {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "EventuallyPerfectDetector",
         description: "eventually perfect failure detector: increasing timeout",
         messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
@@ -88,7 +88,7 @@ impl ProtocolSpec for EventuallyPerfectDetector {
         let doc = "Initial heartbeat timeout";
         let period = args.field(
             "period",
-            time_above_zero()
+            positive_time()
                 .or(SECOND)
                 .vary(&[r#""100ms""#, r#""500ms""#]),
             doc,
@@ -113,12 +113,12 @@ impl ProtocolSpec for EventuallyPerfectDetector {
 /// Parameters of `HeartbeatDetector`, which suspects a node after a fixed time without a heartbeat.
 #[derive(Clone, Copy, Debug)]
 pub struct HeartbeatDetector {
-    every: SimDuration,
+    heartbeat_interval: SimDuration,
     timeout: SimDuration,
 }
 
 impl ProtocolSpec for HeartbeatDetector {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "HeartbeatDetector",
         description: "heartbeat failure detector with a fixed timeout",
         messages: MessageComplexity::Approximate("n*(n-1) per interval"),
@@ -127,15 +127,15 @@ impl ProtocolSpec for HeartbeatDetector {
     };
     const MARKS: &'static [MarkInfo] = &[SUSPICION_REVOKED];
     type Port = Detector<EventuallyAccurate>;
-    type Message = Alive;
+    type Message = Heartbeat;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
         HeartbeatDetector {
-            every: heartbeat_every(args),
+            heartbeat_interval: read_heartbeat_interval(args),
             timeout: args.field(
                 "timeout",
-                time_above_zero()
+                positive_time()
                     .or(SimDuration::from_secs(5))
                     .vary(&[r#""3s""#]),
                 "Time without a heartbeat before a node is suspected",
@@ -146,22 +146,23 @@ impl ProtocolSpec for HeartbeatDetector {
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Alive, FairLoss>> {
-        Heartbeats::new(self.every, FixedTimeout(self.timeout))
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Heartbeat, FairLoss>> {
+        Heartbeats::new(self.heartbeat_interval, FixedTimeout(self.timeout))
     }
 }
 
 /// Parameters of `PhiAccrualDetector`, which estimates its timeout from heartbeat inter-arrival times.
 #[derive(Clone, Copy, Debug)]
 pub struct PhiAccrualDetector {
-    every: SimDuration,
+    heartbeat_interval: SimDuration,
     settings: AccrualSettings,
 }
 
 impl ProtocolSpec for PhiAccrualDetector {
-    // One long gap between heartbeats raises the timeout without bound.
+    // After one long gap between heartbeats, the estimated timeout can be arbitrarily large, so a crash may not be
+    // detected in time.
     const FAULT_FREE_ONLY: &'static [&'static str] = &["strong_completeness"];
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "PhiAccrualDetector",
         description: "phi accrual failure detector with an adaptive timeout",
         messages: MessageComplexity::Approximate("n*(n-1) per interval"),
@@ -170,11 +171,11 @@ impl ProtocolSpec for PhiAccrualDetector {
     };
     const MARKS: &'static [MarkInfo] = &[SUSPICION_REVOKED];
     type Port = Detector<EventuallyAccurate>;
-    type Message = Alive;
+    type Message = Heartbeat;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let every = heartbeat_every(args);
+        let heartbeat_interval = read_heartbeat_interval(args);
         let doc = "Distribution assumed for heartbeat inter-arrival times";
         let model = one_of([InterArrivalModel::Normal, InterArrivalModel::Exponential])
             .or(InterArrivalModel::Normal);
@@ -186,36 +187,36 @@ impl ProtocolSpec for PhiAccrualDetector {
             doc,
         );
         let doc = "Suspicion threshold: a node is suspected once the probability of a later heartbeat drops to 10^-phi";
-        let phi = args.field("phi", whole(1..=PHI_MAX).or(8).vary(&["6", "12"]), doc);
+        let phi = args.field("phi", integer(1..=MAX_PHI).or(8).vary(&["6", "12"]), doc);
         let doc = "Number of inter-arrival times in the sampling window";
         let window_size = args.field(
             "window",
-            whole(1..=WINDOW_MAX).or(1_000).vary(&["10", "100"]),
+            integer(1..=MAX_WINDOW_SIZE).or(1_000).vary(&["10", "100"]),
             doc,
         );
         let doc = "Minimum number of samples before the estimate is used";
         let min_samples = args.field(
-            "samples",
-            whole(1..=WINDOW_MAX).or(3).vary(&["2", "10"]),
+            "min_samples",
+            integer(1..=MAX_WINDOW_SIZE).or(3).vary(&["2", "10"]),
             doc,
         );
         let doc = "Timeout until there are enough samples";
         let initial_timeout = args.field(
-            "first",
-            time_above_zero().or(SimDuration::from_secs(5)),
+            "initial_timeout",
+            positive_time().or(SimDuration::from_secs(5)),
             doc,
         );
         let doc =
             "Acceptable heartbeat pause, added to the estimate; needed if all intervals are equal";
         let acceptable_pause = args.field(
-            "pause",
+            "acceptable_pause",
             time()
                 .or(SimDuration::from_millis(1))
                 .vary(&[r#""100ms""#, r#""1s""#]),
             doc,
         );
         PhiAccrualDetector {
-            every,
+            heartbeat_interval,
             settings: AccrualSettings {
                 model,
                 phi,
@@ -230,16 +231,16 @@ impl ProtocolSpec for PhiAccrualDetector {
     fn layers(
         self,
         _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Alive, FairLoss>> {
-        Heartbeats::new(self.every, PhiAccrual::new(self.settings))
+    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Heartbeat, FairLoss>> {
+        Heartbeats::new(self.heartbeat_interval, PhiAccrual::new(self.settings))
     }
 }
 
-fn heartbeat_every(args: &mut Fields<'_>) -> SimDuration {
+fn read_heartbeat_interval(args: &mut Fields<'_>) -> SimDuration {
     let doc = "Heartbeat interval";
     args.field(
         "every",
-        time_above_zero()
+        positive_time()
             .or(SECOND)
             .vary(&[r#""250ms""#, r#""500ms""#]),
         doc,

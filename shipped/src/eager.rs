@@ -6,7 +6,7 @@ use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use super::over::RELAY_SAVED_A_NODE;
+use super::underlying_broadcast::DELIVERED_VIA_RELAY;
 use scenarios::format::{
     Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, flag, one_of,
 };
@@ -20,20 +20,20 @@ pub struct EagerMulticast {
 }
 
 impl ProtocolSpec for EagerMulticast {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "EagerMulticast",
         description: "reliable broadcast: relay each message on first receipt",
         messages: MessageComplexity::Exact(&[
             MessageCost {
                 arguments: "",
-                net: "n*(n-1)",
+                to_others: "n*(n-1)",
                 with_self: "n*n",
                 steps: "1",
                 kinds: &[],
             },
             MessageCost {
-                arguments: "originator: Literal",
-                net: "n*n-1",
+                arguments: "originator: Textbook",
+                to_others: "n*n-1",
                 with_self: "n*(n+1)",
                 steps: "1",
                 kinds: &[],
@@ -42,7 +42,7 @@ impl ProtocolSpec for EagerMulticast {
         source: "CGR 3.3",
         layers: &["Eager", "Basic"],
     };
-    const MARKS: &'static [MarkInfo] = &[RELAY_SAVED_A_NODE];
+    const MARKS: &'static [MarkInfo] = &[DELIVERED_VIA_RELAY];
     type Port = Multicast<Text, Reliable>;
     type Message = DataMessage<Text>;
     type Links = Perfect;
@@ -50,9 +50,10 @@ impl ProtocolSpec for EagerMulticast {
     fn read(args: &mut Fields<'_>) -> Self {
         let doc = "Whether a node relays a message on first receipt";
         let relay = args.field("relay", flag().or(true), doc);
-        let originator = one_of([Originator::AtOnce, Originator::Literal]).or(Originator::AtOnce);
+        let originator =
+            one_of([Originator::Immediate, Originator::Textbook]).or(Originator::Immediate);
         let doc = "Whether the sender delivers immediately and sends once, or also relays its own copy as in the textbook";
-        let originator = args.field("originator", originator.vary(&["Literal"]), doc);
+        let originator = args.field("originator", originator.vary(&["Textbook"]), doc);
         EagerMulticast {
             relaying: if relay { Relaying::On } else { Relaying::Off },
             originator,

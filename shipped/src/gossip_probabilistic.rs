@@ -13,20 +13,20 @@ use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, probability, time_above_zero, whole,
+    Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, integer, positive_time, probability,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
 const BUFFER_OVERFLOW: MarkInfo = MarkInfo {
-    name: "gossip_overburdened",
+    name: "gossip_buffer_full",
     description: "a buffer overflowed and an entry was dropped",
 };
 
 /// The default time to wait for a missing message.
 const DEFAULT_TIMEOUT: SimDuration = SimDuration::from_millis(200);
 
-fn fanout(args: &mut Fields<'_>) -> u32 {
-    let fanout = whole(1..=1_000_000).or(3);
+fn read_fanout(args: &mut Fields<'_>) -> u32 {
+    let fanout = integer(1..=1_000_000).or(3);
     args.field(
         "fanout",
         fanout.vary(&["4", "6"]),
@@ -42,7 +42,7 @@ pub struct EagerProbabilistic {
 }
 
 impl ProtocolSpec for EagerProbabilistic {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "EagerProbabilistic",
         description: "gossip: forward every copy for a fixed number of rounds",
         messages: MessageComplexity::Approximate("k + k^2 + ... + k^R for fanout k and R rounds"),
@@ -55,9 +55,9 @@ impl ProtocolSpec for EagerProbabilistic {
 
     fn read(args: &mut Fields<'_>) -> Self {
         // The message count grows exponentially with the number of rounds, so the range is small.
-        let rounds = whole(1..=20).or(3);
+        let rounds = integer(1..=20).or(3);
         EagerProbabilistic {
-            fanout: fanout(args),
+            fanout: read_fanout(args),
             rounds: args.field(
                 "rounds",
                 rounds.vary(&["4"]),
@@ -81,7 +81,7 @@ pub struct LazyProbabilistic {
 }
 
 impl ProtocolSpec for LazyProbabilistic {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "LazyProbabilistic",
         description: "unreliable broadcast with gossip-based recovery",
         messages: MessageComplexity::Approximate("n-1, plus requests for lost messages"),
@@ -90,7 +90,7 @@ impl ProtocolSpec for LazyProbabilistic {
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
-            name: "gossip_gave_up",
+            name: "gossip_gap_skipped",
             description: "a missing message did not arrive in time and was skipped",
         },
         BUFFER_OVERFLOW,
@@ -100,9 +100,9 @@ impl ProtocolSpec for LazyProbabilistic {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let fanout = fanout(args);
+        let fanout = read_fanout(args);
         let doc = "Number of rounds for which a request is forwarded";
-        let rounds = args.field("rounds", whole(1..=20).or(2).vary(&["1", "3"]), doc);
+        let rounds = args.field("rounds", integer(1..=20).or(2).vary(&["1", "3"]), doc);
         let half = Probability::ratio(1, 2).expect("1/2 is a valid probability");
         let doc = "Probability that a node stores a message for retransmission (1 - alpha in CGR)";
         let store_probability =
@@ -110,7 +110,7 @@ impl ProtocolSpec for LazyProbabilistic {
         let doc = "Time to wait for a missing message";
         let timeout = args.field(
             "timeout",
-            time_above_zero()
+            positive_time()
                 .or(DEFAULT_TIMEOUT)
                 .vary(&[r#""100ms""#, r#""50ms""#]),
             doc,
@@ -141,7 +141,7 @@ pub struct LazyPush {
 }
 
 impl ProtocolSpec for LazyPush {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "LazyPush",
         description: "gossip message ids (IHAVE) and send payloads on request (IWANT)",
         messages: MessageComplexity::Approximate("n-1 payloads, fanout ids per node, n-1 requests"),
@@ -154,11 +154,11 @@ impl ProtocolSpec for LazyPush {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let fanout = fanout(args);
+        let fanout = read_fanout(args);
         let doc = "Time to wait for a payload before requesting it from another peer";
         let timeout = args.field(
             "timeout",
-            time_above_zero()
+            positive_time()
                 .or(DEFAULT_TIMEOUT)
                 .vary(&[r#""100ms""#, r#""50ms""#]),
             doc,

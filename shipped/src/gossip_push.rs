@@ -18,13 +18,13 @@ pub struct PushGossip {
 
 /// The choice between a fixed and a random fanout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Draw {
+enum FanoutMode {
     Fixed,
     Random,
 }
 
 impl ProtocolSpec for PushGossip {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "PushGossip",
         description: "push gossip: forward each new message to random peers",
         messages: MessageComplexity::Approximate("fanout * (nodes reached)"),
@@ -36,21 +36,20 @@ impl ProtocolSpec for PushGossip {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc =
-            "Number of peers that each node gossips to; rounded to an integer for `draw: Fixed`";
+        let doc = "Number of peers that each node gossips to; rounded to an integer for `fanout_mode: Fixed`";
         let fanout = args.field(
             "fanout",
             number(0.0..=4_000.0).or(3.0).vary(&["4", "6"]),
             doc,
         );
-        let draw = one_of([Draw::Fixed, Draw::Random]).or(Draw::Fixed);
+        let draw = one_of([FanoutMode::Fixed, FanoutMode::Random]).or(FanoutMode::Fixed);
         let doc = "Whether the fanout is fixed, or each peer is chosen independently with a mean of `fanout`";
-        let draw = args.field("draw", draw, doc);
-        let scaled = |by: f64| (fanout * by).round();
+        let draw = args.field("fanout_mode", draw, doc);
+        let scaled = |factor: f64| (fanout * factor).round();
         PushGossip {
             fanout: match draw {
-                Draw::Fixed => Fanout::Fixed(whole(scaled(1.0))),
-                Draw::Random => Fanout::Mean(whole(scaled(1e6))),
+                FanoutMode::Fixed => Fanout::Fixed(to_u32(scaled(1.0))),
+                FanoutMode::Random => Fanout::Mean(to_u32(scaled(1e6))),
             },
         }
     }
@@ -67,8 +66,8 @@ impl ProtocolSpec for PushGossip {
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "the value is rounded and its range fits"
+    reason = "the value is a rounded number within the range of `u32`"
 )]
-fn whole(number: f64) -> u32 {
+fn to_u32(number: f64) -> u32 {
     number as u32
 }

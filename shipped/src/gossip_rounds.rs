@@ -13,42 +13,44 @@ use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    Fields, Form, MessageComplexity, ProtocolInfo, one_of, time_above_zero, whole,
+    Fields, Form, MessageComplexity, ProtocolInfo, integer, one_of, positive_time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
 /// The default round length.
-const PERIOD: SimDuration = SimDuration::from_millis(100);
+const DEFAULT_PERIOD: SimDuration = SimDuration::from_millis(100);
 
 /// The settings that both protocols share: the round length and the round model.
 #[derive(Clone, Copy, Debug)]
 struct RoundSettings {
     period: SimDuration,
-    decisions: RoundModel,
+    model: RoundModel,
 }
 
 impl RoundSettings {
     fn read(args: &mut Fields<'_>) -> RoundSettings {
-        let doc = "Round length; rounds start at its multiples on the monotonic clock. `decisions: Snapshot` needs delays below a third of it.";
-        let period = args.field("period", time_above_zero().or(PERIOD), doc);
+        let doc = "Round length. Rounds start at multiples of this value on the monotonic clock. `round_model: Snapshot` \
+            requires message delays below a third of a round.";
+        let period = args.field("period", positive_time().or(DEFAULT_PERIOD), doc);
         use RoundModel::{Asynchronous, Immediate, Snapshot};
-        let decisions = one_of([Snapshot, Immediate, Asynchronous]).or(Snapshot);
-        let doc = "State that a contact uses: that at the start of the round (Snapshot) or at a random contact time \
-            (Immediate). Asynchronous is Immediate without common rounds, with one contact per period on average.";
-        let decisions = args.field(
-            "decisions",
-            decisions.vary(&["Immediate", "Asynchronous"]),
+        let model = one_of([Snapshot, Immediate, Asynchronous]).or(Snapshot);
+        let doc = "State used in a contact: the state at the start of the round (Snapshot) or at a random time within it \
+            (Immediate). Asynchronous is like Immediate without synchronized rounds, and averages one contact per \
+            period.";
+        let model = args.field(
+            "round_model",
+            model.vary(&["Immediate", "Asynchronous"]),
             doc,
         );
-        RoundSettings { period, decisions }
+        RoundSettings { period, model }
     }
 
     fn rounds(self) -> Rounds {
-        Rounds::every(self.period, self.decisions)
+        Rounds::new(self.period, self.model)
     }
 }
 
-fn contact(args: &mut Fields<'_>) -> ContactMode {
+fn read_contact_mode(args: &mut Fields<'_>) -> ContactMode {
     let contact =
         one_of([ContactMode::Push, ContactMode::Pull, ContactMode::PushPull]).or(ContactMode::Push);
     let doc = "Direction of an exchange: the initiator sends, the peer sends, or both do";
@@ -67,9 +69,10 @@ pub struct RumorMongering {
 }
 
 impl ProtocolSpec for RumorMongering {
-    // A node drops a rumor only after feedback, which crashed nodes never send.
+    // A node stops spreading a rumor only after feedback from its peers. Crashed peers send no feedback, so the gossip
+    // may never stop.
     const FAULT_FREE_ONLY: &'static [&'static str] = &["quiescent"];
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "RumorMongering",
         description: "epidemic gossip that stops when nodes lose interest",
         messages: MessageComplexity::Approximate("n*m rumor messages for a residue of e^(-m)"),
@@ -81,21 +84,21 @@ impl ProtocolSpec for RumorMongering {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let contact = contact(args);
+        let contact = read_contact_mode(args);
         let feedback =
             one_of([FeedbackMode::Feedback, FeedbackMode::Blind]).or(FeedbackMode::Feedback);
-        let doc = "Contacts that count toward losing interest: those whose peer already had the rumor, or all";
-        let feedback = args.field("judging", feedback, doc);
-        use LossOfInterest::{Accumulate, Coin, Reset};
-        let loss_of_interest = one_of([Coin, Accumulate, Reset]).or(Reset);
+        let doc = "Which contacts count toward losing interest: only those with a peer that already had the rumor, or all contacts";
+        let feedback = args.field("feedback", feedback, doc);
+        use LossOfInterest::{Coin, Counter, ResettingCounter};
+        let loss_of_interest = one_of([Coin, Counter, ResettingCounter]).or(ResettingCounter);
         let doc = "Rule for losing interest: with probability 1/k per counted contact, after k in total, or after k in a row";
         let loss_of_interest = args.field(
-            "interest",
-            loss_of_interest.vary(&["Coin", "Accumulate"]),
+            "loss_of_interest",
+            loss_of_interest.vary(&["Coin", "Counter"]),
             doc,
         );
         let doc = "Parameter k of the rule for losing interest";
-        let k = args.field("k", whole(1..=1_000_000).or(2).vary(&["3", "5"]), doc);
+        let k = args.field("k", integer(1..=1_000_000).or(2).vary(&["3", "5"]), doc);
         RumorMongering {
             settings: RumorSettings {
                 contact,
@@ -107,7 +110,7 @@ impl ProtocolSpec for RumorMongering {
         }
     }
 
-    fn period(&self) -> Option<SimDuration> {
+    fn round_duration(&self) -> Option<SimDuration> {
         Some(self.rounds.period)
     }
 
@@ -127,7 +130,7 @@ pub struct AntiEntropy {
 }
 
 impl ProtocolSpec for AntiEntropy {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "AntiEntropy",
         description: "epidemic gossip that reconciles state with a random peer each round",
         messages: MessageComplexity::Approximate(
@@ -141,12 +144,12 @@ impl ProtocolSpec for AntiEntropy {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let contact = contact(args);
+        let contact = read_contact_mode(args);
         let exchange = one_of([ExchangeMode::Digest, ExchangeMode::State]).or(ExchangeMode::Digest);
         let doc = "Data exchanged: digests followed by the missing updates, or the full state";
         let exchange = args.field("exchange", exchange.vary(&["State"]), doc);
         let doc = "Number of rounds without new updates after which a node stops initiating contacts. Default: unlimited.";
-        let max_idle_rounds = args.optional("patience", whole(1..=1_000_000), doc);
+        let max_idle_rounds = args.optional("max_idle_rounds", integer(1..=1_000_000), doc);
         AntiEntropy {
             settings: AntiEntropySettings {
                 contact,
@@ -157,7 +160,7 @@ impl ProtocolSpec for AntiEntropy {
         }
     }
 
-    fn period(&self) -> Option<SimDuration> {
+    fn round_duration(&self) -> Option<SimDuration> {
         Some(self.rounds.period)
     }
 

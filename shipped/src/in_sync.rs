@@ -10,11 +10,11 @@ use sim_core::kernel::property::Metric;
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::SimDuration;
 
-use super::partitioned_log::{Log, PartitionedLog, check_record};
+use super::partitioned_log::{LogSettings, PartitionedLog, check_record};
 use super::queue::{ALL_RESTART, MAX_COUNT};
 use scenarios::format::{
     FaultFamily, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, Template,
-    flag, one_of, time_above_zero, whole,
+    flag, integer, one_of, positive_time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
@@ -26,22 +26,22 @@ const CONTROLLER: NodeId = NodeId(0);
 pub struct InSyncReplicas {
     consumers: u32,
     server: ServerSettings,
-    member: LogConsumerSettings,
+    consumer: LogConsumerSettings,
     producer: ProducerSettings,
 }
 
 impl ProtocolSpec for InSyncReplicas {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "InSyncReplicas",
         description: "Kafka-style partitioned log with in-sync replicas (ISR)",
         messages: MessageComplexity::Approximate("6 per record, plus 2 per write and follower"),
         source: "Wang et al. 2015; Apache Kafka",
         layers: &["Client, Broker or Controller"],
     };
-    const WARNINGS: &'static [&'static str] = &[
+    const WARNING_MARKS: &'static [&'static str] = &[
         "poll_overdue",
-        "begins_at_end",
+        "offset_reset_to_latest",
         "offset_missing",
         "unclean_election",
         "truncated",
@@ -60,7 +60,7 @@ impl ProtocolSpec for InSyncReplicas {
             description: "a broker truncated records that the new leader lacks",
         },
         MarkInfo {
-            name: "too_few_in_sync",
+            name: "not_enough_replicas",
             description: "the leader rejected a record because fewer than `min_in_sync` replicas are in sync",
         },
         MarkInfo {
@@ -68,7 +68,7 @@ impl ProtocolSpec for InSyncReplicas {
             description: "a consumer group rebalanced its partitions",
         },
         MarkInfo {
-            name: "commit_refused",
+            name: "commit_rejected",
             description: "an offset commit was rejected because the partition has been reassigned",
         },
         PartitionedLog::MARKS[2],
@@ -76,7 +76,7 @@ impl ProtocolSpec for InSyncReplicas {
         PartitionedLog::MARKS[5],
         PartitionedLog::MARKS[6],
         MarkInfo {
-            name: "broker_message_refused",
+            name: "broker_message_rejected",
             description: "a node received an unexpected message",
         },
     ];
@@ -94,13 +94,18 @@ impl ProtocolSpec for InSyncReplicas {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "Number of brokers, starting at node 1. Node 0 is the controller, which replaces a leader that is silent for a `session`.";
-        let mut brokers = args.field("brokers", whole(1..=MAX_COUNT).or(1), doc);
+        let doc = "Number of brokers, starting at node 1. Node 0 is the controller. It replaces a leader that has been \
+            silent for the `session` timeout.";
+        let mut brokers = args.field("brokers", integer(1..=MAX_COUNT).or(1), doc);
         let doc = "Number of consumers, after the brokers; the remaining nodes are producers";
-        let mut consumers = args.field("consumers", whole(1..=MAX_COUNT).or(1), doc);
-        let serve = u64::from(brokers) + u64::from(consumers);
+        let mut consumers = args.field("consumers", integer(1..=MAX_COUNT).or(1), doc);
+        let brokers_and_consumers = u64::from(brokers) + u64::from(consumers);
         if !args.has_nodes_excluding("the controller", "brokers", brokers.into())
-            || !args.has_nodes_excluding("the controller and the brokers", "consumers", serve)
+            || !args.has_nodes_excluding(
+                "the controller and the brokers",
+                "consumers",
+                brokers_and_consumers,
+            )
         {
             (brokers, consumers) = (1, 1);
         }
@@ -112,19 +117,19 @@ impl ProtocolSpec for InSyncReplicas {
         let offset_acks = one_of([Acks::Leader, Acks::All]).or(Acks::All);
         let offset_acks = args.field("offset_acks", offset_acks, doc);
         let doc = "Minimum number of in-sync replicas, including the leader, to accept a record; applies only to `acks: All`";
-        let min_insync_replicas = args.field("min_in_sync", whole(1..=MAX_COUNT).or(1), doc);
+        let min_insync_replicas = args.field("min_in_sync", integer(1..=MAX_COUNT).or(1), doc);
         let doc = "Whether an out-of-sync broker may become the leader (unclean leader election), which can lose records";
         let unclean_leader_election = args.field("unclean", flag().or(false), doc);
         let doc = "Time after which a lagging follower is removed from the in-sync replicas";
-        let lag = time_above_zero().or(SimDuration::from_secs(30));
+        let lag = positive_time().or(SimDuration::from_secs(30));
         let max_replica_lag = args.field("lag_max", lag.vary(&[r#""1s""#, r#""3s""#]), doc);
         let doc = "Flush interval; records are acknowledged before they are on disk. Default: write each record before acknowledging it.";
-        let flush_interval = args.optional("flush", time_above_zero(), doc);
-        let Log {
+        let flush_interval = args.optional("flush", positive_time(), doc);
+        let LogSettings {
             broker,
-            member,
+            consumer,
             producer,
-        } = Log::read(args, true, brokers + 1..brokers + 1 + consumers);
+        } = LogSettings::read(args, true, brokers + 1..brokers + 1 + consumers);
         InSyncReplicas {
             consumers,
             server: ServerSettings {
@@ -138,7 +143,7 @@ impl ProtocolSpec for InSyncReplicas {
                 flush_interval,
                 broker,
             },
-            member,
+            consumer,
             producer: ProducerSettings {
                 await_confirms: acks != Acks::None,
                 ..producer
@@ -158,12 +163,12 @@ impl ProtocolSpec for InSyncReplicas {
         Some(FaultTolerance {
             max_faulty: (needed - 1).min(brokers.saturating_sub(needed)),
             rule: "`min_in_sync` replicas remain, one of them with all records",
-            among: (1, brokers),
+            faultable_nodes: (1, brokers),
         })
     }
 
     /// Returns whether `node` is a producer.
-    fn takes_requests(&self, node: NodeId) -> bool {
+    fn accepts_requests(&self, node: NodeId) -> bool {
         node.0 > self.server.brokers + self.consumers
     }
 
@@ -171,12 +176,12 @@ impl ProtocolSpec for InSyncReplicas {
         match node {
             CONTROLLER => "controller",
             NodeId(node) if node <= self.server.brokers => "broker",
-            node if self.takes_requests(node) => "producer",
+            node if self.accepts_requests(node) => "producer",
             _ => "consumer",
         }
     }
 
-    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
         (family == FaultFamily::Crashes && !self.server.unclean_leader_election)
             .then_some("no leader can be elected until the last in-sync replica restarts")
     }
@@ -185,12 +190,12 @@ impl ProtocolSpec for InSyncReplicas {
         self,
         node: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Message, FairLoss>> {
-        if self.takes_requests(node) {
+        if self.accepts_requests(node) {
             Either::Left(LeaderRouter::new(Producer::new(self.producer), 1))
         } else if node.0 <= self.server.brokers {
             Either::Right(Either::Left(IsrServer::new(self.server)))
         } else {
-            let member = LogConsumer::new(self.member);
+            let member = LogConsumer::new(self.consumer);
             Either::Right(Either::Right(LeaderRouter::new(member, 1)))
         }
     }

@@ -11,8 +11,8 @@ use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, Template, one_named,
-    time_above_zero, whole,
+    Fields, Form, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, Template, integer,
+    one_of_named, positive_time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
@@ -23,27 +23,27 @@ pub struct IpMulticast {
 }
 
 impl ProtocolSpec for IpMulticast {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "IpMulticast",
         description: "reliable IP multicast with NACK or ACK repair",
         messages: MessageComplexity::Exact(&[
             MessageCost {
                 arguments: "repair: Nacks",
-                net: "n-1",
+                to_others: "n-1",
                 with_self: "n-1",
                 steps: "1",
                 kinds: &["Data", "Nack"],
             },
             MessageCost {
                 arguments: "repair: Peers",
-                net: "n-1",
+                to_others: "n-1",
                 with_self: "n-1",
                 steps: "1",
                 kinds: &["Data", "Nack", "Request", "Repair"],
             },
             MessageCost {
                 arguments: "repair: Acks",
-                net: "2*(n-1)",
+                to_others: "2*(n-1)",
                 with_self: "2*(n-1)",
                 steps: "1",
                 kinds: &[],
@@ -54,19 +54,19 @@ impl ProtocolSpec for IpMulticast {
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
-            name: "cast_repaired",
+            name: "sender_retransmitted",
             description: "the sender retransmitted a message",
         },
         MarkInfo {
-            name: "cast_too_old",
+            name: "history_exceeded",
             description: "the sender no longer had a requested message",
         },
         MarkInfo {
-            name: "gap_given_up",
+            name: "gap_skipped",
             description: "a receiver skipped a missing message that is older than the history",
         },
         MarkInfo {
-            name: "peer_repaired",
+            name: "peer_retransmitted",
             description: "a receiver retransmitted a message on behalf of the sender",
         },
     ];
@@ -76,7 +76,7 @@ impl ProtocolSpec for IpMulticast {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let repair = one_named([
+        let repair = one_of_named([
             ("Nacks", RepairMode::Nacks(RepairSource::Sender)),
             ("Peers", RepairMode::Nacks(RepairSource::AnyMember)),
             ("Acks", RepairMode::Acks),
@@ -88,13 +88,13 @@ impl ProtocolSpec for IpMulticast {
         let doc = "Interval between retransmissions, NACKs, and announcements of the sender's last sequence number";
         let period = args.field(
             "every",
-            time_above_zero()
+            positive_time()
                 .or(SimDuration::from_secs(1))
                 .vary(&[r#""200ms""#, r#""500ms""#]),
             doc,
         );
         let doc = "Number of recent messages per sender that are kept for retransmission";
-        let history = args.field("history", whole(1..=1_024).or(256), doc);
+        let history = args.field("history", integer(1..=1_024).or(256), doc);
         IpMulticast {
             settings: Settings {
                 repair,

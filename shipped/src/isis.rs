@@ -11,7 +11,10 @@ use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use super::over::{CHOSEN, MULTICAST_MISPLACED, NO_CRASH, RELAY_SAVED_A_NODE, over};
+use super::underlying_broadcast::{
+    BROADCAST_LAYER, DELIVERED_VIA_RELAY, NO_CRASH, WRONG_BROADCAST_PROTOCOL,
+    read_underlying_broadcast,
+};
 
 use scenarios::format::{
     FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo,
@@ -21,22 +24,22 @@ use scenarios::protocol_spec::ProtocolSpec;
 /// Parameters of `IsisMulticast`.
 #[derive(Clone, Copy, Debug)]
 pub struct IsisMulticast {
-    over: MulticastKind,
+    broadcast: MulticastKind,
 }
 
 impl ProtocolSpec for IsisMulticast {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "IsisMulticast",
         description: "total order broadcast by agreed priorities (ISIS)",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "3*(n-1)",
+            to_others: "3*(n-1)",
             with_self: "3*n",
             steps: "3",
             kinds: &[],
         }]),
         source: "Birman, Joseph 1987",
-        layers: &["Isis", "IdentityLink beside", CHOSEN],
+        layers: &["Isis", "IdentityLink beside", BROADCAST_LAYER],
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
@@ -48,11 +51,11 @@ impl ProtocolSpec for IsisMulticast {
             description: "a message has its final priority but waits for an undecided one",
         },
         MarkInfo {
-            name: "isis_refused",
+            name: "isis_rejected",
             description: "a proposal or priority was invalid, or a message was a duplicate",
         },
-        MULTICAST_MISPLACED,
-        RELAY_SAVED_A_NODE,
+        WRONG_BROADCAST_PROTOCOL,
+        DELIVERED_VIA_RELAY,
     ];
     type Port = Multicast<Text, TotalOrder>;
     type Message = Either<PriorityProposal, AnyMulticastMessage<IsisMessage<Text>>>;
@@ -60,7 +63,7 @@ impl ProtocolSpec for IsisMulticast {
 
     fn read(args: &mut Fields<'_>) -> Self {
         IsisMulticast {
-            over: over(args, MulticastKind::BestEffort),
+            broadcast: read_underlying_broadcast(args, MulticastKind::BestEffort),
         }
     }
 
@@ -72,6 +75,7 @@ impl ProtocolSpec for IsisMulticast {
         self,
         _: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, Perfect>> {
-        Isis::<_, BestEffort>::new().over(IdentityLink::new().beside(AnyMulticast::new(self.over)))
+        Isis::<_, BestEffort>::new()
+            .over(IdentityLink::new().beside(AnyMulticast::new(self.broadcast)))
     }
 }

@@ -7,7 +7,7 @@ use sim_core::kernel::port::{Fifo, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use super::over::NO_CRASH;
+use super::underlying_broadcast::NO_CRASH;
 use scenarios::format::{
     FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo,
 };
@@ -18,12 +18,12 @@ use scenarios::protocol_spec::ProtocolSpec;
 pub struct LamportMulticast;
 
 impl ProtocolSpec for LamportMulticast {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "LamportMulticast",
         description: "total order broadcast by Lamport timestamps",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "n*(n-1)",
+            to_others: "n*(n-1)",
             with_self: "n*(n-1)",
             steps: "2",
             kinds: &[],
@@ -37,7 +37,7 @@ impl ProtocolSpec for LamportMulticast {
             description: "a message arrived out of timestamp order",
         },
         MarkInfo {
-            name: "lamport_refused",
+            name: "lamport_rejected",
             description: "a message had an invalid timestamp",
         },
     ];

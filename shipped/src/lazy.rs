@@ -9,24 +9,24 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
-use super::crash_detection::{PROCESS_DETECTED, detect_every};
-use super::over::RELAY_SAVED_A_NODE;
+use super::crash_detection::{PROCESS_DETECTED, read_detection_period};
+use super::underlying_broadcast::DELIVERED_VIA_RELAY;
 use scenarios::format::{Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, Template};
 use scenarios::protocol_spec::ProtocolSpec;
 
 /// Parameters of `LazyMulticast`.
 #[derive(Clone, Copy, Debug)]
 pub struct LazyMulticast {
-    detect_every: SimDuration,
+    detection_period: SimDuration,
 }
 
 impl ProtocolSpec for LazyMulticast {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "LazyMulticast",
         description: "reliable broadcast: relay only the messages of crashed senders",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "n-1",
+            to_others: "n-1",
             with_self: "n",
             steps: "1",
             kinds: &["Data"],
@@ -34,7 +34,7 @@ impl ProtocolSpec for LazyMulticast {
         source: "CGR 3.2",
         layers: &["Lazy", "Basic", "ExcludeOnTimeout"],
     };
-    const MARKS: &'static [MarkInfo] = &[PROCESS_DETECTED, RELAY_SAVED_A_NODE];
+    const MARKS: &'static [MarkInfo] = &[PROCESS_DETECTED, DELIVERED_VIA_RELAY];
     const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Multicast<Text, Reliable>;
     type Message = Either<DataMessage<Text>, HeartbeatMessage>;
@@ -42,7 +42,7 @@ impl ProtocolSpec for LazyMulticast {
 
     fn read(args: &mut Fields<'_>) -> Self {
         LazyMulticast {
-            detect_every: detect_every(args),
+            detection_period: read_detection_period(args),
         }
     }
 
@@ -53,7 +53,7 @@ impl ProtocolSpec for LazyMulticast {
         Offers = Self::Port,
         Needs = Link<Either<DataMessage<Text>, HeartbeatMessage>, Perfect>,
     > {
-        let detector = ExcludeOnTimeout::every(self.detect_every);
+        let detector = ExcludeOnTimeout::new(self.detection_period);
         Lazy::new().over(Basic::new().beside(detector))
     }
 }

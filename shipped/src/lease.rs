@@ -8,7 +8,7 @@ use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
     Code, Diagnostic, FaultFamily, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity,
-    ProtocolInfo, Template, flag, node, time, time_above_zero, whole,
+    ProtocolInfo, Template, flag, integer, node, positive_time, time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
@@ -20,7 +20,7 @@ pub struct LeaseManager {
 
 impl ProtocolSpec for LeaseManager {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "LeaseManager",
         description: "distributed lock with time-limited leases",
         messages: MessageComplexity::Approximate("2 per lease, 4 after queueing"),
@@ -29,11 +29,11 @@ impl ProtocolSpec for LeaseManager {
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
-            name: "lease_ran_out",
+            name: "lease_expired",
             description: "a lease expired at the manager without being released",
         },
         MarkInfo {
-            name: "grant_came_too_late",
+            name: "grant_expired",
             description: "a lease expired before its grant arrived",
         },
         MarkInfo {
@@ -41,11 +41,11 @@ impl ProtocolSpec for LeaseManager {
             description: "the manager rejected a request because its queue was full",
         },
         MarkInfo {
-            name: "manager_waits",
+            name: "manager_grace_period",
             description: "the manager restarted and waits one term before it grants a lease",
         },
         MarkInfo {
-            name: "lease_message_refused",
+            name: "lease_message_rejected",
             description: "a node received an unexpected message",
         },
     ];
@@ -57,24 +57,24 @@ impl ProtocolSpec for LeaseManager {
     fn read(args: &mut Fields<'_>) -> Self {
         let manager = args.field("manager", node().or(NodeId(0)), "Node that grants leases");
         let doc = "Lease duration, on the manager's clock";
-        let term = args.field("term", time_above_zero().or(SimDuration::from_secs(1)), doc);
+        let term = args.field("term", positive_time().or(SimDuration::from_secs(1)), doc);
         let doc =
             "Safety margin: the holder gives up the lease this much earlier, on its own clock";
         let margin = args.field("margin", time().or(SimDuration::from_millis(10)), doc);
-        if !args.describing() && margin >= term {
-            let place = args.place_of("margin");
+        if !args.is_describing() && margin >= term {
+            let span = args.span_of("margin");
             let title = "the margin leaves no time to hold the lease";
-            let problem = Diagnostic::error(Code::S105, place, title);
-            args.report(problem.label(format!("must be shorter than the term, {term}")));
+            let diagnostic = Diagnostic::error(Code::S105, span, title);
+            args.report(diagnostic.label(format!("must be shorter than the term, {term}")));
         }
-        let queue = whole(1..=1_000_000).or(64);
+        let queue = integer(1..=1_000_000).or(64);
         let max_queue_length = args.field(
             "queue",
             queue.vary(&["1", "2"]),
             "Maximum number of waiting clients",
         );
-        let doc = "Whether a lease expires at a wall-clock time, which requires synchronized clocks, instead of after a term \
-            on each monotonic clock";
+        let doc = "Whether a lease expires at a wall-clock time, which requires synchronized clocks. Otherwise each node \
+            measures the term on its monotonic clock.";
         let use_wall_clock = args.field("wall_clock", flag().or(false), doc);
         let doc = "Whether the manager accepts a release only from the current holder";
         let checks_owner = args.field("check_owner", flag().or(true), doc);
@@ -95,7 +95,7 @@ impl ProtocolSpec for LeaseManager {
         Some(FaultTolerance {
             max_faulty: nodes.saturating_sub(1),
             rule: "all but the manager",
-            among: if manager == 0 {
+            faultable_nodes: if manager == 0 {
                 (1, u32::MAX)
             } else {
                 (0, manager - 1)
@@ -103,7 +103,7 @@ impl ProtocolSpec for LeaseManager {
         })
     }
 
-    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
         let Settings {
             term,
             margin,
@@ -116,7 +116,7 @@ impl ProtocolSpec for LeaseManager {
                 Some("`wall_clock` assumes synchronized clocks")
             }
             // Fault injection makes each clock up to 10% fast or slow, so two clocks can drift apart by 20% of the
-            // term.
+            // lease term. The margin must cover that difference.
             FaultFamily::Clocks if margin.saturating_mul(5) < term => {
                 Some("the injected drift would exceed `margin`")
             }

@@ -25,7 +25,6 @@ mod lazy;
 mod lease;
 mod links;
 mod ordered;
-mod over;
 mod partitioned_log;
 mod pbft;
 mod queue;
@@ -39,6 +38,7 @@ mod saga;
 mod sequencer;
 mod swim;
 mod topics;
+mod underlying_broadcast;
 mod uniform;
 
 use std::sync::LazyLock;
@@ -48,9 +48,9 @@ use scenarios::registry::Registry;
 /// Returns the registry of built-in protocols.
 #[must_use]
 #[inline(never)] // Inlining would recompile all protocols in every calling crate.
-pub fn shipped() -> &'static Registry {
-    static SHIPPED: LazyLock<Registry> = LazyLock::new(registry);
-    &SHIPPED
+pub fn builtin_registry() -> &'static Registry {
+    static REGISTRY: LazyLock<Registry> = LazyLock::new(registry);
+    &REGISTRY
 }
 
 fn registry() -> Registry {

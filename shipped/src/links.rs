@@ -1,8 +1,8 @@
 //! Links as standalone protocols. The workload sends point-to-point messages, and the checkers verify the link's
 //! properties.
 //!
-//! As for any protocol, the scenario chooses the link implementation. For example, `links: Weaker(..)` demonstrates a
-//! violation.
+//! As with any protocol, the scenario chooses the link implementation. For example, a scenario can use
+//! `links: Weaker(..)` to show how a weaker link violates the properties.
 
 use protocols::link::IdentityLink;
 use sim_core::kernel::id::NodeId;
@@ -15,15 +15,15 @@ use scenarios::protocol_spec::ProtocolSpec;
 
 /// Declares a protocol without parameters that exposes a link directly.
 macro_rules! link {
-    ($name:ident, $guarantee:ident, $what:literal, $messages:literal, $source:literal) => {
-        #[doc = $what]
+    ($name:ident, $guarantee:ident, $description:literal, $messages:literal, $source:literal) => {
+        #[doc = $description]
         #[derive(Clone, Copy, Debug)]
         pub struct $name;
 
         impl ProtocolSpec for $name {
-            const ABOUT: ProtocolInfo = ProtocolInfo {
+            const INFO: ProtocolInfo = ProtocolInfo {
                 name: stringify!($name),
-                description: $what,
+                description: $description,
                 messages: MessageComplexity::Approximate($messages),
                 source: $source,
                 layers: &[],

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::marker::PhantomData;
 
-use protocols::multicast::property::Promises;
+use protocols::multicast::property::Guarantees;
 use protocols::multicast::{
     AnyMulticast, AnyMulticastMessage, CausalOrder, FifoOrder, Multicast, MulticastKind, Reliable,
 };
@@ -15,7 +15,10 @@ use sim_core::kernel::port::{Link, Payload, Perfect};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use super::over::{CHOSEN, COSTS, MULTICAST_MISPLACED, RELAY_SAVED_A_NODE, fault_tolerance, over};
+use super::underlying_broadcast::{
+    BROADCAST_LAYER, COSTS, DELIVERED_VIA_RELAY, WRONG_BROADCAST_PROTOCOL, fault_tolerance,
+    read_underlying_broadcast,
+};
 
 use scenarios::format::{FaultTolerance, Fields, MarkInfo, MessageComplexity, ProtocolInfo};
 use scenarios::port_spec::PortSpec;
@@ -26,18 +29,20 @@ pub trait Order: Clone + Debug + Send + Sync + 'static {
     const ABOUT: ProtocolInfo;
     const MARKS: &'static [MarkInfo];
     /// The guarantee that the layer provides.
-    type Guarantee: Promises;
+    type Guarantee: Guarantees;
     /// The payload that the layer passes to the underlying broadcast.
-    type Sent: Payload;
+    type InnerPayload: Payload;
 
-    fn layer()
-    -> impl Protocol<Offers = Multicast<Text, Self::Guarantee>, Needs = Multicast<Self::Sent, Reliable>>;
+    fn layer() -> impl Protocol<
+        Offers = Multicast<Text, Self::Guarantee>,
+        Needs = Multicast<Self::InnerPayload, Reliable>,
+    >;
 }
 
 /// Parameters of a broadcast with the delivery order `O`.
 #[derive(Clone, Debug)]
 pub struct Ordered<O> {
-    over: MulticastKind,
+    broadcast: MulticastKind,
     order: PhantomData<O>,
 }
 
@@ -45,28 +50,28 @@ impl<O: Order> ProtocolSpec for Ordered<O>
 where
     Multicast<Text, O::Guarantee>: PortSpec,
 {
-    const ABOUT: ProtocolInfo = O::ABOUT;
+    const INFO: ProtocolInfo = O::ABOUT;
     const MARKS: &'static [MarkInfo] = O::MARKS;
     type Port = Multicast<Text, O::Guarantee>;
-    type Message = AnyMulticastMessage<O::Sent>;
+    type Message = AnyMulticastMessage<O::InnerPayload>;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
         Ordered {
-            over: over(args, MulticastKind::Eager),
+            broadcast: read_underlying_broadcast(args, MulticastKind::Eager),
             order: PhantomData,
         }
     }
 
     fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        fault_tolerance(self.over, nodes)
+        fault_tolerance(self.broadcast, nodes)
     }
 
     fn layers(
         self,
         _: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, Perfect>> {
-        O::layer().over(AnyMulticast::new(self.over))
+        O::layer().over(AnyMulticast::new(self.broadcast))
     }
 }
 
@@ -80,7 +85,7 @@ impl Order for Fifo {
         description: "FIFO broadcast with sequence numbers",
         messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.12",
-        layers: &["FifoBySequence", CHOSEN],
+        layers: &["FifoBySequence", BROADCAST_LAYER],
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
@@ -88,14 +93,14 @@ impl Order for Fifo {
             description: "a message arrived out of order and was buffered",
         },
         MarkInfo {
-            name: "fifo_number_refused",
+            name: "fifo_sequence_rejected",
             description: "a message had a duplicate or invalid sequence number",
         },
-        MULTICAST_MISPLACED,
-        RELAY_SAVED_A_NODE,
+        WRONG_BROADCAST_PROTOCOL,
+        DELIVERED_VIA_RELAY,
     ];
     type Guarantee = FifoOrder;
-    type Sent = FifoMessage<Text>;
+    type InnerPayload = FifoMessage<Text>;
 
     fn layer()
     -> impl Protocol<Offers = Multicast<Text, FifoOrder>, Needs = Multicast<FifoMessage<Text>, Reliable>>
@@ -114,7 +119,7 @@ impl Order for Causal {
         description: "causal broadcast with vector clocks",
         messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.15",
-        layers: &["CausalWaiting", CHOSEN],
+        layers: &["CausalWaiting", BROADCAST_LAYER],
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
@@ -122,14 +127,14 @@ impl Order for Causal {
             description: "a message arrived before one of its causal predecessors and was buffered",
         },
         MarkInfo {
-            name: "causal_vector_refused",
+            name: "causal_vector_rejected",
             description: "a message was a duplicate or had an invalid vector clock",
         },
-        MULTICAST_MISPLACED,
-        RELAY_SAVED_A_NODE,
+        WRONG_BROADCAST_PROTOCOL,
+        DELIVERED_VIA_RELAY,
     ];
     type Guarantee = CausalOrder;
-    type Sent = VectorClockMessage<Text>;
+    type InnerPayload = VectorClockMessage<Text>;
 
     fn layer() -> impl Protocol<
         Offers = Multicast<Text, CausalOrder>,
@@ -149,18 +154,18 @@ impl Order for CausalPastOrder {
         description: "causal broadcast that piggybacks the causal past",
         messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.13",
-        layers: &["CausalPast", CHOSEN],
+        layers: &["CausalPast", BROADCAST_LAYER],
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
             name: "causal_past_filled_a_gap",
-            description: "a message was delivered from the causal past of another, before it arrived itself",
+            description: "a message was delivered from the causal past of another message, before its own copy arrived",
         },
-        MULTICAST_MISPLACED,
-        RELAY_SAVED_A_NODE,
+        WRONG_BROADCAST_PROTOCOL,
+        DELIVERED_VIA_RELAY,
     ];
     type Guarantee = CausalOrder;
-    type Sent = CausalPastMessage<Text>;
+    type InnerPayload = CausalPastMessage<Text>;
 
     fn layer() -> impl Protocol<
         Offers = Multicast<Text, CausalOrder>,

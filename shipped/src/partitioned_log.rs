@@ -20,20 +20,21 @@ use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
 use super::queue::{
-    ALL_RESTART, BROKER, MAX_COUNT, NEED_IDEMPOTENCE, accepted, batching, consumers, producer, role,
+    ALL_RESTART, BROKER, MAX_COUNT, NEED_IDEMPOTENCE, read_batching, read_consumer_count,
+    read_durability, read_producer, role,
 };
-use scenarios::body;
 use scenarios::format::{
     Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
-    Template, delay_distribution, flag, one_of, size, structure, time, time_above_zero, whole,
+    Template, delay_distribution, flag, integer, one_of, positive_time, size, structure, time,
 };
+use scenarios::parse_message_body;
 use scenarios::protocol_spec::ProtocolSpec;
 
 /// The maximum number of consumer groups.
 const GROUPS_MAX: u8 = u8::MAX - MAX_QUEUES;
 
 /// Parses the retention policy.
-fn retention(f: &mut Fields<'_>) -> Retention {
+fn read_retention(f: &mut Fields<'_>) -> Retention {
     let doc = "Retention time, on the broker's wall clock. Default: unlimited.";
     let max_age = f.optional("time", time(), doc);
     let doc =
@@ -51,11 +52,12 @@ fn retention(f: &mut Fields<'_>) -> Retention {
 }
 
 /// Returns whether `header` is a version header, the only kind that log consumers support.
-fn is_version(header: &Text) -> bool {
+fn is_version_header(header: &Text) -> bool {
     header.as_str().starts_with("version=")
 }
 
-/// Reports a replay request for a consumer group that does not exist. `groups` is 0 for a queue.
+/// Reports a replay request for a consumer group that does not exist. `groups` is the number of consumer groups, or 0
+/// if the protocol is `Queue`.
 pub(super) fn check_group(
     operation: &Fields<'_>,
     request: &Req<MessagingCluster<Messaging>>,
@@ -66,17 +68,17 @@ pub(super) fn check_group(
     };
     if *group > 0 && (groups == 1 || *group > groups) {
         let title = format!("there is no group {group}");
-        let problem = Diagnostic::error(Code::S105, operation.place_of("group"), title);
+        let diagnostic = Diagnostic::error(Code::S105, operation.span_of("group"), title);
         operation.report(match groups {
-            0 => problem.label("only a log has consumer groups"),
-            1 => problem.label("remove this: there is only one consumer group"),
-            _ => problem.label(format!("`groups` is {groups}")),
+            0 => diagnostic.label("only a log has consumer groups"),
+            1 => diagnostic.label("remove this: there is only one consumer group"),
+            _ => diagnostic.label(format!("`groups` is {groups}")),
         });
     }
 }
 
-/// Reports an invalid consumer group, and message options that only queues support. A log has no exchanges and delivers
-/// all records in append order.
+/// Reports an invalid consumer group, and message options that only queues support. These options do not apply to a
+/// log, which has no exchanges and delivers all records in append order.
 pub(super) fn check_record(
     operation: &Fields<'_>,
     request: &Req<MessagingCluster<Messaging>>,
@@ -89,43 +91,47 @@ pub(super) fn check_record(
         return;
     };
     let properties = publish.properties.as_deref().cloned().unwrap_or_default();
-    let of_queues = [
+    let queue_options = [
         ("priority", publish.priority > 0),
         ("poison", publish.poison),
         ("exchange", !properties.exchange.as_str().is_empty()),
-        ("headers", !properties.headers.iter().all(is_version)),
+        ("headers", !properties.headers.iter().all(is_version_header)),
         ("mandatory", properties.mandatory),
         ("delay", properties.delay > SimDuration::ZERO),
         ("reply_to", publish.reply_to().is_some()),
     ];
-    for (field, _) in of_queues.into_iter().filter(|(_, is_said)| *is_said) {
+    for (field, _) in queue_options.into_iter().filter(|(_, is_set)| *is_set) {
         let title = format!("a log does not support `{field}`");
-        let problem = Diagnostic::error(Code::S101, operation.place_of(field), title);
+        let diagnostic = Diagnostic::error(Code::S101, operation.span_of(field), title);
         let label = match field {
             "headers" => "only `version=2` is supported",
             _ => "supported only by `Queue`",
         };
-        operation.report(problem.label(label));
+        operation.report(diagnostic.label(label));
     }
 }
 
 /// The settings shared by replicated and unreplicated logs.
 #[derive(Clone, Debug)]
-pub(super) struct Log {
+pub(super) struct LogSettings {
     pub(super) broker: BrokerSettings,
-    pub(super) member: LogConsumerSettings,
+    pub(super) consumer: LogConsumerSettings,
     pub(super) producer: ProducerSettings,
 }
 
-impl Log {
+impl LogSettings {
     /// Parses the settings. `consumers` is the range of consumer node IDs.
-    pub(super) fn read(args: &mut Fields<'_>, has_replicas: bool, consumers: Range<u32>) -> Log {
+    pub(super) fn read(
+        args: &mut Fields<'_>,
+        has_replicas: bool,
+        consumers: Range<u32>,
+    ) -> LogSettings {
         let doc = "Number of consumer groups; consumers are assigned round-robin, and each group reads all records";
-        let count = args.field("groups", whole(1..=GROUPS_MAX).or(1), doc);
+        let count = args.field("groups", integer(1..=GROUPS_MAX).or(1), doc);
         if consumers.len() < usize::from(count) {
             let title = format!("{count} groups need at least as many consumers");
-            let problem = Diagnostic::error(Code::S105, args.place_of("groups"), title);
-            args.report(problem.label(format!("`consumers` is {}", consumers.len())));
+            let diagnostic = Diagnostic::error(Code::S105, args.span_of("groups"), title);
+            args.report(diagnostic.label(format!("`consumers` is {}", consumers.len())));
         }
         let groups = ConsumerGroups {
             count,
@@ -134,14 +140,14 @@ impl Log {
         let doc = "Number of partitions; each is assigned to one consumer per group";
         let partitions = args.field(
             "partitions",
-            whole(1..=10_000).or(4).vary(&["1", "2", "8"]),
+            integer(1..=10_000).or(4).vary(&["1", "2", "8"]),
             doc,
         );
         let partitioner =
             one_of([Partitioner::ByKey, Partitioner::RoundRobin]).or(Partitioner::ByKey);
         let doc = "Partitioner: by the hash of the key, or round-robin";
         let partitioner = args.field(
-            "spread",
+            "partitioner",
             partitioner
                 .vary(&["RoundRobin"])
                 .forfeits(&["key_order", "exact_counts"]),
@@ -156,7 +162,7 @@ impl Log {
         let durability = if has_replicas {
             Durability::OnDisk
         } else {
-            accepted(args)
+            read_durability(args)
         };
         let doc = "Time at which a consumer commits its offset: before processing, after processing, or atomically with the result";
         let commit_mode = [
@@ -171,7 +177,7 @@ impl Log {
                 .vary(&["WithResult"]),
             doc,
         );
-        let doc = "Start position of a group without a valid offset: the earliest record, the end of the log, or none, which stops its consumers";
+        let doc = "Start position of a group without a valid offset: the earliest record, the end of the log, or none (its consumers stop)";
         let offset_reset = one_of([
             OffsetReset::Earliest,
             OffsetReset::Latest,
@@ -179,20 +185,24 @@ impl Log {
         ])
         .or(OffsetReset::Earliest);
         let offset_reset = args.field("offset_reset", offset_reset, doc);
-        let doc = "Whether consumers count the records per key, on their local disks or, with `commit: WithResult`, atomically with the offset";
+        let doc = "Whether consumers count the records per key. The counts are stored on their local disks or, with `commit: \
+            WithResult`, atomically with the offset.";
         let count_by_key = args.field("counts", flag().or(false).vary(&["true"]), doc);
         let doc = "Maximum number of records per fetch";
-        let max_poll_records =
-            args.field("batch", whole(1..=MAX_COUNT).or(10).vary(&["1", "2"]), doc);
+        let max_poll_records = args.field(
+            "batch",
+            integer(1..=MAX_COUNT).or(10).vary(&["1", "2"]),
+            doc,
+        );
         let doc = "Session timeout, after which a silent consumer loses its partitions; heartbeats are sent three times per session";
-        let session_timeout = time_above_zero().or(SimDuration::from_secs(9));
+        let session_timeout = positive_time().or(SimDuration::from_secs(9));
         let session_timeout = args.field(
             "session",
             session_timeout.vary(&[r#""1s""#, r#""3s""#]),
             doc,
         );
         let doc = "Maximum time to process one fetch before the consumer leaves its group (max.poll.interval.ms). Default: unlimited.";
-        let max_poll_interval = args.optional("poll_max", time_above_zero(), doc);
+        let max_poll_interval = args.optional("poll_max", positive_time(), doc);
         let doc = "Rebalance protocol: revoke all partitions, or move only those that must move";
         let rebalance = one_of([RebalanceProtocol::Eager, RebalanceProtocol::Cooperative])
             .or(RebalanceProtocol::Eager);
@@ -203,34 +213,35 @@ impl Log {
         } else {
             let doc =
                 "Whether a record carries all data, or consumers must query the producer for it";
-            let ways = one_of([EventStyle::Fat, EventStyle::Thin]).or(EventStyle::Fat);
-            let events = args.field("events", ways.vary(&["Thin"]), doc);
+            let styles = one_of([EventStyle::Fat, EventStyle::Thin]).or(EventStyle::Fat);
+            let events = args.field("events", styles.vary(&["Thin"]), doc);
             let doc = "Size of the producer's response to such a query. Default: negligible.";
-            (events, body(args, "answer", doc))
+            (events, parse_message_body(args, "response_size", doc))
         };
         let doc = "Handling of a record with an unsupported version (`headers: [\"version=2\"]`): skip it, or stop until a \
             restart upgrades the consumer. Default: all versions are supported.";
         let unknown_version = one_of([UnknownVersionPolicy::Drop, UnknownVersionPolicy::Stop]);
-        let unknown_version = args.optional("unknown", unknown_version, doc);
+        let unknown_version = args.optional("on_unknown_version", unknown_version, doc);
         if (commit_mode, unknown_version)
             == (CommitMode::WithResult, Some(UnknownVersionPolicy::Drop))
         {
-            let title = "`unknown: Drop` cannot be combined with `commit: WithResult`";
-            let problem = Diagnostic::error(Code::S105, args.place_of("unknown"), title);
-            args.report(problem.label("use `Stop`, or change `commit`"));
+            let title = "`on_unknown_version: Drop` cannot be combined with `commit: WithResult`";
+            let diagnostic =
+                Diagnostic::error(Code::S105, args.span_of("on_unknown_version"), title);
+            args.report(diagnostic.label("use `Stop`, or change `commit`"));
         }
         let doc = "Processing time per record. Default: zero.";
         // The parser has already reported an invalid distribution, so the error is ignored below.
         let processing_time = args.optional(
-            "work",
+            "processing",
             delay_distribution().vary(&[r#"Uniform("0s", "20ms")"#]),
             doc,
         );
-        let processing_time = processing_time.and_then(|law| law.sampler().ok());
+        let processing_time = processing_time.and_then(|distribution| distribution.sampler().ok());
         let doc = "Retention policy. Default: keep all records.";
         let retention = args.optional(
             "retention",
-            structure(retention)
+            structure(read_retention)
                 .vary(&[r#"(time: "100ms", keep_unread: true)"#, "(compact: true)"])
                 .forfeits(&["every_record_replayed"]),
             doc,
@@ -238,9 +249,9 @@ impl Log {
         let doc = "Maximum size of the log; the broker rejects records that do not fit. Default: unlimited.";
         let max_bytes = args.optional("disk", size(), doc);
         let doc = "Maximum number of unconsumed records per partition; the broker rejects further records. Default: unlimited.";
-        let max_lag = args.optional("backlog", whole(1..=MAX_COUNT).vary(&["1", "3"]), doc);
-        let batching = batching(args);
-        Log {
+        let max_lag = args.optional("backlog", integer(1..=MAX_COUNT).vary(&["1", "3"]), doc);
+        let batching = read_batching(args);
+        LogSettings {
             broker: BrokerSettings {
                 partitions,
                 partitioner,
@@ -256,7 +267,7 @@ impl Log {
                 retention: retention.unwrap_or_default(),
                 limits: LogLimits { max_bytes, max_lag },
             },
-            member: LogConsumerSettings {
+            consumer: LogConsumerSettings {
                 broker: BROKER,
                 groups,
                 commit_mode,
@@ -274,7 +285,7 @@ impl Log {
             producer: ProducerSettings {
                 batching,
                 details_size,
-                ..producer(args)
+                ..read_producer(args)
             },
         }
     }
@@ -284,26 +295,27 @@ impl Log {
 #[derive(Clone, Debug)]
 pub struct PartitionedLog {
     consumers: u32,
-    log: Log,
+    log: LogSettings,
 }
 
 impl ProtocolSpec for PartitionedLog {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "PartitionedLog",
         description: "Kafka-style partitioned log with consumer groups",
         messages: MessageComplexity::Approximate("6 per record"),
         source: "Kreps, Narkhede, Rao 2011",
         layers: &["Producer, Broker or Member"],
     };
-    const WARNINGS: &'static [&'static str] = &["poll_overdue", "begins_at_end", "offset_missing"];
+    const WARNING_MARKS: &'static [&'static str] =
+        &["poll_overdue", "offset_reset_to_latest", "offset_missing"];
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
             name: "rebalanced",
             description: "a consumer group rebalanced its partitions",
         },
         MarkInfo {
-            name: "commit_refused",
+            name: "commit_rejected",
             description: "an offset commit was rejected because the partition has been reassigned",
         },
         MarkInfo {
@@ -315,16 +327,16 @@ impl ProtocolSpec for PartitionedLog {
             description: "a consumer received a record with an unsupported version",
         },
         MarkInfo {
-            name: "broker_message_refused",
+            name: "broker_message_rejected",
             description: "a node received an unexpected message",
         },
         MarkInfo {
-            name: "begins_at_end",
+            name: "offset_reset_to_latest",
             description: "a group without a committed offset skipped the existing records (`offset_reset: Latest`)",
         },
         MarkInfo {
             name: "offset_missing",
-            description: "a consumer stops, because its group has no offset (`offset_reset: None`)",
+            description: "a consumer stopped because its group has no offset (`offset_reset: None`)",
         },
     ];
     const GAUGES: &'static [Metric] = &[
@@ -336,15 +348,15 @@ impl ProtocolSpec for PartitionedLog {
     ];
     const TEMPLATE: Template = Template {
         parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
-        within: "10s",
+        deadline: "10s",
     };
     type Port = MessagingCluster<Messaging>;
     type Message = Message;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let consumers = consumers(args);
-        let log = Log::read(args, false, 1..consumers + 1);
+        let consumers = read_consumer_count(args);
+        let log = LogSettings::read(args, false, 1..consumers + 1);
         PartitionedLog { consumers, log }
     }
 
@@ -357,7 +369,7 @@ impl ProtocolSpec for PartitionedLog {
     }
 
     /// Returns whether `node` is a producer.
-    fn takes_requests(&self, node: NodeId) -> bool {
+    fn accepts_requests(&self, node: NodeId) -> bool {
         node.0 > self.consumers
     }
 
@@ -369,12 +381,12 @@ impl ProtocolSpec for PartitionedLog {
         self,
         node: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Message, FairLoss>> {
-        if self.takes_requests(node) {
+        if self.accepts_requests(node) {
             Either::Left(Producer::new(self.log.producer))
         } else if node == BROKER {
             Either::Right(Either::Left(Broker::new(self.log.broker)))
         } else {
-            Either::Right(Either::Right(LogConsumer::new(self.log.member)))
+            Either::Right(Either::Right(LogConsumer::new(self.log.consumer)))
         }
     }
 }

@@ -11,10 +11,10 @@ use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
 use super::bugs;
-use super::byzantine::{SECRET, fault_tolerance, quorums};
+use super::byzantine::{DEALER_SECRET, fault_tolerance, read_quorums};
 use scenarios::format::{
-    FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, one_of,
-    time_above_zero, whole,
+    FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, integer, one_of,
+    positive_time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
@@ -26,7 +26,7 @@ pub struct Pbft {
 }
 
 impl ProtocolSpec for Pbft {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "Pbft",
         description: "Byzantine fault-tolerant state machine replication",
         messages: MessageComplexity::Approximate("2*n*(n-1) per command"),
@@ -39,7 +39,7 @@ impl ProtocolSpec for Pbft {
             description: "a replica started a view change because a command was not executed in time",
         },
         MarkInfo {
-            name: "view_begun",
+            name: "view_entered",
             description: "a replica entered a new view",
         },
         MarkInfo {
@@ -47,15 +47,15 @@ impl ProtocolSpec for Pbft {
             description: "a checkpoint became stable, so the log before it can be discarded",
         },
         MarkInfo {
-            name: "signature_refused",
+            name: "signature_rejected",
             description: "a signature was invalid, or a certificate had too few signatures",
         },
         MarkInfo {
-            name: "demand_not_supported",
+            name: "request_not_supported",
             description: "a node received a request for compaction or a membership change, which is not supported",
         },
         MarkInfo {
-            name: "pbft_message_refused",
+            name: "pbft_message_rejected",
             description: "a node received an unexpected message",
         },
     ];
@@ -64,11 +64,11 @@ impl ProtocolSpec for Pbft {
     type Links = Authenticated;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let quorums = quorums(args);
+        let quorums = read_quorums(args);
         let doc = "Time after which a pending command is sent to all replicas; after twice this time a view change starts";
         let timeout = args.field(
             "timeout",
-            time_above_zero()
+            positive_time()
                 .or(SimDuration::from_millis(500))
                 .vary(&[r#""100ms""#, r#""250ms""#]),
             doc,
@@ -76,7 +76,7 @@ impl ProtocolSpec for Pbft {
         let doc = "Number of commands between checkpoints";
         let checkpoint_interval = args.field(
             "checkpoint_every",
-            whole(1..=1_000_u64).or(10).vary(&["1", "2", "5"]),
+            integer(1..=1_000_u64).or(10).vary(&["1", "2", "5"]),
             doc,
         );
         let scheme = one_of([SignatureScheme::Symbolic, SignatureScheme::Ed25519])
@@ -85,7 +85,7 @@ impl ProtocolSpec for Pbft {
         let scheme = args.field("signatures", scheme, doc);
         let bug = args.optional(
             "bug",
-            one_of([Bug::ForgetsPrepared]).explained(&bugs::PBFT),
+            one_of([Bug::ForgetsPrepared]).with_vocabulary(&bugs::PBFT),
             "Bug to plant in the protocol",
         );
         Pbft {
@@ -109,7 +109,7 @@ impl ProtocolSpec for Pbft {
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, Authenticated>> {
         let replica = Layer::new(
             self.settings,
-            SignatureKeys::from_dealer_secret(self.scheme, SECRET),
+            SignatureKeys::from_dealer_secret(self.scheme, DEALER_SECRET),
         );
         RequestIds::default().over(replica)
     }

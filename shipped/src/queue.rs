@@ -18,16 +18,16 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::random::Probability;
 use sim_core::kernel::time::SimDuration;
 
-use scenarios::body;
 use scenarios::format::{
     self, Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity,
-    ProtocolInfo, Template, Variation, delay_distribution, flag, one_of, probability, size,
-    structure, time, time_above_zero, whole,
+    ProtocolInfo, Template, Variation, delay_distribution, flag, integer, one_of, positive_time,
+    probability, size, structure, time,
 };
+use scenarios::parse_message_body;
 use scenarios::port_spec::PortSpec;
 use scenarios::protocol_spec::ProtocolSpec;
 
-use super::exchanges::{Queues, check_names, queues};
+use super::exchanges::{Queues, check_names, read_queues};
 use super::partitioned_log::check_group;
 
 /// Parameters of `Queue`.
@@ -44,18 +44,19 @@ pub struct Queue {
 /// The broker node of a queue or an unreplicated log.
 pub(super) const BROKER: NodeId = NodeId(0);
 
-/// The fault tolerance of a protocol that survives no permanent crash. There is only one broker, and only the producer
-/// has a message until the broker accepts it.
+/// The fault tolerance of a protocol that tolerates no permanent crash. The broker must restart because it is the only
+/// one. A producer must restart because it holds the only copy of a message until the broker accepts that message.
 pub(super) const ALL_RESTART: FaultTolerance = FaultTolerance {
     max_faulty: 0,
     rule: "every crashed node must restart",
-    among: FaultTolerance::ANY_NODE,
+    faultable_nodes: FaultTolerance::ANY_NODE,
 };
 
 /// The properties that require every message to be processed.
-const CONSUMED: &[&str] = &["no_lost_message", "no_lost_event", "every_reply_received"];
+const NEED_PROCESSING: &[&str] = &["no_lost_message", "no_lost_event", "every_reply_received"];
 
-/// The properties that need an idempotent broker. Without one, retries can also enqueue copies faster than they are consumed.
+/// The properties that need an idempotent broker. A broker that is not idempotent enqueues a copy for every retry. This
+/// causes duplicates, and the copies can arrive faster than consumers process them.
 pub(super) const NEED_IDEMPOTENCE: &[&str] = &[
     "no_duplicate_effect",
     "key_order",
@@ -77,9 +78,9 @@ enum ConfirmLevel {
 }
 
 /// Parses the number of consumers.
-pub(super) fn consumers(args: &mut Fields<'_>) -> u32 {
+pub(super) fn read_consumer_count(args: &mut Fields<'_>) -> u32 {
     let doc = "Number of consumers, starting at node 1. Node 0 is the broker, and the remaining nodes are producers.";
-    let consumers = args.field("consumers", whole(1..=MAX_COUNT).or(1), doc);
+    let consumers = args.field("consumers", integer(1..=MAX_COUNT).or(1), doc);
     match args.has_nodes_excluding("the broker", "consumers", consumers.into()) {
         true => consumers,
         false => 1,
@@ -95,15 +96,15 @@ pub(super) const fn role(node: NodeId, consumers: u32) -> &'static str {
     }
 }
 
-/// Parses `accepted`, the durability of a confirmed message.
-pub(super) fn accepted(args: &mut Fields<'_>) -> Durability {
+/// Parses `durability`, the durability of a confirmed message.
+pub(super) fn read_durability(args: &mut Fields<'_>) -> Durability {
     let accepted = one_of([Durability::OnDisk, Durability::InMemory]).or(Durability::OnDisk);
     let doc = "Durability of a message when the broker confirms it";
-    args.field("accepted", accepted, doc)
+    args.field("durability", accepted, doc)
 }
 
 /// Parses the producers' batching settings.
-pub(super) fn batching(args: &mut Fields<'_>) -> Option<BatchConfig> {
+pub(super) fn read_batching(args: &mut Fields<'_>) -> Option<BatchConfig> {
     let doc = "Producer-side batching. Default: none.";
     args.optional(
         "batching",
@@ -114,9 +115,9 @@ pub(super) fn batching(args: &mut Fields<'_>) -> Option<BatchConfig> {
 }
 
 /// Parses the producer settings.
-pub(super) fn producer(args: &mut Fields<'_>) -> ProducerSettings {
+pub(super) fn read_producer(args: &mut Fields<'_>) -> ProducerSettings {
     let doc = "Method for publishing the event of a state change: transactional outbox, or a dual write in either order";
-    producer_with_methods(
+    producer_with_strategies(
         args,
         doc,
         [
@@ -127,17 +128,17 @@ pub(super) fn producer(args: &mut Fields<'_>) -> ProducerSettings {
     )
 }
 
-/// Parses the producer settings. `options` lists the allowed values of the `announce` field, and `announce_doc` is its
+/// Parses the producer settings. `options` lists the allowed values of the `publishing` field, and `announce_doc` is its
 /// help text.
-fn producer_with_methods<const N: usize>(
+fn producer_with_strategies<const N: usize>(
     args: &mut Fields<'_>,
-    announce: &'static str,
+    announce_doc: &'static str,
     options: [PublishStrategy; N],
 ) -> ProducerSettings {
     let doc = "Time after which a producer retransmits an unconfirmed message";
     let retry_interval = args.field(
         "retry",
-        time_above_zero()
+        positive_time()
             .or(SimDuration::from_secs(1))
             .vary(&[r#""200ms""#, r#""500ms""#]),
         doc,
@@ -145,7 +146,7 @@ fn producer_with_methods<const N: usize>(
     let doc = "Maximum number of unconfirmed messages per producer. Default: unlimited.";
     let max_in_flight = args.optional(
         "in_flight",
-        whole(1..=MAX_COUNT).vary(&["1", "2", "4"]),
+        integer(1..=MAX_COUNT).vary(&["1", "2", "4"]),
         doc,
     );
     ProducerSettings {
@@ -156,9 +157,9 @@ fn producer_with_methods<const N: usize>(
         max_in_flight,
         batching: None,
         strategy: args.field(
-            "announce",
+            "publishing",
             one_of(options).or(PublishStrategy::Outbox),
-            announce,
+            announce_doc,
         ),
         database: None,
         persist_requests: true,
@@ -170,23 +171,24 @@ impl ProtocolSpec for Queue {
     // After a visibility timeout, a consumer may still hold a message that the broker no longer counts.
     const FAULT_FREE_ONLY: &'static [&'static str] = &["bounded_buffer"];
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "Queue",
         description: "message queue with competing consumers (RabbitMQ, SQS)",
         messages: MessageComplexity::Approximate("4 per message"),
         source: "AMQP 0-9-1; Amazon SQS",
         layers: &["Producer, Broker or Consumer"],
     };
-    const NOT_PROMISED: &'static [&'static str] =
+    const NOT_GUARANTEED: &'static [&'static str] =
         &["partition_order", "every_record_replayed", "exact_counts"];
-    const WARNINGS: &'static [&'static str] = &["visible_again", "heartbeat_missed", "taken_over"];
+    const WARNING_MARKS: &'static [&'static str] =
+        &["visibility_timeout", "heartbeat_missed", "failover"];
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
             name: "redelivered",
             description: "the broker redelivered a message after a failed attempt",
         },
         MarkInfo {
-            name: "visible_again",
+            name: "visibility_timeout",
             description: "the visibility timeout (`visibility`) expired before the consumer acknowledged a message",
         },
         MarkInfo {
@@ -202,7 +204,7 @@ impl ProtocolSpec for Queue {
             description: "a consumer received a message with an unsupported version",
         },
         MarkInfo {
-            name: "known_from_inbox",
+            name: "inbox_duplicate",
             description: "a consumer found a message in its inbox and skipped the duplicate",
         },
         MarkInfo {
@@ -210,7 +212,7 @@ impl ProtocolSpec for Queue {
             description: "a consumer missed its heartbeats, so the broker requeued its messages",
         },
         MarkInfo {
-            name: "taken_over",
+            name: "failover",
             description: "the mirror took over from the primary broker",
         },
         MarkInfo {
@@ -234,7 +236,7 @@ impl ProtocolSpec for Queue {
             description: "a message matched no queue and was dropped, or rejected if it was mandatory",
         },
         MarkInfo {
-            name: "broker_message_refused",
+            name: "broker_message_rejected",
             description: "a node received an unexpected message",
         },
     ];
@@ -253,19 +255,19 @@ impl ProtocolSpec for Queue {
         ),
         Metric::gauge(
             "in_doubt",
-            "prepared transactions whose outcome the database or the broker does not know",
+            "prepared transactions whose outcome is unknown to the database or the broker",
         ),
     ];
     const TEMPLATE: Template = Template {
         parameters: "order: ByKey, in_flight: 1, visibility: \"1s\", inbox: true",
-        within: "10s",
+        deadline: "10s",
     };
     type Port = MessagingCluster<Messaging>;
     type Message = Message;
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let queues = queues(args);
+        let queues = read_queues(args);
         let options = [
             ConfirmLevel::OnDisk,
             ConfirmLevel::InMemory,
@@ -273,11 +275,11 @@ impl ProtocolSpec for Queue {
         ];
         let doc = "Durability of a message when the broker confirms it. With `AtReplica`, the node after the consumers \
             mirrors the broker and takes over if it fails.";
-        let accepted = args.field("accepted", one_of(options).or(ConfirmLevel::OnDisk), doc);
-        let doc = "Group commit interval of the broker. Default: write each message individually, or never with `accepted: InMemory`.";
+        let accepted = args.field("durability", one_of(options).or(ConfirmLevel::OnDisk), doc);
+        let doc = "Group commit interval of the broker. Default: write each message individually, or never with `durability: InMemory`.";
         let flush_interval = args.optional(
             "flush",
-            time_above_zero().vary(&[r#""1ms""#, r#""20ms""#]),
+            positive_time().vary(&[r#""1ms""#, r#""20ms""#]),
             doc,
         );
         let doc = "Whether the broker relays messages to available consumers without storing them";
@@ -288,9 +290,9 @@ impl ProtocolSpec for Queue {
             ConfirmMode::UntilDelivered,
             ConfirmMode::UntilProcessed,
         ];
-        let doc = "Point until which a producer retransmits a message: not at all, or until it is accepted, delivered or processed";
+        let doc = "How long a producer retransmits a message: not at all, or until the message is accepted, delivered or processed";
         let confirm_mode = args.field(
-            "waits",
+            "wait",
             one_of(confirm_mode)
                 .or(ConfirmMode::UntilAccepted)
                 .vary(&["UntilDelivered", "UntilProcessed"]),
@@ -301,11 +303,11 @@ impl ProtocolSpec for Queue {
         let doc = "Time at which a consumer acknowledges a message";
         let ack_mode = args.field(
             "acknowledge",
-            ack_mode.vary(&["OnReceipt"]).forfeits(CONSUMED),
+            ack_mode.vary(&["OnReceipt"]).forfeits(NEED_PROCESSING),
             doc,
         );
         let doc = "Visibility timeout, after which an unacknowledged message is redelivered";
-        let visibility_timeout = time_above_zero().or(SimDuration::from_secs(30));
+        let visibility_timeout = positive_time().or(SimDuration::from_secs(30));
         let visibility_timeout = args.field(
             "visibility",
             visibility_timeout.vary(&[r#""1s""#, r#""5s""#]),
@@ -314,14 +316,16 @@ impl ProtocolSpec for Queue {
         let doc = "Heartbeat interval; the broker requeues the messages of a consumer that misses two heartbeats. Default: no heartbeats.";
         let heartbeat_interval = args.optional(
             "heartbeat",
-            time_above_zero().vary(&[r#""200ms""#, r#""1s""#]),
+            positive_time().vary(&[r#""200ms""#, r#""1s""#]),
             doc,
         );
         let doc =
             "Number of failed deliveries before a message is dead-lettered. Default: unlimited.";
         let max_attempts = args.optional(
             "attempts",
-            whole(1..=MAX_COUNT).vary(&["1", "3"]).forfeits(CONSUMED),
+            integer(1..=MAX_COUNT)
+                .vary(&["1", "3"])
+                .forfeits(NEED_PROCESSING),
             doc,
         );
         let doc = "Whether the broker deduplicates retransmitted messages";
@@ -335,11 +339,11 @@ impl ProtocolSpec for Queue {
         let doc = "Maximum number of unacknowledged messages per consumer. Default: unlimited.";
         let prefetch = args.optional(
             "prefetch",
-            whole(1..=MAX_COUNT).vary(&["1", "2", "10"]),
+            integer(1..=MAX_COUNT).vary(&["1", "2", "10"]),
             doc,
         );
         let doc = "Maximum number of messages per queue. Default: unlimited.";
-        let messages = args.optional("limit", whole(1..=MAX_COUNT).vary(&["1", "3"]), doc);
+        let messages = args.optional("limit", integer(1..=MAX_COUNT).vary(&["1", "3"]), doc);
         let doc = "Maximum total size of the messages in a queue. Default: unlimited.";
         let bytes = args.optional("limit_bytes", size(), doc);
         let doc = "Behavior of a full queue: reject the new message, or drop the oldest ones";
@@ -356,11 +360,11 @@ impl ProtocolSpec for Queue {
         let doc = "Processing time per message. Default: zero.";
         // The parser has already reported an invalid distribution, so the error is ignored below.
         let processing_time = args.optional(
-            "work",
+            "processing",
             delay_distribution().vary(&[r#"Uniform("0s", "20ms")"#]),
             doc,
         );
-        let processing_time = processing_time.and_then(|law| law.sampler().ok());
+        let processing_time = processing_time.and_then(|distribution| distribution.sampler().ok());
         let doc = "Probability that an attempt to process a message fails";
         let failure_probability = args.field(
             "failure",
@@ -376,16 +380,16 @@ impl ProtocolSpec for Queue {
             UnknownVersionPolicy::Fail,
             UnknownVersionPolicy::Stop,
         ]);
-        let unknown_version = args.optional("unknown", unknown_version, doc);
+        let unknown_version = args.optional("on_unknown_version", unknown_version, doc);
         let doc = "Whether a message carries all data, or consumers must query the producer for it";
         let events = one_of([EventStyle::Fat, EventStyle::Thin]).or(EventStyle::Fat);
         let events = args.field("events", events.vary(&["Thin"]), doc);
         let doc = "Size of the producer's response to such a query. Default: negligible.";
-        let details_size = body(args, "answer", doc);
+        let details_size = parse_message_body(args, "response_size", doc);
         let doc = "Polling interval of consumers while the queue is empty. Default: the broker pushes messages.";
-        let polls = args.optional(
+        let poll_interval = args.optional(
             "poll",
-            time_above_zero()
+            positive_time()
                 .vary(&[r#""50ms""#, r#""200ms""#])
                 .forfeits(&["quiescent"]),
             doc,
@@ -396,7 +400,7 @@ impl ProtocolSpec for Queue {
             time().or(SimDuration::ZERO).vary(&[r#""100ms""#]),
             doc,
         );
-        let batching = batching(args);
+        let batching = read_batching(args);
         let options = [
             PublishStrategy::Outbox,
             PublishStrategy::StateFirst,
@@ -405,9 +409,9 @@ impl ProtocolSpec for Queue {
         ];
         let doc = "Method for publishing the event of a state change: transactional outbox, a dual write in either order, or \
             two-phase commit with a database, which is the node after the consumers";
-        let producer = producer_with_methods(args, doc, options);
+        let producer = producer_with_strategies(args, doc, options);
         let doc = "Whether producers persist their pending requests, so that they can match replies after a restart";
-        let persist_requests = args.field("remembers", flag().or(true), doc);
+        let persist_requests = args.field("persist_requests", flag().or(true), doc);
         let requesters = queues.queues.iter().filter_map(|queue| queue.requester);
         let requesters: Vec<NodeId> = requesters.collect();
         for (conflicts, field) in [
@@ -416,32 +420,48 @@ impl ProtocolSpec for Queue {
         ] {
             if conflicts && !requesters.is_empty() {
                 let title = "replies require acknowledgment after processing";
-                let problem = Diagnostic::error(Code::S103, args.place_of(field), title);
-                args.report(problem.label("remove this, or the queue's `requester`"));
+                let diagnostic = Diagnostic::error(Code::S103, args.span_of(field), title);
+                args.report(diagnostic.label("remove this, or the queue's `requester`"));
             }
         }
         let is_mirrored = accepted == ConfirmLevel::AtReplica;
-        let transacts = producer.strategy == PublishStrategy::TwoPhaseCommit;
-        let is_answered_later = matches!(
+        let uses_two_phase_commit = producer.strategy == PublishStrategy::TwoPhaseCommit;
+        let confirms_late = matches!(
             confirm_mode,
             ConfirmMode::UntilDelivered | ConfirmMode::UntilProcessed
         );
         for (conflicts, field, other) in [
-            (polls.is_some() && transient, "poll", "transient"),
-            (polls.is_some() && prefetch.is_some(), "poll", "prefetch"),
+            (poll_interval.is_some() && transient, "poll", "transient"),
             (
-                polls.is_none() && poll_wait > SimDuration::ZERO,
+                poll_interval.is_some() && prefetch.is_some(),
+                "poll",
+                "prefetch",
+            ),
+            (
+                poll_interval.is_none() && poll_wait > SimDuration::ZERO,
                 "poll_wait",
                 "poll",
             ),
             (batching.is_some() && transient, "batching", "transient"),
-            (batching.is_some() && is_answered_later, "batching", "waits"),
-            (transacts && batching.is_some(), "announce", "batching"),
-            (transacts && transient, "announce", "transient"),
-            (transacts && is_answered_later, "announce", "waits"),
-            (transacts && is_mirrored, "announce", "accepted"),
+            (batching.is_some() && confirms_late, "batching", "wait"),
+            (
+                uses_two_phase_commit && batching.is_some(),
+                "publishing",
+                "batching",
+            ),
+            (
+                uses_two_phase_commit && transient,
+                "publishing",
+                "transient",
+            ),
+            (uses_two_phase_commit && confirms_late, "publishing", "wait"),
+            (
+                uses_two_phase_commit && is_mirrored,
+                "publishing",
+                "durability",
+            ),
         ] {
-            if conflicts && !args.describing() {
+            if conflicts && !args.is_describing() {
                 let (title, label) = match (field, other) {
                     ("poll_wait", _) => (
                         "`poll_wait` has no effect without polling",
@@ -451,42 +471,45 @@ impl ProtocolSpec for Queue {
                         "a polling consumer holds one message at a time",
                         "remove this or `prefetch`",
                     ),
-                    ("announce", _) => (
+                    ("publishing", _) => (
                         "two-phase commit requires single messages that one broker stores until they are processed",
-                        "remove the conflicting setting, or change `announce`",
+                        "remove the conflicting setting, or change `publishing`",
                     ),
                     ("poll", _) => (
                         "a transient broker cannot be polled",
                         "remove this or `transient`",
                     ),
-                    (_, "waits") => (
+                    (_, "wait") => (
                         "the broker confirms a batch as soon as it accepts it",
-                        "remove this or `waits`",
+                        "remove this or `wait`",
                     ),
                     _ => (
                         "a transient broker does not accept batches",
                         "remove this or `transient`",
                     ),
                 };
-                let problem = Diagnostic::error(Code::S106, args.place_of(field), title);
-                args.report(problem.label(label));
+                let diagnostic = Diagnostic::error(Code::S106, args.span_of(field), title);
+                args.report(diagnostic.label(label));
             }
         }
         let next = NodeId(queues.consumers + 1);
-        let (mirror, database) = (is_mirrored.then_some(next), transacts.then_some(next));
+        let (mirror, database) = (
+            is_mirrored.then_some(next),
+            uses_two_phase_commit.then_some(next),
+        );
         let auxiliary_node = mirror.or(database);
         if auxiliary_node.is_some() {
             let nodes = u64::from(next.0);
             let (field, role) = match is_mirrored {
-                true => ("accepted", "the broker's mirror"),
-                false => ("announce", "the database"),
+                true => ("durability", "the broker's mirror"),
+                false => ("publishing", "the database"),
             };
             args.has_nodes_excluding("the broker", field, nodes);
             if requesters.contains(&next) {
                 let title = format!("node {nodes} is {role} and cannot send requests");
-                let problem = Diagnostic::error(Code::S105, args.place_of("queues"), title);
+                let diagnostic = Diagnostic::error(Code::S105, args.span_of("queues"), title);
                 args.report(
-                    problem.label(format!("each `requester` must be greater than {nodes}")),
+                    diagnostic.label(format!("each `requester` must be greater than {nodes}")),
                 );
             }
         }
@@ -512,7 +535,7 @@ impl ProtocolSpec for Queue {
                 idempotent,
                 max_message_size,
                 prefetch,
-                poll_wait: polls.map(|_| poll_wait),
+                poll_wait: poll_interval.map(|_| poll_wait),
                 limit: QueueLimit { messages, bytes },
                 overflow,
                 order,
@@ -528,7 +551,7 @@ impl ProtocolSpec for Queue {
                 inbox,
                 unknown_version,
                 events,
-                polling: polls.map(|interval| PollSettings {
+                polling: poll_interval.map(|interval| PollSettings {
                     interval,
                     retry_interval: poll_wait.saturating_add(producer.retry_interval),
                 }),
@@ -563,7 +586,7 @@ impl ProtocolSpec for Queue {
             return Some(FaultTolerance {
                 max_faulty: 1,
                 rule: "the broker's mirror survives",
-                among: (0, 0),
+                faultable_nodes: (0, 0),
             });
         }
         if !is_one_queue || self.broker.heartbeat_interval.is_none() {
@@ -572,12 +595,12 @@ impl ProtocolSpec for Queue {
         Some(FaultTolerance {
             max_faulty: consumers - 1,
             rule: "one consumer survives",
-            among: (1, consumers),
+            faultable_nodes: (1, consumers),
         })
     }
 
     /// Returns whether `node` is a producer.
-    fn takes_requests(&self, node: NodeId) -> bool {
+    fn accepts_requests(&self, node: NodeId) -> bool {
         node.0 > self.queues.consumers && Some(node) != self.auxiliary_node
     }
 
@@ -604,12 +627,12 @@ impl ProtocolSpec for Queue {
         self,
         node: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Message, FairLoss>> {
-        if self.takes_requests(node) || Some(node) == self.producer.database {
+        if self.accepts_requests(node) || Some(node) == self.producer.database {
             Either::Left(Producer::new(self.producer))
         } else if node == BROKER || Some(node) == self.auxiliary_node {
             Either::Right(Either::Left(Broker::new(self.broker)))
         } else {
-            let fields = self.queues.fields_of(node);
+            let fields = self.queues.field_policy(node);
             Either::Right(Either::Right(Consumer::new(ConsumerSettings {
                 fields,
                 ..self.consumer

@@ -11,12 +11,12 @@ use sim_core::kernel::port::{FairLoss, Link, Req};
 use sim_core::kernel::property::Metric;
 use sim_core::kernel::protocol::Protocol;
 
-use super::over::majority;
-use super::partitioned_log::{Log, PartitionedLog, check_record};
+use super::partitioned_log::{LogSettings, PartitionedLog, check_record};
 use super::queue::MAX_COUNT;
 use super::raft::{MARKS as OF_RAFT, settings};
+use super::underlying_broadcast::majority;
 use scenarios::format::{
-    FaultTolerance, Fields, MarkInfo, MessageComplexity, ProtocolInfo, Template, structure, whole,
+    FaultTolerance, Fields, MarkInfo, MessageComplexity, ProtocolInfo, Template, integer, structure,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
@@ -25,20 +25,21 @@ use scenarios::protocol_spec::ProtocolSpec;
 pub struct QuorumLog {
     brokers: u32,
     consumers: u32,
-    log: Log,
+    log: LogSettings,
     raft: Settings,
 }
 
 impl ProtocolSpec for QuorumLog {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "QuorumLog",
         description: "partitioned log replicated with Raft (Redpanda)",
         messages: MessageComplexity::Approximate("6 per record, plus 2*(brokers-1) per write"),
         source: "Ongaro 2014; Redpanda",
         layers: &["Client or Broker", "Raft beside", "IdentityLink"],
     };
-    const WARNINGS: &'static [&'static str] = &["poll_overdue", "begins_at_end", "offset_missing"];
+    const WARNING_MARKS: &'static [&'static str] =
+        &["poll_overdue", "offset_reset_to_latest", "offset_missing"];
     const MARKS: &'static [MarkInfo] = &[
         OF_RAFT[0],
         OF_RAFT[1],
@@ -55,7 +56,7 @@ impl ProtocolSpec for QuorumLog {
         PartitionedLog::MARKS[5],
         PartitionedLog::MARKS[6],
         MarkInfo {
-            name: "link_message_not_mine",
+            name: "link_wrong_role",
             description: "a client received a message meant for a broker",
         },
     ];
@@ -70,14 +71,16 @@ impl ProtocolSpec for QuorumLog {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let doc = "Number of brokers, starting at node 0";
-        let mut brokers = args.field("brokers", whole(1..=MAX_COUNT).or(3), doc);
+        let mut brokers = args.field("brokers", integer(1..=MAX_COUNT).or(3), doc);
         let doc = "Number of consumers, after the brokers; the remaining nodes are producers";
-        let mut consumers = args.field("consumers", whole(1..=MAX_COUNT).or(1), doc);
-        let serve = u64::from(brokers) + u64::from(consumers);
-        if !args.has_nodes("brokers", brokers.into()) || !args.has_nodes("consumers", serve) {
+        let mut consumers = args.field("consumers", integer(1..=MAX_COUNT).or(1), doc);
+        let brokers_and_consumers = u64::from(brokers) + u64::from(consumers);
+        if !args.has_nodes("brokers", brokers.into())
+            || !args.has_nodes("consumers", brokers_and_consumers)
+        {
             (brokers, consumers) = (1, 1);
         }
-        let log = Log::read(args, true, brokers..brokers + consumers);
+        let log = LogSettings::read(args, true, brokers..brokers + consumers);
         let doc = "Raft settings of the brokers";
         let raft = args.field("raft", structure(settings), doc);
         QuorumLog {
@@ -97,13 +100,13 @@ impl ProtocolSpec for QuorumLog {
 
     fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(FaultTolerance {
-            among: (0, self.brokers - 1),
+            faultable_nodes: (0, self.brokers - 1),
             ..majority(self.brokers)
         })
     }
 
     /// Returns whether `node` is a producer.
-    fn takes_requests(&self, node: NodeId) -> bool {
+    fn accepts_requests(&self, node: NodeId) -> bool {
         node.0 >= self.brokers + self.consumers
     }
 
@@ -119,16 +122,14 @@ impl ProtocolSpec for QuorumLog {
         self,
         node: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Self::Message, FairLoss>> {
-        if self.takes_requests(node) {
+        if self.accepts_requests(node) {
             let producer = Producer::new(self.log.producer);
             Either::Left(LeaderRouter::new(producer, self.brokers).over(SharedLink::new()))
         } else if node.0 < self.brokers {
-            let agreed = Raft::new(self.raft).beside(IdentityLink::new());
-            Either::Right(Either::Left(
-                QuorumBroker::new(self.log.broker).over(agreed),
-            ))
+            let raft = Raft::new(self.raft).beside(IdentityLink::new());
+            Either::Right(Either::Left(QuorumBroker::new(self.log.broker).over(raft)))
         } else {
-            let member = LogConsumer::new(self.log.member);
+            let member = LogConsumer::new(self.log.consumer);
             let client = LeaderRouter::new(member, self.brokers).over(SharedLink::new());
             Either::Right(Either::Right(client))
         }

@@ -10,10 +10,10 @@ use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
 use super::bugs;
-use super::over::majority;
+use super::underlying_broadcast::majority;
 use scenarios::format::{
     Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
-    Template, Variation, flag, one_of, time_above_zero, whole,
+    Template, Variation, flag, integer, one_of, positive_time,
 };
 use scenarios::port_spec::PortSpec;
 use scenarios::protocol_spec::ProtocolSpec;
@@ -26,14 +26,14 @@ pub struct Raft {
 
 impl ProtocolSpec for Raft {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "Raft",
         description: "leader-based consensus on a replicated log",
         messages: MessageComplexity::Approximate("2*(n-1) per command, plus heartbeats"),
         source: "Ongaro, Ousterhout 2014",
         layers: &["Raft"],
     };
-    const WARNINGS: &'static [&'static str] = &["change_postponed", "membership_changed"];
+    const WARNING_MARKS: &'static [&'static str] = &["change_postponed", "membership_changed"];
     const MARKS: &'static [MarkInfo] = &MARKS;
     const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = ReplicatedLog<Text>;
@@ -42,7 +42,7 @@ impl ProtocolSpec for Raft {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let doc = "Number of initial members, starting at node 0. Default: all nodes.";
-        let members = args.optional("members", whole(1..=u32::MAX), doc);
+        let members = args.optional("members", integer(1..=u32::MAX), doc);
         let members = members.filter(|members| args.has_nodes("members", u64::from(*members)));
         Raft {
             settings: Settings {
@@ -56,7 +56,9 @@ impl ProtocolSpec for Raft {
         Some(majority(self.settings.members.unwrap_or(nodes)))
     }
 
-    /// Only a member is guaranteed to reach the leader, and a membership change can leave no live majority.
+    /// Returns the operations that `--vary-settings` may add. Membership changes forfeit `no_lost_command`, because
+    /// they can leave the cluster without a live majority. Commands forfeit it too if some nodes may not be members,
+    /// because only members are guaranteed to reach the leader.
     fn sample_operations(&self, workload: &[LogRequest<Text>]) -> &'static [Variation] {
         const COMMANDS: Variation = <ReplicatedLog<Text> as PortSpec>::SAMPLE_OPERATIONS[0];
         const CHANGES: Variation =
@@ -107,7 +109,7 @@ pub const MARKS: [MarkInfo; 8] = [
         description: "the leader postponed a membership change",
     },
     MarkInfo {
-        name: "raft_message_refused",
+        name: "raft_message_rejected",
         description: "a node received an unexpected message",
     },
     MarkInfo {
@@ -118,21 +120,21 @@ pub const MARKS: [MarkInfo; 8] = [
 
 /// Parses all Raft settings except the initial membership.
 pub fn settings(f: &mut Fields<'_>) -> Settings {
-    let ms = |ms| time_above_zero().or(SimDuration::from_millis(ms));
+    let ms = |ms| positive_time().or(SimDuration::from_millis(ms));
     let doc = "Minimum election timeout";
     let election_timeout_min = f.field("timeout", ms(150).vary(&[r#""200ms""#, r#""300ms""#]), doc);
     let doc = "Maximum election timeout; each timeout is sampled from this range. Default: twice `timeout`.";
-    let election_timeout_max = f.optional("timeout_max", time_above_zero(), doc);
+    let election_timeout_max = f.optional("timeout_max", positive_time(), doc);
     let election_timeout_max =
         election_timeout_max.unwrap_or(election_timeout_min.saturating_mul(2));
-    if !f.describing() && election_timeout_max < election_timeout_min {
-        let place = f.place_of("timeout_max");
-        let problem = Diagnostic::error(
+    if !f.is_describing() && election_timeout_max < election_timeout_min {
+        let span = f.span_of("timeout_max");
+        let diagnostic = Diagnostic::error(
             Code::S105,
-            place,
+            span,
             "the maximum election timeout is less than the minimum",
         );
-        f.report(problem.label(format!("less than {election_timeout_min}")));
+        f.report(diagnostic.label(format!("less than {election_timeout_min}")));
     }
     let doc = "Heartbeat interval of the leader";
     let heartbeat_interval = f.field("heartbeat", ms(50).vary(&[r#""20ms""#, r#""40ms""#]), doc);
@@ -140,13 +142,13 @@ pub fn settings(f: &mut Fields<'_>) -> Settings {
     let pre_vote = f.field("pre_vote", flag().or(true).vary(&["false"]), doc);
     let doc = "Whether a leader steps down without a quorum, and followers of an active leader reject votes (CheckQuorum)";
     let check_quorum = f.field("check_quorum", flag().or(true).vary(&["false"]), doc);
-    let many = |many| whole(1..=1_000_000).or(many);
+    let count = |count| integer(1..=1_000_000).or(count);
     let doc = "Maximum number of entries per AppendEntries message";
-    let max_batch_size = f.field("batch", many(64).vary(&["1", "2"]), doc);
+    let max_batch_size = f.field("batch", count(64).vary(&["1", "2"]), doc);
     let doc = "Maximum number of unacknowledged entries per follower (pipelining)";
-    let window = f.field("window", many(1024).vary(&["1", "2", "8"]), doc);
+    let window = f.field("window", count(1024).vary(&["1", "2", "8"]), doc);
     let doc = "Maximum size of a snapshot chunk, in bytes";
-    let chunk_size = f.field("piece", many(16_384).vary(&["16", "64"]), doc);
+    let chunk_size = f.field("chunk_size", count(16_384).vary(&["16", "64"]), doc);
     let doc = "Bug to plant in the protocol; each has occurred in a real implementation";
     Settings {
         members: None,
@@ -160,6 +162,6 @@ pub fn settings(f: &mut Fields<'_>) -> Settings {
         chunk_size,
         read_mode: ReadMode::ReadIndex,
         lease_margin: SimDuration::ZERO,
-        bug: f.optional("bug", one_of(Bug::ALL).explained(&bugs::RAFT), doc),
+        bug: f.optional("bug", one_of(Bug::ALL).with_vocabulary(&bugs::RAFT), doc),
     }
 }

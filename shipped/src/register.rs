@@ -9,10 +9,10 @@ use sim_core::kernel::port::{FairLoss, Link, Perfect, Req};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 
-use super::over::majority;
+use super::underlying_broadcast::majority;
 use scenarios::format::{
     FaultFamily, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
-    Variation, flag, one_of, whole,
+    Variation, flag, integer, one_of,
 };
 use scenarios::port_spec::PortSpec;
 use scenarios::protocol_spec::ProtocolSpec;
@@ -20,11 +20,11 @@ use scenarios::protocol_spec::ProtocolSpec;
 /// Parameters of `LastWriterWins`.
 #[derive(Clone, Copy, Debug)]
 pub struct LastWriterWins {
-    stamps: TimestampKind,
+    timestamps: TimestampKind,
 }
 
 impl ProtocolSpec for LastWriterWins {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "LastWriterWins",
         description: "eventually consistent last-writer-wins (LWW) register",
         messages: MessageComplexity::Approximate("n-1 per write"),
@@ -33,7 +33,7 @@ impl ProtocolSpec for LastWriterWins {
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
-            name: "write_took_no_effect",
+            name: "stale_write_ignored",
             description: "a local write was older than the stored value and had no effect",
         },
         MarkInfo {
@@ -45,7 +45,7 @@ impl ProtocolSpec for LastWriterWins {
             description: "a node kept the values of concurrent writes as siblings",
         },
         MarkInfo {
-            name: "stamp_refused",
+            name: "timestamp_rejected",
             description: "an update had an invalid timestamp",
         },
     ];
@@ -55,17 +55,17 @@ impl ProtocolSpec for LastWriterWins {
     type Links = FairLoss;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        use TimestampKind::{Hybrid, Versions, Wall};
-        let stamps = one_of([Wall, Hybrid, Versions]).or(Wall);
+        use TimestampKind::{Hybrid, VersionVector, Wall};
+        let timestamps = one_of([Wall, Hybrid, VersionVector]).or(Wall);
         let doc =
             "Timestamps that order writes: wall clocks, hybrid logical clocks, or version vectors";
         LastWriterWins {
-            stamps: args.field("stamps", stamps.vary(&["Hybrid"]), doc),
+            timestamps: args.field("timestamps", timestamps.vary(&["Hybrid"]), doc),
         }
     }
 
-    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Clocks && self.stamps == TimestampKind::Wall)
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
+        (family == FaultFamily::Clocks && self.timestamps == TimestampKind::Wall)
             .then_some("wall-clock timestamps assume synchronized clocks")
     }
 
@@ -73,7 +73,7 @@ impl ProtocolSpec for LastWriterWins {
         self,
         _: NodeId,
     ) -> impl Protocol<Offers = Self::Port, Needs = Link<Update<Text>, FairLoss>> {
-        Layer::new(self.stamps)
+        Layer::new(self.timestamps)
     }
 }
 
@@ -85,7 +85,7 @@ pub struct QuorumRegister {
 
 impl ProtocolSpec for QuorumRegister {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "QuorumRegister",
         description: "linearizable register with read and write quorums (ABD)",
         messages: MessageComplexity::Approximate("4*(n-1) per operation"),
@@ -93,7 +93,7 @@ impl ProtocolSpec for QuorumRegister {
         layers: &["QuorumRegister"],
     };
     const MARKS: &'static [MarkInfo] = &[MarkInfo {
-        name: "register_message_refused",
+        name: "register_message_rejected",
         description: "a node received an unexpected message",
     }];
     type Port = Register<Text, Atomic>;
@@ -102,7 +102,7 @@ impl ProtocolSpec for QuorumRegister {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let mut quorum = |name, doc| {
-            let quorum = args.optional(name, whole(1..=u32::MAX), doc);
+            let quorum = args.optional(name, integer(1..=u32::MAX), doc);
             quorum.filter(|quorum| args.has_nodes(name, u64::from(*quorum)))
         };
         let read_quorum = quorum("read", "Read quorum size. Default: a majority.");
@@ -110,10 +110,10 @@ impl ProtocolSpec for QuorumRegister {
         let doc = "Whether a read writes its result back to a quorum before it returns";
         let write_back = args.field("write_back", flag().or(true), doc);
         let doc = "Whether there is a single writer, which then skips the query phase";
-        let single_writer = args.field("one_writer", flag().or(false), doc);
-        let doc = "Replicas that an operation contacts: all of them, or only the local node and a random rest of a quorum";
+        let single_writer = args.field("single_writer", flag().or(false), doc);
+        let doc = "Replicas that an operation contacts: all of them, or a random quorum that includes the local node";
         let targets = one_of([RequestTargets::All, RequestTargets::Quorum]).or(RequestTargets::All);
-        let targets = args.field("asks", targets, doc);
+        let targets = args.field("targets", targets, doc);
         QuorumRegister {
             settings: QuorumSettings {
                 read_quorum,

@@ -12,13 +12,13 @@ use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::SimDuration;
 
-use super::over::majority;
 use super::raft::{MARKS as OF_RAFT, settings};
 use super::rpc_fields::{idempotency, retry_policy};
+use super::underlying_broadcast::majority;
 use scenarios::Services;
 use scenarios::format::{
     Code, Diagnostic, FaultFamily, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity,
-    ProtocolInfo, Template, one_of, structure, time, whole,
+    ProtocolInfo, Template, integer, one_of, structure, time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
@@ -31,14 +31,14 @@ pub struct ReplicatedService {
     policy: CallPolicy,
     retention: Option<DedupRetention>,
     compact_every: u64,
-    log: Settings,
+    raft_settings: Settings,
 }
 
 impl ProtocolSpec for ReplicatedService {
     const CRASH_RECOVERY: bool = true;
     // A paused client cannot end a call at its deadline.
     const FAULT_FREE_ONLY: &'static [&'static str] = &["deadline_respected"];
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "ReplicatedService",
         description: "linearizable RPC service replicated with Raft",
         messages: MessageComplexity::Approximate("2 per call, plus 2*(servers-1) for the log"),
@@ -82,15 +82,15 @@ impl ProtocolSpec for ReplicatedService {
             description: "a server rejected a call because the client's reply table was full",
         },
         MarkInfo {
-            name: "call_sent_on",
+            name: "call_redirected",
             description: "a server redirected a call to the leader",
         },
         MarkInfo {
-            name: "link_message_not_mine",
+            name: "link_wrong_role",
             description: "a client received a message meant for a server",
         },
         MarkInfo {
-            name: "rpc_message_refused",
+            name: "rpc_message_rejected",
             description: "a node received an unexpected message",
         },
     ];
@@ -106,20 +106,20 @@ impl ProtocolSpec for ReplicatedService {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let doc = "Number of servers, starting at node 0; the remaining nodes are clients";
-        let mut servers = args.field("servers", whole(1..=u32::MAX).or(3), doc);
+        let mut servers = args.field("servers", integer(1..=u32::MAX).or(3), doc);
         if !args.has_nodes("servers", u64::from(servers)) {
             servers = 1;
         }
-        let usual = CallPolicy {
+        let defaults = CallPolicy {
             load_balancing: LoadBalancing::Leader,
             ..CallPolicy::retrying(SimDuration::from_millis(500), 30)
         };
-        let policy = retry_policy(args, &usual);
+        let policy = retry_policy(args, &defaults);
         let retention = idempotency(args);
         let doc = "Number of log entries between snapshots";
         let compact_every = args.field(
             "compact_every",
-            whole(1..=u64::MAX).or(1000).vary(&["1", "2", "5"]),
+            integer(1..=u64::MAX).or(1000).vary(&["1", "2", "5"]),
             doc,
         );
         let doc = "Raft settings of the servers";
@@ -131,18 +131,18 @@ impl ProtocolSpec for ReplicatedService {
             "Margin for clock drift: a leader lease ends this much before the election timeout";
         let lease_margin = time().or(SimDuration::from_millis(10));
         let lease_margin = args.field("lease_margin", lease_margin, doc);
-        if !args.describing() && read_mode == ReadMode::Lease && !log.check_quorum {
-            let place = args.place_of("reads");
-            let problem =
-                Diagnostic::error(Code::S105, place, "lease reads require `check_quorum`");
-            args.report(problem.label("otherwise a new leader can be elected during the lease"));
+        if !args.is_describing() && read_mode == ReadMode::Lease && !log.check_quorum {
+            let span = args.span_of("reads");
+            let diagnostic =
+                Diagnostic::error(Code::S105, span, "lease reads require `check_quorum`");
+            args.report(diagnostic.label("otherwise a new leader can be elected during the lease"));
         }
         ReplicatedService {
             servers,
             policy,
             retention,
             compact_every,
-            log: Settings {
+            raft_settings: Settings {
                 members: Some(servers),
                 read_mode,
                 lease_margin,
@@ -156,7 +156,7 @@ impl ProtocolSpec for ReplicatedService {
     }
 
     /// Returns whether `node` is a client.
-    fn takes_requests(&self, node: NodeId) -> bool {
+    fn accepts_requests(&self, node: NodeId) -> bool {
         node.0 >= self.servers
     }
 
@@ -164,8 +164,8 @@ impl ProtocolSpec for ReplicatedService {
         self.policy.links_duplicate = true;
     }
 
-    fn excludes(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Clocks && self.log.read_mode == ReadMode::Lease)
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
+        (family == FaultFamily::Clocks && self.raft_settings.read_mode == ReadMode::Lease)
             .then_some("lease reads assume that clock drift stays below `lease_margin`")
     }
 
@@ -177,7 +177,7 @@ impl ProtocolSpec for ReplicatedService {
             let servers = (0..self.servers).map(NodeId).collect();
             return Either::Left(Client::new(self.policy, servers).over(SharedLink::new()));
         }
-        let log = Raft::new(self.log).beside(IdentityLink::new());
+        let log = Raft::new(self.raft_settings).beside(IdentityLink::new());
         Either::Right(ReplicatedServer::new(self.retention, self.compact_every).over(log))
     }
 }

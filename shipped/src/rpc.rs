@@ -16,8 +16,8 @@ use sim_core::kernel::time::SimDuration;
 use super::rpc_fields::{idempotency, policy, server, storage};
 use scenarios::Services;
 use scenarios::format::{
-    FaultTolerance, Fields, MarkInfo, MessageComplexity, ProtocolInfo, Template, list, one_of,
-    structure, whole,
+    FaultTolerance, Fields, MarkInfo, MessageComplexity, ProtocolInfo, Template, integer, list,
+    one_of, structure,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
@@ -28,19 +28,19 @@ pub struct RetryRpc {
     /// The total number of servers in all tiers.
     servers: u32,
     policy: CallPolicy,
-    between: CallPolicy,
-    fan: FanOut,
+    inter_tier_policy: CallPolicy,
+    fan_out: FanOut,
     retention: Option<DedupRetention>,
     storage: Storage,
-    server: Capacity,
-    front: Capacity,
+    backend_capacity: Capacity,
+    frontend_capacity: Capacity,
 }
 
 impl ProtocolSpec for RetryRpc {
     const CRASH_RECOVERY: bool = true;
     // A paused client cannot end a call at its deadline.
     const FAULT_FREE_ONLY: &'static [&'static str] = &["deadline_respected"];
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "RetryRpc",
         description: "RPC with timeouts, retries and idempotency keys",
         messages: MessageComplexity::Approximate("2 per call"),
@@ -77,7 +77,7 @@ impl ProtocolSpec for RetryRpc {
             description: "a circuit breaker opened after too many failures",
         },
         MarkInfo {
-            name: "breaker_refused",
+            name: "breaker_rejected",
             description: "a call failed immediately because a circuit breaker was open",
         },
         MarkInfo {
@@ -101,15 +101,15 @@ impl ProtocolSpec for RetryRpc {
             description: "an overloaded server rejected a call",
         },
         MarkInfo {
-            name: "work_too_late",
+            name: "expired_call_dropped",
             description: "a server dropped a call whose deadline had passed",
         },
         MarkInfo {
-            name: "call_cancelled",
+            name: "call_canceled",
             description: "a server dropped a call that the caller had canceled",
         },
         MarkInfo {
-            name: "rpc_message_refused",
+            name: "rpc_message_rejected",
             description: "a node received an unexpected message",
         },
     ];
@@ -117,7 +117,7 @@ impl ProtocolSpec for RetryRpc {
         "queue",
         "calls that wait for a thread or a core at a server",
     )];
-    // A lost message is retried only after a timeout.
+    // A lost message is retried only after a timeout, so the template needs a long deadline.
     const TEMPLATE: Template = Template {
         parameters: "retries: 20",
         ..Template::LONG_DEADLINE
@@ -129,19 +129,19 @@ impl ProtocolSpec for RetryRpc {
     fn read(args: &mut Fields<'_>) -> Self {
         use FanOut::{One, Parallel, Sequential};
         let doc = "Number of servers in each tier, starting at node 0. Clients call the first tier, each tier calls the \
-            next, and the last executes the calls. The remaining nodes are clients.";
-        let mut tiers = args.field("tiers", list(whole(1..=u32::MAX)).or(&[1]), doc);
+            next, and the last tier executes the calls. The remaining nodes are clients.";
+        let mut tiers = args.field("tiers", list(integer(1..=u32::MAX)).or(&[1]), doc);
         let servers = tiers.iter().copied().map(u64::from).sum();
         if !args.has_nodes("tiers", servers) {
             tiers = vec![1];
         }
-        let usual = CallPolicy::retrying(SimDuration::from_secs(1), 3);
-        let clients = policy(args, &usual);
-        let doc = "Retry policy for calls between tiers. Default: that of the clients.";
-        let tiers_between = structure(|f| policy(f, &clients));
-        let between = args.optional("between", tiers_between, doc);
+        let defaults = CallPolicy::retrying(SimDuration::from_secs(1), 3);
+        let clients = policy(args, &defaults);
+        let doc = "Retry policy for calls between tiers. Default: the clients' policy.";
+        let policy_parser = structure(|f| policy(f, &clients));
+        let between = args.optional("between", policy_parser, doc);
         let doc = "Fan-out to the next tier: one server, all in parallel, or all sequentially";
-        let fan = args.field("fan", one_of([One, Parallel, Sequential]).or(One), doc);
+        let fan_out = args.field("fan_out", one_of([One, Parallel, Sequential]).or(One), doc);
         let retention = idempotency(args);
         let storage = storage(args);
         let doc = "Capacity of the servers in the last tier";
@@ -149,36 +149,36 @@ impl ProtocolSpec for RetryRpc {
         let doc = "Capacity of the servers in the other tiers. Default: the same as `server`.";
         let front = args.optional("front", structure(server), doc);
         RetryRpc {
-            between: between.unwrap_or_else(|| clients.clone()),
-            front: front.unwrap_or_else(|| capacity.clone()),
+            inter_tier_policy: between.unwrap_or_else(|| clients.clone()),
+            frontend_capacity: front.unwrap_or_else(|| capacity.clone()),
             servers: tiers.iter().sum(),
             tiers,
             policy: clients,
-            fan,
+            fan_out,
             retention,
             storage,
-            server: capacity,
+            backend_capacity: capacity,
         }
     }
 
-    /// Tolerates permanent crashes of clients only. A server's permanent crash loses its pending calls and its part of
-    /// the state.
+    /// Tolerates permanent crashes of clients, but not of servers. If a server crashes permanently, its pending calls
+    /// and its part of the state are lost.
     fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         Some(FaultTolerance {
             max_faulty: nodes.saturating_sub(self.servers),
             rule: "only clients",
-            among: (self.servers, u32::MAX),
+            faultable_nodes: (self.servers, u32::MAX),
         })
     }
 
     /// Returns whether `node` is a client.
-    fn takes_requests(&self, node: NodeId) -> bool {
+    fn accepts_requests(&self, node: NodeId) -> bool {
         node.0 >= self.servers
     }
 
     fn expect_duplicates(&mut self) {
         self.policy.links_duplicate = true;
-        self.between.links_duplicate = true;
+        self.inter_tier_policy.links_duplicate = true;
     }
 
     fn layers(
@@ -192,21 +192,23 @@ impl ProtocolSpec for RetryRpc {
         });
         let tiers: Vec<Range<u32>> = tiers.collect();
         let servers = |tier: &Range<u32>| -> Vec<NodeId> { tier.clone().map(NodeId).collect() };
-        let Some(place) = tiers.iter().position(|tier| tier.contains(&node.0)) else {
+        let Some(tier_index) = tiers.iter().position(|tier| tier.contains(&node.0)) else {
             return Either::Left(Client::new(self.policy, servers(&tiers[0])));
         };
-        let server = match tiers.get(place + 1).map(servers) {
-            None => Server::new(self.server, self.retention, self.storage),
+        let server = match tiers.get(tier_index + 1).map(servers) {
+            None => Server::new(self.backend_capacity, self.retention, self.storage),
             Some(servers) => {
-                let proxy = Server::new(self.front, self.retention, Storage::Volatile);
+                let proxy = Server::new(self.frontend_capacity, self.retention, Storage::Volatile);
                 proxy.with_backends(Backends {
                     servers,
-                    fan_out: self.fan,
-                    policy: self.between,
+                    fan_out: self.fan_out,
+                    policy: self.inter_tier_policy,
                 })
             }
         };
-        let in_front = place.checked_sub(1).map(|place| servers(&tiers[place]));
-        Either::Right(server.with_frontends(in_front.unwrap_or_default()))
+        let frontends = tier_index
+            .checked_sub(1)
+            .map(|tier_index| servers(&tiers[tier_index]));
+        Either::Right(server.with_frontends(frontends.unwrap_or_default()))
     }
 }

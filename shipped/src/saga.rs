@@ -15,7 +15,7 @@ use super::bugs;
 use super::queue::{ALL_RESTART, MAX_COUNT};
 use scenarios::format::{
     Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
-    Template, list, one_of, time_above_zero, whole,
+    Template, integer, list, one_of, positive_time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
@@ -30,7 +30,7 @@ pub struct Saga {
 
 impl ProtocolSpec for Saga {
     const CRASH_RECOVERY: bool = true;
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "Saga",
         description: "distributed transaction with compensating actions",
         messages: MessageComplexity::Approximate("2*s for s services"),
@@ -38,11 +38,11 @@ impl ProtocolSpec for Saga {
         layers: &["Coordinator or Service"],
     };
     const MARKS: &'static [MarkInfo] = &[MarkInfo {
-        name: "saga_message_refused",
+        name: "saga_message_rejected",
         description: "a node received an unexpected message",
     }];
     const GAUGES: &'static [Metric] = &[Metric::gauge(
-        "taken",
+        "used_capacity",
         "steps that a service has executed and not compensated",
     )];
     const TEMPLATE: Template = Template::LONG_DEADLINE;
@@ -52,34 +52,35 @@ impl ProtocolSpec for Saga {
 
     fn read(args: &mut Fields<'_>) -> Self {
         let doc = "Number of services, starting at node 1; each executes one step of a saga, in order. The other nodes are coordinators.";
-        let services = args.field("services", whole(1..=MAX_COUNT).or(2), doc);
-        let is_there = args.has_nodes_excluding("a coordinator", "services", services.into());
+        let services = args.field("services", integer(1..=MAX_COUNT).or(2), doc);
+        let has_enough_nodes =
+            args.has_nodes_excluding("a coordinator", "services", services.into());
         let doc = "Number of sagas that each service can accept, in order; services without an entry are unlimited";
-        let capacity = args.field("capacity", list(whole(0..=MAX_COUNT)), doc);
-        if capacity.len() > services as usize && !args.describing() {
+        let capacity = args.field("capacity", list(integer(0..=MAX_COUNT)), doc);
+        if capacity.len() > services as usize && !args.is_describing() {
             let title = format!(
                 "`capacity` has {} entries, but there are {services} services",
                 capacity.len()
             );
-            let problem = Diagnostic::error(Code::S101, args.place_of("capacity"), title);
-            args.report(problem.label("expected at most one entry per service"));
+            let diagnostic = Diagnostic::error(Code::S101, args.span_of("capacity"), title);
+            args.report(diagnostic.label("expected at most one entry per service"));
         }
         let doc = "Interval at which services advertise spare capacity; coordinators then reject sagas based on the last \
             report. Default: services reject steps themselves.";
-        let advertise_interval = args.optional("tells", time_above_zero(), doc);
+        let advertise_interval = args.optional("report_interval", positive_time(), doc);
         let doc = "Time after which a coordinator retransmits an unanswered request";
         let retry_interval = args.field(
             "retry",
-            time_above_zero()
+            positive_time()
                 .or(SimDuration::from_secs(1))
                 .vary(&[r#""100ms""#, r#""500ms""#]),
             doc,
         );
-        let mistakes = one_of([Bug::KeepsLogInMemory, Bug::CompensatesAgain]);
-        let bug = mistakes.explained(&bugs::SAGA);
+        let variants = one_of([Bug::KeepsLogInMemory, Bug::CompensatesTwice]);
+        let bug = variants.with_vocabulary(&bugs::SAGA);
         Saga {
             settings: CoordinatorSettings {
-                services: if is_there { services } else { 1 },
+                services: if has_enough_nodes { services } else { 1 },
                 retry_interval,
                 bug: args.optional("bug", bug, "Bug to plant in the protocol"),
             },
@@ -93,12 +94,12 @@ impl ProtocolSpec for Saga {
     }
 
     /// Returns whether `node` is a coordinator.
-    fn takes_requests(&self, node: NodeId) -> bool {
+    fn accepts_requests(&self, node: NodeId) -> bool {
         node.0 == 0 || node.0 > self.settings.services
     }
 
     fn role(&self, node: NodeId) -> &'static str {
-        match self.takes_requests(node) {
+        match self.accepts_requests(node) {
             true => "coordinator",
             false => "service",
         }
@@ -108,12 +109,12 @@ impl ProtocolSpec for Saga {
         self,
         node: NodeId,
     ) -> impl Protocol<Offers = SagaCluster, Needs = Link<Message, FairLoss>> {
-        if self.takes_requests(node) {
+        if self.accepts_requests(node) {
             return Either::Left(Coordinator::new(self.settings));
         }
-        let place = node.index() - 1;
+        let index = node.index() - 1;
         Either::Right(SagaService::new(ServiceSettings {
-            capacity: self.capacity.get(place).copied(),
+            capacity: self.capacity.get(index).copied(),
             report_interval: self.advertise_interval,
             bug: self.settings.bug,
         }))

@@ -8,8 +8,8 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{
-    Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, Template, flag, one_of, time,
-    time_above_zero, whole,
+    Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo, Template, flag, integer, one_of,
+    positive_time, time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
@@ -20,7 +20,7 @@ pub struct Swim {
 }
 
 impl ProtocolSpec for Swim {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "Swim",
         description: "gossip-based membership and failure detection (SWIM)",
         messages: MessageComplexity::Approximate("2*n per period"),
@@ -30,7 +30,7 @@ impl ProtocolSpec for Swim {
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
             name: "probe_failed",
-            description: "a member answered neither a direct nor an indirect probe within the period",
+            description: "a member did not respond to a direct or indirect probe within the period",
         },
         MarkInfo {
             name: "member_suspected",
@@ -46,7 +46,7 @@ impl ProtocolSpec for Swim {
         },
     ];
     const TEMPLATE: Template = Template {
-        parameters: "suspicion: \"2s\", reconnect: \"1s\"",
+        parameters: "suspicion_timeout: \"2s\", reconnect: \"1s\"",
         ..Template::LONG_DEADLINE
     };
     type Port = Detector<EventuallyAccurate>;
@@ -56,17 +56,17 @@ impl ProtocolSpec for Swim {
     fn read(args: &mut Fields<'_>) -> Self {
         use ProbeOrder::{Random, RoundRobin};
         let ms = SimDuration::from_millis;
-        let number = || whole(0..=1_000);
+        let number = || integer(0..=1_000);
         let doc = "Protocol period: the interval between probes";
         let period = args.field(
             "period",
-            time_above_zero().or(ms(1_000)).vary(&[r#""500ms""#]),
+            positive_time().or(ms(1_000)).vary(&[r#""500ms""#]),
             doc,
         );
         let doc = "Timeout of a direct probe, after which indirect probes are sent";
         let ping_timeout = args.field(
             "timeout",
-            time_above_zero().or(ms(300)).vary(&[r#""100ms""#]),
+            positive_time().or(ms(300)).vary(&[r#""100ms""#]),
             doc,
         );
         let proxies = args.field(
@@ -82,13 +82,16 @@ impl ProtocolSpec for Swim {
                 .vary(&["Random"]),
             doc,
         );
-        let doc = "Suspicion timeout, within which a suspect can refute; 0s declares a failure immediately";
-        let suspicion_timeout =
-            args.field("suspicion", time().or(ms(5_000)).vary(&[r#""3s""#]), doc);
-        let doc = "Initial suspicion timeout, which falls to `suspicion` after three independent confirmations (Lifeguard). \
-            Default: `suspicion`.";
-        let suspicion_max = args.optional(
-            "suspicion_max",
+        let doc = "Time that a suspected member has to refute the suspicion; 0s declares a failure immediately";
+        let suspicion_timeout = args.field(
+            "suspicion_timeout",
+            time().or(ms(5_000)).vary(&[r#""3s""#]),
+            doc,
+        );
+        let doc = "Initial suspicion timeout, which falls to `suspicion_timeout` after three independent confirmations (Lifeguard). \
+            Default: `suspicion_timeout`.";
+        let max_suspicion_timeout = args.optional(
+            "max_suspicion_timeout",
             time().vary(&[r#""8s""#]).forfeits(&["strong_completeness"]),
             doc,
         );
@@ -100,7 +103,7 @@ impl ProtocolSpec for Swim {
         let doc = "Retransmission multiplier: each update is gossiped lambda * log(n) times";
         let lambda = args.field("lambda", number().or(3).vary(&["2", "5"]), doc);
         let doc = "Maximum number of updates piggybacked on a message";
-        let max_piggyback = args.field("carried", number().or(8).vary(&["2", "16"]), doc);
+        let max_piggyback = args.field("max_piggyback", number().or(8).vary(&["2", "16"]), doc);
         let doc = "Interval between attempts to contact failed members; 0s disables them";
         let reconnect_interval = args.field(
             "reconnect",
@@ -109,7 +112,7 @@ impl ProtocolSpec for Swim {
         );
         let doc = "Maximum local health multiplier: each failed probe lengthens the node's own timeouts (Lifeguard). Default: disabled.";
         let health = args.optional(
-            "health",
+            "max_health_multiplier",
             number()
                 .vary(&["1", "2"])
                 .forfeits(&["strong_completeness"]),
@@ -122,7 +125,7 @@ impl ProtocolSpec for Swim {
                 proxies,
                 probe_order,
                 suspicion_timeout,
-                max_suspicion_timeout: suspicion_max.unwrap_or(SimDuration::ZERO),
+                max_suspicion_timeout: max_suspicion_timeout.unwrap_or(SimDuration::ZERO),
                 refutation: if refute {
                     Refutation::On
                 } else {

@@ -14,25 +14,25 @@ use sim_core::kernel::time::SimDuration;
 use super::queue::{ALL_RESTART, BROKER, MAX_COUNT};
 use scenarios::format::{
     Code, Diagnostic, FaultTolerance, Fields, Form, MarkInfo, MessageComplexity, ProtocolInfo,
-    Template, flag, one_of, time_above_zero, whole,
+    Template, flag, integer, one_of, positive_time,
 };
 use scenarios::protocol_spec::ProtocolSpec;
 
 /// Parameters of `Topics`.
 #[derive(Clone, Copy, Debug)]
 pub struct Topics {
-    quality: QoS,
-    durable: bool,
-    retry: SimDuration,
-    in_flight: Option<u32>,
+    qos: QoS,
+    persistent_sessions: bool,
+    retry_interval: SimDuration,
+    max_in_flight: Option<u32>,
     receipts: bool,
     prefetch: Option<u32>,
-    limit: Option<u32>,
+    max_backlog: Option<u32>,
     overflow: Overflow,
 }
 
 impl ProtocolSpec for Topics {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "Topics",
         description: "publish/subscribe broker with topics (MQTT)",
         messages: MessageComplexity::Approximate("2+2*s for s subscribers"),
@@ -41,15 +41,15 @@ impl ProtocolSpec for Topics {
     };
     const MARKS: &'static [MarkInfo] = &[
         MarkInfo {
-            name: "notice_dropped",
+            name: "notification_dropped",
             description: "an event was dropped because the subscriber's queue was full",
         },
         MarkInfo {
-            name: "heard_before",
+            name: "duplicate_event",
             description: "a client ignored a duplicate event",
         },
         MarkInfo {
-            name: "broker_message_refused",
+            name: "broker_message_rejected",
             description: "a node received an unexpected message",
         },
     ];
@@ -57,9 +57,9 @@ impl ProtocolSpec for Topics {
         "depth",
         "unacknowledged events, counted once per subscriber",
     )];
-    // A lost message is retransmitted only after a timeout.
+    // A lost message is retransmitted only after a timeout, so the template needs a long deadline.
     const TEMPLATE: Template = Template {
-        parameters: "quality: ExactlyOnce",
+        parameters: "qos: ExactlyOnce",
         ..Template::LONG_DEADLINE
     };
     type Port = PubSubCluster;
@@ -69,50 +69,54 @@ impl ProtocolSpec for Topics {
     fn read(args: &mut Fields<'_>) -> Self {
         use QoS::{AtLeastOnce, AtMostOnce, ExactlyOnce};
         let doc = "Quality of service (QoS): send once, retransmit until acknowledged, or also deduplicate";
-        let quality = one_of([AtMostOnce, AtLeastOnce, ExactlyOnce]).or(AtLeastOnce);
-        let quality = args.field("quality", quality.vary(&["ExactlyOnce"]), doc);
-        let doc =
-            "Whether subscriptions survive a client's crash, with events queued in the meantime";
-        let durable = args.field("durable", flag().or(true), doc);
+        let qos = one_of([AtMostOnce, AtLeastOnce, ExactlyOnce]).or(AtLeastOnce);
+        let qos = args.field("qos", qos.vary(&["ExactlyOnce"]), doc);
+        let doc = "Whether subscriptions survive a client's crash; events are queued while the client is down";
+        let persistent_sessions = args.field("durable", flag().or(true), doc);
         let doc = "Retransmission timeout of clients and the broker";
-        let retry = time_above_zero().or(SimDuration::from_secs(1));
-        let retry = args.field("retry", retry.vary(&[r#""200ms""#, r#""500ms""#]), doc);
+        let retry_interval = positive_time().or(SimDuration::from_secs(1));
+        let retry_interval = args.field(
+            "retry",
+            retry_interval.vary(&[r#""200ms""#, r#""500ms""#]),
+            doc,
+        );
         let doc = "Maximum number of unacknowledged publishes per client; 1 preserves their order. Default: unlimited.";
-        let in_flight = args.optional("in_flight", whole(1..=MAX_COUNT).vary(&["1", "2"]), doc);
+        let max_in_flight =
+            args.optional("in_flight", integer(1..=MAX_COUNT).vary(&["1", "2"]), doc);
         let doc = "Whether publishers are notified of subscribers that have not acknowledged an event within `retry`";
         let receipts = args.field("receipts", flag().or(false).vary(&["true"]), doc);
         let doc = "Maximum number of unacknowledged events per subscriber. Default: unlimited.";
-        let prefetch = args.optional("prefetch", whole(1..=MAX_COUNT).vary(&["1", "2"]), doc);
+        let prefetch = args.optional("prefetch", integer(1..=MAX_COUNT).vary(&["1", "2"]), doc);
         let doc = "Maximum number of queued events per subscriber. Default: unlimited.";
-        let limit = args.optional(
+        let max_backlog = args.optional(
             "limit",
-            whole(1..=MAX_COUNT)
+            integer(1..=MAX_COUNT)
                 .vary(&["1", "3"])
-                .forfeits(&["every_subscriber_notified", "every_miss_told"]),
+                .forfeits(&["every_subscriber_notified", "every_miss_reported"]),
             doc,
         );
         let doc = "Behavior of a full queue: reject the new event, or drop the oldest one";
         let overflow = one_of([Overflow::Reject, Overflow::DropOldest]).or(Overflow::Reject);
         let overflow = args.field("overflow", overflow, doc);
-        for (is_so, field) in [
-            (in_flight.is_some(), "in_flight"),
+        for (is_set, field) in [
+            (max_in_flight.is_some(), "in_flight"),
             (prefetch.is_some(), "prefetch"),
-            (limit.is_some(), "limit"),
+            (max_backlog.is_some(), "limit"),
         ] {
-            if is_so && quality == AtMostOnce && !args.describing() {
+            if is_set && qos == AtMostOnce && !args.is_describing() {
                 let title = "nothing is queued with at-most-once delivery";
-                let problem = Diagnostic::error(Code::S106, args.place_of(field), title);
-                args.report(problem.label("remove this, or change `quality`"));
+                let diagnostic = Diagnostic::error(Code::S106, args.span_of(field), title);
+                args.report(diagnostic.label("remove this, or change `qos`"));
             }
         }
         Topics {
-            quality,
-            durable,
-            retry,
-            in_flight,
+            qos,
+            persistent_sessions,
+            retry_interval,
+            max_in_flight,
             receipts,
             prefetch,
-            limit,
+            max_backlog,
             overflow,
         }
     }
@@ -122,7 +126,7 @@ impl ProtocolSpec for Topics {
     }
 
     /// Returns whether `node` is a client. Every node except the broker is a client.
-    fn takes_requests(&self, node: NodeId) -> bool {
+    fn accepts_requests(&self, node: NodeId) -> bool {
         node != BROKER
     }
 
@@ -138,13 +142,13 @@ impl ProtocolSpec for Topics {
         node: NodeId,
     ) -> impl Protocol<Offers = PubSubCluster, Needs = Link<Message, FairLoss>> {
         let Topics {
-            quality: qos,
-            durable: persistent_sessions,
-            retry: retry_interval,
-            in_flight: max_in_flight,
+            qos,
+            persistent_sessions,
+            retry_interval,
+            max_in_flight,
             receipts,
             prefetch,
-            limit: max_backlog,
+            max_backlog,
             overflow,
         } = self;
         if node == BROKER {

@@ -10,8 +10,8 @@ use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
-use super::crash_detection::{PROCESS_DETECTED, detect_every};
-use super::over::majority;
+use super::crash_detection::{PROCESS_DETECTED, read_detection_period};
+use super::underlying_broadcast::majority;
 use scenarios::format::{
     FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo, Template,
 };
@@ -22,12 +22,12 @@ use scenarios::protocol_spec::ProtocolSpec;
 pub struct UniformMajorityAck;
 
 impl ProtocolSpec for UniformMajorityAck {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "UniformMajorityAck",
         description: "uniform reliable broadcast: deliver once a majority has relayed",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "n*(n-1)",
+            to_others: "n*(n-1)",
             with_self: "n*n",
             steps: "2",
             kinds: &[],
@@ -62,12 +62,12 @@ pub struct UniformAllAck {
 }
 
 impl ProtocolSpec for UniformAllAck {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "UniformAllAck",
         description: "uniform reliable broadcast: deliver once all correct nodes have relayed",
         messages: MessageComplexity::Exact(&[MessageCost {
             arguments: "",
-            net: "n*(n-1)",
+            to_others: "n*(n-1)",
             with_self: "n*n",
             steps: "2",
             kinds: &["Data"],
@@ -83,7 +83,7 @@ impl ProtocolSpec for UniformAllAck {
 
     fn read(args: &mut Fields<'_>) -> Self {
         UniformAllAck {
-            detect_every: detect_every(args),
+            detect_every: read_detection_period(args),
         }
     }
 
@@ -94,7 +94,7 @@ impl ProtocolSpec for UniformAllAck {
         Offers = Self::Port,
         Needs = Link<Either<DataMessage<Text>, HeartbeatMessage>, Perfect>,
     > {
-        let detector = ExcludeOnTimeout::every(self.detect_every);
+        let detector = ExcludeOnTimeout::new(self.detect_every);
         AllAck::new().over(Basic::new().beside(detector))
     }
 }

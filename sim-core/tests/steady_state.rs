@@ -16,7 +16,7 @@ const NODES: u32 = 1_000;
 
 /// A protocol that sends one message at boot and forwards each received message to a random node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Forward;
+struct Forwarder;
 
 /// The number of times that a message has been forwarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ impl fmt::Display for Hops {
     }
 }
 
-impl Protocol for Forward {
+impl Protocol for Forwarder {
     type Offers = Silent;
     type Needs = Net<Hops>;
     type Timer = Never;
@@ -48,7 +48,7 @@ impl Protocol for Forward {
 
 /// Returns the number of allocations in a run of `events` events. Takes the minimum of several runs, because the test
 /// runner also allocates occasionally.
-fn allocations(events: u64) -> usize {
+fn min_allocations(events: u64) -> usize {
     (0..5)
         .map(|_| count_allocations(events))
         .min()
@@ -67,7 +67,7 @@ fn count_allocations(events: u64) -> usize {
         .sampler()
         .expect("the delay distribution should be valid");
     setup.limits.max_events = events;
-    let mut sim = Sim::new(setup, |_| Forward);
+    let mut sim = Sim::new(setup, |_| Forwarder);
     let region = Region::new(ALLOCATOR);
     assert_eq!(sim.run().events, events);
     let change = region.change();
@@ -76,5 +76,5 @@ fn count_allocations(events: u64) -> usize {
 
 #[test]
 fn allocations_do_not_grow_with_run_length() {
-    assert_eq!(allocations(2_000_000), allocations(200_000));
+    assert_eq!(min_allocations(2_000_000), min_allocations(200_000));
 }

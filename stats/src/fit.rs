@@ -1,4 +1,4 @@
-//! Fits growth curves to measured costs: a power law on log-log axes, and the best of the common complexity classes.
+//! Fits a power law to measured costs, and finds the complexity class that matches them best.
 //!
 //! The fits use least squares (Draper and Smith, *Applied Regression Analysis*, chapter 1). Complexity classes are
 //! compared by their Bayesian information criterion (BIC). A difference above 10 is very strong evidence (Kass and
@@ -8,8 +8,8 @@ use std::fmt;
 
 use sim_core::kernel::random::detmath::{exp, ln};
 
-use crate::float;
 use crate::samples::{CONFIDENCE, t_critical_value};
+use crate::to_f64;
 
 /// A power law `y = factor · x^exponent`, fitted by linear regression of `ln y` on `ln x`.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,9 +30,9 @@ pub struct PowerLaw {
     pub skipped: usize,
     /// The log-log slope between the last two points.
     pub last_slope: f64,
-    /// The exponents fitted to the lower and upper half of the points, sorted by `x`. A middle point belongs to both
-    /// halves. `None` unless each half has at least three points.
-    pub halves: Option<(f64, f64)>,
+    /// The exponents fitted separately to the lower and upper half of the points, sorted by `x`. If the number of
+    /// points is odd, the middle point belongs to both halves. `None` if a half has fewer than three points.
+    pub half_exponents: Option<(f64, f64)>,
     /// Whether the exponents of the two halves differ by more than three standard errors and by more than 0.01, the
     /// printed precision. If so, the exponent should not be extrapolated to larger `x`.
     pub slope_drifts: bool,
@@ -42,11 +42,14 @@ impl PowerLaw {
     /// Fits a power law. Returns `None` if the usable points have fewer than two distinct values of `x`.
     #[must_use]
     pub fn fit(points: &[(f64, f64)]) -> Option<PowerLaw> {
-        let used = positive_points(points);
-        let mut logs: Vec<(f64, f64)> = used.iter().map(|(x, y)| (ln(*x), ln(*y))).collect();
+        let usable_points = positive_points(points);
+        let mut logs: Vec<(f64, f64)> = usable_points
+            .iter()
+            .map(|(x, y)| (ln(*x), ln(*y)))
+            .collect();
         logs.sort_by(|(a, _), (b, _)| a.total_cmp(b));
         let line = Regression::fit(&logs)?;
-        let (halves, slope_drifts) = halves(&logs);
+        let (halves, slope_drifts) = half_slopes(&logs);
         let last_slope = match logs[..] {
             [.., (x1, y1), (x2, y2)] if x1 != x2 => (y2 - y1) / (x2 - x1),
             _ => line.slope,
@@ -56,11 +59,11 @@ impl PowerLaw {
             std_error: line.slope_error(),
             factor: exp(line.intercept),
             r_squared: line.r_squared,
-            error: (line.residual_squares / float(logs.len())).sqrt(),
+            error: (line.residual_squares / to_f64(logs.len())).sqrt(),
             points: logs.len(),
-            skipped: points.len() - used.len(),
+            skipped: points.len() - usable_points.len(),
             last_slope,
-            halves,
+            half_exponents: halves,
             slope_drifts,
         })
     }
@@ -81,13 +84,13 @@ impl PowerLaw {
     /// Returns the 95% confidence interval of the exponent, based on Student's t-distribution.
     #[must_use]
     pub fn interval(&self) -> Option<(f64, f64)> {
-        let around = self.std_error? * t_critical_value(self.degrees_of_freedom(), CONFIDENCE);
-        Some((self.exponent - around, self.exponent + around))
+        let margin = self.std_error? * t_critical_value(self.degrees_of_freedom(), CONFIDENCE);
+        Some((self.exponent - margin, self.exponent + margin))
     }
 
     /// Evaluates the fitted curve at a positive `x`.
     #[must_use]
-    pub fn at(&self, x: f64) -> f64 {
+    pub fn evaluate(&self, x: f64) -> f64 {
         self.factor * exp(self.exponent * ln(x))
     }
 }
@@ -122,7 +125,7 @@ impl ComplexityClass {
 
     /// Evaluates the growth function at a positive `x`, using the natural logarithm.
     #[must_use]
-    pub fn at(self, x: f64) -> f64 {
+    pub fn evaluate(self, x: f64) -> f64 {
         match self {
             ComplexityClass::Constant => 1.0,
             ComplexityClass::Logarithmic => ln(x),
@@ -168,16 +171,16 @@ pub struct ComplexityFit {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ComplexityRanking {
     /// The fits, best first.
-    pub ranked: Vec<ComplexityFit>,
+    pub fits: Vec<ComplexityFit>,
     /// The number of points used.
     pub points: usize,
 }
 
 /// Relative errors below this threshold are rounding noise, so such fits are equally good.
-const ROUNDING: f64 = 1e-12;
+const ROUNDING_TOLERANCE: f64 = 1e-12;
 /// The BIC difference that counts as very strong evidence.
 const BIC_THRESHOLD: f64 = 10.0;
-/// The largest relative error at which a class is reported as a match rather than as the closest miss.
+/// The largest relative error at which the best class is reported as a match.
 const MATCH_ERROR_MAX: f64 = 0.1;
 /// The largest relative error at which a fit is reported without a warning.
 const GOOD_FIT_ERROR_MAX: f64 = 0.05;
@@ -186,29 +189,32 @@ impl ComplexityRanking {
     /// Fits all classes. Returns `None` if the usable points have fewer than two distinct values of `x`.
     #[must_use]
     pub fn fit(points: &[(f64, f64)]) -> Option<ComplexityRanking> {
-        let used = positive_points(points);
-        used.iter().find(|(x, _)| *x != used[0].0)?;
-        let mut ranked: Vec<ComplexityFit> = ComplexityClass::ALL
+        let usable_points = positive_points(points);
+        usable_points
             .iter()
-            .filter_map(|class| fit_class(*class, &used))
+            .find(|(x, _)| *x != usable_points[0].0)?;
+        let mut fits: Vec<ComplexityFit> = ComplexityClass::ALL
+            .iter()
+            .filter_map(|class| fit_class(*class, &usable_points))
             .collect();
-        ranked.sort_by(|a, b| a.error.total_cmp(&b.error));
+        fits.sort_by(|a, b| a.error.total_cmp(&b.error));
         Some(ComplexityRanking {
-            ranked,
-            points: used.len(),
+            fits,
+            points: usable_points.len(),
         })
     }
 
     /// Returns the class that fits best.
     #[must_use]
     pub fn best(&self) -> ComplexityClass {
-        self.ranked[0].class
+        self.fits[0].class
     }
 
-    /// Describes the best fit, as in `n² with 1.3% error`, if it is good and no other class is a candidate.
+    /// Describes the best fit, as in `n² with 1.3% error`. Returns `None` if the fit is poor or if another class fits
+    /// about equally well.
     #[must_use]
     pub fn describe_if_unique(&self, name: &str) -> Option<String> {
-        let best = self.ranked[0];
+        let best = self.fits[0];
         let is_unique = best.error <= GOOD_FIT_ERROR_MAX && self.candidates().len() == 1;
         is_unique.then(|| {
             format!(
@@ -222,20 +228,20 @@ impl ComplexityRanking {
     /// Returns the best class and all classes that are statistically indistinguishable from it.
     #[must_use]
     pub fn candidates(&self) -> Vec<ComplexityClass> {
-        let best = self.ranked[0].error.max(ROUNDING);
+        let best = self.fits[0].error.max(ROUNDING_TOLERANCE);
         // Every class has one parameter, so the BIC difference depends only on the residuals: n · ln(RSS / best RSS).
         let is_plausible = |other: &&ComplexityFit| {
-            let ratio = other.error.max(ROUNDING) / best;
-            float(self.points) * 2.0 * ln(ratio) < BIC_THRESHOLD
+            let ratio = other.error.max(ROUNDING_TOLERANCE) / best;
+            to_f64(self.points) * 2.0 * ln(ratio) < BIC_THRESHOLD
         };
-        let near = self.ranked.iter().filter(is_plausible);
-        near.map(|fitted| fitted.class).collect()
+        let plausible_fits = self.fits.iter().filter(is_plausible);
+        plausible_fits.map(|fitted| fitted.class).collect()
     }
 
     /// Describes the result: `n² (1.3% error)`, `inconclusive: n or n·log n` or `none; the closest is n² (24% error)`.
     #[must_use]
     pub fn describe(&self, name: &str) -> String {
-        let best = self.ranked[0];
+        let best = self.fits[0];
         let percent = percent(best.error);
         if best.error > MATCH_ERROR_MAX {
             return format!(
@@ -254,7 +260,7 @@ impl ComplexityRanking {
         if candidates.len() > 1 {
             return format!("inconclusive: {}", candidates.join(" or "));
         }
-        if best.error < ROUNDING {
+        if best.error < ROUNDING_TOLERANCE {
             return format!("{} (exact)", best.class.format(name));
         }
         format!("{} ({percent}% error)", best.class.format(name))
@@ -275,17 +281,17 @@ fn percent(fraction: f64) -> String {
 /// Returns the points whose coordinates are finite and positive.
 fn positive_points(points: &[(f64, f64)]) -> Vec<(f64, f64)> {
     let positive = |value: f64| value > 0.0 && value.is_finite();
-    let used = points.iter().filter(|(x, y)| positive(*x) && positive(*y));
-    used.copied().collect()
+    let usable_points = points.iter().filter(|(x, y)| positive(*x) && positive(*y));
+    usable_points.copied().collect()
 }
 
 /// Finds the coefficient that minimizes the sum of squares of `coefficient · f(x) / y - 1`.
 fn fit_class(class: ComplexityClass, points: &[(f64, f64)]) -> Option<ComplexityFit> {
-    let ratios: Vec<f64> = points.iter().map(|(x, y)| class.at(*x) / y).collect();
+    let ratios: Vec<f64> = points.iter().map(|(x, y)| class.evaluate(*x) / y).collect();
     let squares: f64 = ratios.iter().map(|ratio| ratio * ratio).sum();
     let coefficient = ratios.iter().sum::<f64>() / squares;
     let errors = ratios.iter().map(|ratio| coefficient * ratio - 1.0);
-    let mean = errors.map(|error| error * error).sum::<f64>() / float(points.len());
+    let mean = errors.map(|error| error * error).sum::<f64>() / to_f64(points.len());
     let error = mean.sqrt();
     // The logarithm is zero at 1 and negative below 1, which can make the fit degenerate.
     (coefficient > 0.0 && error.is_finite()).then_some(ComplexityFit {
@@ -309,20 +315,20 @@ struct Regression {
 
 impl Regression {
     fn fit(points: &[(f64, f64)]) -> Option<Regression> {
-        let count = float(points.len());
+        let count = to_f64(points.len());
         let mean_x = points.iter().map(|(x, _)| x).sum::<f64>() / count;
         let mean_y = points.iter().map(|(_, y)| y).sum::<f64>() / count;
-        let around = || points.iter().map(|(x, y)| (x - mean_x, y - mean_y));
-        let x_squares: f64 = around().map(|(x, _)| x * x).sum();
+        let deviation = || points.iter().map(|(x, y)| (x - mean_x, y - mean_y));
+        let x_squares: f64 = deviation().map(|(x, _)| x * x).sum();
         let first = points.first()?.0;
         if points.iter().all(|(x, _)| *x == first) {
             return None;
         }
-        let slope = around().map(|(x, y)| x * y).sum::<f64>() / x_squares;
-        let residual_squares: f64 = around()
+        let slope = deviation().map(|(x, y)| x * y).sum::<f64>() / x_squares;
+        let residual_squares: f64 = deviation()
             .map(|(x, y)| (y - slope * x) * (y - slope * x))
             .sum();
-        let total: f64 = around().map(|(_, y)| y * y).sum();
+        let total: f64 = deviation().map(|(_, y)| y * y).sum();
         Some(Regression {
             slope,
             intercept: mean_y - slope * mean_x,
@@ -342,12 +348,12 @@ impl Regression {
             .points
             .checked_sub(2)
             .filter(|degrees_of_freedom| *degrees_of_freedom > 0)?;
-        Some((self.residual_squares / float(degrees_of_freedom) / self.x_squares).sqrt())
+        Some((self.residual_squares / to_f64(degrees_of_freedom) / self.x_squares).sqrt())
     }
 }
 
 /// Returns the slopes of the two halves of the sorted points, and whether they differ significantly.
-fn halves(logs: &[(f64, f64)]) -> (Option<(f64, f64)>, bool) {
+fn half_slopes(logs: &[(f64, f64)]) -> (Option<(f64, f64)>, bool) {
     let half = logs.len().div_ceil(2);
     if half < 3 {
         return (None, false);
@@ -356,9 +362,9 @@ fn halves(logs: &[(f64, f64)]) -> (Option<(f64, f64)>, bool) {
     let (Some(first), Some(last)) = (Regression::fit(first), Regression::fit(last)) else {
         return (None, false);
     };
-    // Pool the residual variance of both halves. A shared middle point makes this test slightly too sensitive, which
-    // is acceptable for a warning.
-    let degrees_of_freedom = float(2 * half - 4);
+    // Pool the residual variance of both halves. If the halves share the middle point, this test is slightly too
+    // sensitive. That is acceptable because the result is only a warning.
+    let degrees_of_freedom = to_f64(2 * half - 4);
     let noise = (first.residual_squares + last.residual_squares) / degrees_of_freedom;
     let error = (noise / first.x_squares + noise / last.x_squares).sqrt();
     let difference = (first.slope - last.slope).abs();
@@ -374,16 +380,17 @@ mod tests {
     use super::*;
 
     /// Samples an approximately standard normal value as the centered sum of twelve uniform values.
-    fn normal(random: &mut ChaCha8Rng) -> f64 {
-        (0..12).map(|_| random.random::<f64>()).sum::<f64>() - 6.0
+    fn sample_normal(rng: &mut ChaCha8Rng) -> f64 {
+        (0..12).map(|_| rng.random::<f64>()).sum::<f64>() - 6.0
     }
 
     const SIZES: [f64; 7] = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0];
 
-    fn noisy(class: ComplexityClass, noise: f64, random: &mut ChaCha8Rng) -> Vec<(f64, f64)> {
-        let y =
-            |n: f64, random: &mut ChaCha8Rng| 3.0 * class.at(n) * (1.0 + noise * normal(random));
-        SIZES.iter().map(|n| (*n, y(*n, random))).collect()
+    fn noisy_points(class: ComplexityClass, noise: f64, rng: &mut ChaCha8Rng) -> Vec<(f64, f64)> {
+        let y = |n: f64, rng: &mut ChaCha8Rng| {
+            3.0 * class.evaluate(n) * (1.0 + noise * sample_normal(rng))
+        };
+        SIZES.iter().map(|n| (*n, y(*n, rng))).collect()
     }
 
     /// With 1% to 5% noise, the true class ranks first in at least 99% of the trials and is always a candidate.
@@ -391,17 +398,23 @@ mod tests {
     fn identifies_the_true_class_despite_noise() {
         for class in ComplexityClass::ALL {
             for percent in 1..=5_u32 {
-                let mut random = ChaCha8Rng::seed_from_u64(u64::from(percent));
+                let mut rng = ChaCha8Rng::seed_from_u64(u64::from(percent));
                 let noise = f64::from(percent) / 100.0;
-                let (mut right, mut wrong) = (0, 0);
+                let (mut ranked_first, mut missed) = (0, 0);
                 for _ in 0..1000 {
-                    let ranking = ComplexityRanking::fit(&noisy(class, noise, &mut random))
+                    let ranking = ComplexityRanking::fit(&noisy_points(class, noise, &mut rng))
                         .expect("the points should be usable");
-                    right += u32::from(ranking.best() == class);
-                    wrong += u32::from(!ranking.candidates().contains(&class));
+                    ranked_first += u32::from(ranking.best() == class);
+                    missed += u32::from(!ranking.candidates().contains(&class));
                 }
-                assert!(right >= 990, "{class} with {percent}% noise: {right}");
-                assert_eq!(wrong, 0, "{class} with {percent}% noise");
+                assert!(
+                    ranked_first >= 990,
+                    "{class} with {percent}% noise ranked first in only {ranked_first} trials"
+                );
+                assert_eq!(
+                    missed, 0,
+                    "{class} with {percent}% noise should always be a candidate"
+                );
             }
         }
     }
@@ -409,8 +422,8 @@ mod tests {
     #[test]
     fn reports_ambiguous_poor_and_exact_fits() {
         // Sizes that differ by a factor of only 1.1 cannot separate n from n·log n.
-        let near = [(100.0, 100.0), (110.0, 111.0), (105.0, 104.0)];
-        let ranking = ComplexityRanking::fit(&near).expect("the points should be usable");
+        let close_points = [(100.0, 100.0), (110.0, 111.0), (105.0, 104.0)];
+        let ranking = ComplexityRanking::fit(&close_points).expect("the points should be usable");
         let candidates = ranking.candidates();
         assert!(
             candidates.contains(&ComplexityClass::Linear)
@@ -437,7 +450,7 @@ mod tests {
         let square: Vec<(f64, f64)> = SIZES.iter().map(|n| (*n, 2.0 * n * n)).collect();
         let ranking = ComplexityRanking::fit(&square).expect("the points should be usable");
         assert_eq!(
-            (ranking.best(), ranking.ranked[0].coefficient),
+            (ranking.best(), ranking.fits[0].coefficient),
             (ComplexityClass::Quadratic, 2.0)
         );
         assert_eq!(ranking.describe("n"), "n² (exact)");
@@ -449,7 +462,7 @@ mod tests {
         let power_law = PowerLaw::fit(&cube).expect("the points should be usable");
         assert!((power_law.exponent - 3.0).abs() < 1e-12 && (power_law.factor - 0.5).abs() < 1e-12);
         assert!(power_law.std_error.is_some_and(|error| error < 1e-12) && !power_law.slope_drifts);
-        assert!((power_law.at(10.0) - 500.0).abs() < 1e-9);
+        assert!((power_law.evaluate(10.0) - 500.0).abs() < 1e-9);
     }
 
     /// n(n-1) is not a power law: between 4 and 64 its log-log slope falls from 2.2 to 2.03.
@@ -457,10 +470,11 @@ mod tests {
     fn detects_a_drifting_slope() {
         let points: Vec<(f64, f64)> = SIZES[..5].iter().map(|n| (*n, n * (n - 1.0))).collect();
         let power_law = PowerLaw::fit(&points).expect("the points should be usable");
-        // With x = 0, 1, 2 the slope is (y₂ - y₀) / 2: log₂(240/12)/2 and log₂(4032/240)/2.
+        // For three evenly spaced points the slope is (y₂ - y₀) / 2. This gives log₂(240/12)/2 for the lower half and
+        // log₂(4032/240)/2 for the upper half.
         let (first, last) = power_law
-            .halves
-            .expect("five points have two halves of three");
+            .half_exponents
+            .expect("five points should give two halves of three");
         assert!(
             (first - 2.160_964).abs() < 1e-6 && (last - 2.035_195).abs() < 1e-6,
             "{first} {last}"
@@ -468,13 +482,14 @@ mod tests {
         assert!(power_law.slope_drifts);
     }
 
-    /// With four degrees of freedom, noise exceeds three standard errors in 4% of the trials, and slightly more often
-    /// because the halves share a point.
+    /// With four degrees of freedom, noise exceeds three standard errors in 4% of the trials. The actual rate is
+    /// slightly higher, because the halves share a point.
     #[test]
     fn noise_is_rarely_reported_as_drift() {
-        let mut random = ChaCha8Rng::seed_from_u64(9);
+        let mut rng = ChaCha8Rng::seed_from_u64(9);
         let drifting = (0..1000).filter(|_| {
-            let power_law = PowerLaw::fit(&noisy(ComplexityClass::Quadratic, 0.05, &mut random));
+            let power_law =
+                PowerLaw::fit(&noisy_points(ComplexityClass::Quadratic, 0.05, &mut rng));
             power_law.expect("the points should be usable").slope_drifts
         });
         let drifting = drifting.count();
@@ -484,14 +499,14 @@ mod tests {
     #[test]
     fn slope_and_interval_agree_with_linregress() {
         use linregress::{FormulaRegressionBuilder, RegressionDataBuilder};
-        let mut random = ChaCha8Rng::seed_from_u64(3);
+        let mut rng = ChaCha8Rng::seed_from_u64(3);
         for size in [3, 5, 7] {
-            let points = noisy(ComplexityClass::Linearithmic, 0.05, &mut random);
+            let points = noisy_points(ComplexityClass::Linearithmic, 0.05, &mut rng);
             let points = &points[..size];
-            let logs = |of: fn(&(f64, f64)) -> f64| {
+            let logs = |coordinate: fn(&(f64, f64)) -> f64| {
                 points
                     .iter()
-                    .map(|point| ln(of(point)))
+                    .map(|point| ln(coordinate(point)))
                     .collect::<Vec<f64>>()
             };
             let data = vec![("y", logs(|point| point.1)), ("x", logs(|point| point.0))];
@@ -507,12 +522,12 @@ mod tests {
             let (slope, error) = (model.parameters()[1], model.se()[1]);
             assert!((power_law.exponent - slope).abs() < 1e-9);
             assert!((power_law.r_squared - model.rsquared()).abs() < 1e-9);
-            let around = error * t_critical_value(power_law.degrees_of_freedom(), 0.95);
+            let margin = error * t_critical_value(power_law.degrees_of_freedom(), 0.95);
             let (low, high) = power_law
                 .interval()
-                .expect("three or more points give an interval");
+                .expect("three or more points should give an interval");
             assert!(
-                (low - (slope - around)).abs() < 1e-9 && (high - (slope + around)).abs() < 1e-9
+                (low - (slope - margin)).abs() < 1e-9 && (high - (slope + margin)).abs() < 1e-9
             );
         }
     }
@@ -528,8 +543,11 @@ mod tests {
             assert_eq!(PowerLaw::fit(points), None);
             assert_eq!(ComplexityRanking::fit(points), None);
         }
-        let two =
-            PowerLaw::fit(&[(1.0, 1.0), (2.0, 4.0), (4.0, 0.0)]).expect("two points are usable");
-        assert_eq!((two.std_error, two.skipped, two.halves), (None, 1, None));
+        let two = PowerLaw::fit(&[(1.0, 1.0), (2.0, 4.0), (4.0, 0.0)])
+            .expect("two points should be enough for a fit");
+        assert_eq!(
+            (two.std_error, two.skipped, two.half_exponents),
+            (None, 1, None)
+        );
     }
 }

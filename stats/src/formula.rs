@@ -25,7 +25,7 @@ const FORMULAS: [Candidate; 6] = [
 ];
 
 /// The relative tolerance for rounding errors in means and logarithms.
-const ROUNDING: f64 = 1e-9;
+const ROUNDING_TOLERANCE: f64 = 1e-9;
 
 /// Returns the formula that matches every point exactly, with `name` as its variable: `n-1`, `n(n-1)`, `2·n^2`.
 ///
@@ -36,13 +36,15 @@ pub fn exact_formula(points: &[(f64, f64)], name: &str) -> Option<Formula> {
     points.iter().find(|(other, _)| *other != x)?;
     FORMULAS.iter().find_map(|(text, degree, evaluate)| {
         let multiple = (y / evaluate(x)).round();
-        let holds = |(x, y): &(f64, f64)| (multiple * evaluate(*x) - y).abs() <= ROUNDING * y.abs();
-        let found = multiple >= 1.0 && points.iter().all(holds);
+        let matches_point = |(x, y): &(f64, f64)| {
+            (multiple * evaluate(*x) - y).abs() <= ROUNDING_TOLERANCE * y.abs()
+        };
+        let is_match = multiple >= 1.0 && points.iter().all(matches_point);
         let rendered = text.replace('N', name);
         let unparenthesized = rendered
             .strip_prefix('(')
             .and_then(|rendered| rendered.strip_suffix(')'));
-        found.then(|| Formula {
+        is_match.then(|| Formula {
             text: match multiple {
                 multiple if *text == "1" => format!("{multiple}"),
                 1.0 => unparenthesized.unwrap_or(&rendered).to_owned(),

@@ -8,7 +8,7 @@
 //!
 //! let points = [4.0, 8.0, 16.0].map(|n: f64| (n, 3.0 * n * n));
 //! assert!((PowerLaw::fit(&points).unwrap().exponent - 2.0).abs() < 1e-12);
-//! assert_eq!(Mean::of(&[7.0, 7.0]).unwrap().interval, Some((7.0, 7.0)));
+//! assert_eq!(Mean::from_samples(&[7.0, 7.0]).unwrap().interval, Some((7.0, 7.0)));
 //! ```
 
 mod fit;
@@ -23,6 +23,6 @@ pub use samples::{Mean, percentile, t_critical_value};
     clippy::cast_precision_loss,
     reason = "sample counts are far below 2^53"
 )]
-pub(crate) fn float(count: usize) -> f64 {
+pub(crate) fn to_f64(count: usize) -> f64 {
     count as f64
 }

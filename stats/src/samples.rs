@@ -2,16 +2,16 @@
 
 use statrs::distribution::{ContinuousCDF, StudentsT};
 
-use crate::float;
+use crate::to_f64;
 
 /// The confidence level of all intervals.
 pub(crate) const CONFIDENCE: f64 = 0.95;
 
-/// Returns the two-sided critical value of Student's t-distribution, which approaches 1.96 at 95% confidence. Returns
-/// infinity for zero degrees of freedom.
+/// Returns the two-sided critical value of Student's t-distribution. At 95% confidence, the value approaches 1.96 as
+/// the degrees of freedom grow. Returns infinity if there are zero degrees of freedom.
 #[must_use]
 pub fn t_critical_value(degrees_of_freedom: usize, confidence: f64) -> f64 {
-    let Ok(distribution) = StudentsT::new(0.0, 1.0, float(degrees_of_freedom)) else {
+    let Ok(distribution) = StudentsT::new(0.0, 1.0, to_f64(degrees_of_freedom)) else {
         return f64::INFINITY;
     };
     // Round to nine decimals, because the last digits depend on the platform's logarithm.
@@ -32,11 +32,11 @@ pub struct Mean {
 impl Mean {
     /// Computes the mean, or returns `None` if there are no samples.
     #[must_use]
-    pub fn of(samples: &[f64]) -> Option<Mean> {
+    pub fn from_samples(samples: &[f64]) -> Option<Mean> {
         if samples.is_empty() {
             return None;
         }
-        let count = float(samples.len());
+        let count = to_f64(samples.len());
         let value = samples.iter().sum::<f64>() / count;
         let squares: f64 = samples.iter().map(|x| (x - value) * (x - value)).sum();
         if samples.len() == 1 {
@@ -101,7 +101,8 @@ mod tests {
     /// Computed by hand: mean 3, variance 2.5, standard error √0.5, t₄ = 2.776.
     #[test]
     fn confidence_interval_matches_hand_calculation() {
-        let mean = Mean::of(&[1.0, 2.0, 3.0, 4.0, 5.0]).expect("five samples");
+        let mean = Mean::from_samples(&[1.0, 2.0, 3.0, 4.0, 5.0])
+            .expect("five samples should have a mean");
         assert_eq!(mean.value, 3.0);
         assert_eq!(mean.std_dev, Some(2.5_f64.sqrt()));
         let (low, high) = mean.bounds();
@@ -109,9 +110,9 @@ mod tests {
             (low - 1.0367).abs() < 1e-3 && (high - 4.9633).abs() < 1e-3,
             "{low} {high}"
         );
-        let single = Mean::of(&[7.0]).expect("one sample");
+        let single = Mean::from_samples(&[7.0]).expect("one sample should have a mean");
         assert_eq!((single.interval, single.bounds()), (None, (7.0, 7.0)));
-        assert_eq!(Mean::of(&[]), None);
+        assert_eq!(Mean::from_samples(&[]), None);
     }
 
     #[test]

@@ -16,14 +16,14 @@ use sim_core::trace::{Recorder, TraceEvent, TraceEventKind};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]
-static COUNTING: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 /// A lock that lets only one test count allocations at a time.
-static ALONE: Mutex<()> = Mutex::new(());
+static MEASUREMENT_LOCK: Mutex<()> = Mutex::new(());
 
-/// A node that keeps sending messages for the number of rounds given in the messages that it receives.
+/// A node that responds to each message until the message's round counter reaches zero.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Chatter;
+struct PingPong;
 
 /// Number of remaining rounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -36,15 +36,15 @@ impl fmt::Display for Rounds {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Talk;
+struct PingPongPort;
 
-impl Port for Talk {
+impl Port for PingPongPort {
     type Request = Rounds;
     type Indication = Rounds;
 }
 
-impl Protocol for Chatter {
-    type Offers = Talk;
+impl Protocol for PingPong {
+    type Offers = PingPongPort;
     type Needs = Net<Rounds>;
     type Timer = u8;
     type Disk = ();
@@ -54,9 +54,9 @@ impl Protocol for Chatter {
             Event::Boot(_) => (),
             Event::Request(rounds) => fx.send(Group::Others, rounds),
             Event::Indication(Arrival { from, msg }) => {
-                if let Some(left) = msg.0.checked_sub(1) {
+                if let Some(remaining) = msg.0.checked_sub(1) {
                     // Send a response and set a timer, to exercise both parts of the event queue.
-                    fx.send(from, Rounds(left));
+                    fx.send(from, Rounds(remaining));
                     fx.arm(1, SimDuration::from_millis(1));
                 }
             }
@@ -66,17 +66,19 @@ impl Protocol for Chatter {
 }
 
 /// Returns the number of allocations and received messages in a run of `rounds` rounds.
-fn allocations(rounds: u32) -> (usize, u64) {
+fn count_allocations(rounds: u32) -> (usize, u64) {
     let mut setup = Setup::new(16, 1);
     let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(9));
-    setup.network.default_channel.latency = Delay::Uniform { min, max }.sampler().expect("a law");
+    setup.network.default_channel.latency = Delay::Uniform { min, max }
+        .sampler()
+        .expect("the delay distribution should be valid");
     setup.limits.max_time = SimDuration::from_secs(1_000_000);
     setup.limits.max_events = u64::MAX;
-    let mut sim = Sim::new(setup, |_| Chatter);
+    let mut sim = Sim::new(setup, |_| PingPong);
     for node in 0..16 {
         sim.request(SimDuration::ZERO, NodeId(node), Rounds(rounds));
     }
-    let region = Region::new(COUNTING);
+    let region = Region::new(ALLOCATOR);
     let received = sim.run().counters.received;
     let change = region.change();
     (change.allocations + change.reallocations, received)
@@ -84,52 +86,52 @@ fn allocations(rounds: u32) -> (usize, u64) {
 
 #[test]
 fn message_delivery_does_not_allocate() {
-    let _alone = ALONE.lock();
-    let (few, first) = allocations(100);
-    let (many, then) = allocations(2_100);
-    let messages = then - first;
+    let _guard = MEASUREMENT_LOCK.lock();
+    let (short_allocations, short_messages) = count_allocations(100);
+    let (long_allocations, long_messages) = count_allocations(2_100);
+    let messages = long_messages - short_messages;
     assert_eq!(messages, 16 * 15 * 2_000);
-    // The remaining allocations come from buffers that grow one more time.
+    // Allow a few extra allocations, because some buffers grow once more in the longer run.
     assert!(
-        many.saturating_sub(few) <= 64,
-        "{few} allocations, and {many} with {messages} messages more"
+        long_allocations.saturating_sub(short_allocations) <= 64,
+        "allocations grew from {short_allocations} to {long_allocations} with {messages} more messages"
     );
 }
 
-/// A fake file that samples memory usage on every read and write.
-struct Passing {
-    written: u64,
-    before: isize,
-    most: isize,
+/// A writer that discards its input and tracks peak memory usage.
+struct MemoryProbe {
+    bytes_written: u64,
+    baseline: isize,
+    peak: isize,
 }
 
-impl Passing {
-    fn new() -> Passing {
-        Passing {
-            written: 0,
-            before: in_use(),
-            most: 0,
+impl MemoryProbe {
+    fn new() -> MemoryProbe {
+        MemoryProbe {
+            bytes_written: 0,
+            baseline: allocated_bytes(),
+            peak: 0,
         }
     }
 
-    fn look(&mut self) {
-        self.most = self.most.max(in_use() - self.before);
+    fn sample(&mut self) {
+        self.peak = self.peak.max(allocated_bytes() - self.baseline);
     }
 }
 
 /// Returns the number of bytes currently allocated.
-fn in_use() -> isize {
-    let stats = COUNTING.stats();
+fn allocated_bytes() -> isize {
+    let stats = ALLOCATOR.stats();
     stats
         .bytes_allocated
         .wrapping_sub(stats.bytes_deallocated)
         .cast_signed()
 }
 
-impl Write for Passing {
+impl Write for MemoryProbe {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.look();
-        self.written += bytes.len() as u64;
+        self.sample();
+        self.bytes_written += bytes.len() as u64;
         Ok(bytes.len())
     }
 
@@ -139,17 +141,17 @@ impl Write for Passing {
 }
 
 /// A reader that samples memory usage on every read.
-struct Watched<R>(R, Passing);
+struct ProbedReader<R>(R, MemoryProbe);
 
-impl<R: Read> Read for Watched<R> {
-    fn read(&mut self, room: &mut [u8]) -> io::Result<usize> {
-        self.1.look();
-        self.0.read(room)
+impl<R: Read> Read for ProbedReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.1.sample();
+        self.0.read(buffer)
     }
 }
 
 /// Records `events` events, each with a distinct string, and returns the writer.
-fn record(events: u64, out: impl Write) -> impl Write {
+fn write_trace(events: u64, out: impl Write) -> impl Write {
     let header = TraceHeader {
         model_version: 1,
         name: "long".to_owned(),
@@ -157,49 +159,53 @@ fn record(events: u64, out: impl Write) -> impl Write {
         params: String::new(),
         faults: Vec::new(),
     };
-    let mut writer = TraceWriter::new(out, &header).expect("it takes all");
-    let mut recorder = Recorder::new(true, usize::MAX).into_sink(&mut writer);
+    let mut writer = TraceWriter::new(out, &header).expect("writing the header should succeed");
+    let mut recorder = Recorder::new(true, usize::MAX).with_sink(&mut writer);
     for id in 1..=events {
-        let text = recorder.summary(&format_args!("the message of number {id}"));
+        let text = recorder.intern_summary(&format_args!("the message of number {id}"));
         recorder.record(TraceEvent {
             id,
             cause: id / 2,
             at: SimTime::from_nanos(1_000 * id),
             node: NodeId(7),
-            what: TraceEventKind::Mark(text),
+            kind: TraceEventKind::Mark(text),
         });
     }
     assert!(recorder.finish().is_none());
-    writer.finish(0).expect("it takes all")
+    writer
+        .finish(0)
+        .expect("finishing the trace should succeed")
 }
 
 /// Returns the peak memory usage in bytes while writing and while reading `events` events.
-fn memory(events: u64) -> [isize; 2] {
-    let mut file = tempfile::tempfile().expect("a file");
-    record(events, &mut file);
-    file.rewind().expect("a file");
-    let mut writes = Passing::new();
-    record(events, &mut writes);
-    assert!(writes.written > 30 * events);
-    let mut watched = Watched(file, Passing::new());
-    let mut reader = TraceReader::new(&mut watched).expect("a header");
-    let mut read = 0;
-    while let Some(piece) = reader.chunk().expect("it is whole") {
-        read += piece.records.len() as u64;
+fn peak_memory(events: u64) -> [isize; 2] {
+    let mut file = tempfile::tempfile().expect("the temporary file should be creatable");
+    write_trace(events, &mut file);
+    file.rewind()
+        .expect("the temporary file should be seekable");
+    let mut write_probe = MemoryProbe::new();
+    write_trace(events, &mut write_probe);
+    assert!(write_probe.bytes_written > 30 * events);
+    let mut probed_reader = ProbedReader(file, MemoryProbe::new());
+    let mut reader =
+        TraceReader::new(&mut probed_reader).expect("the trace should have a valid header");
+    let mut events_read = 0;
+    while let Some(chunk) = reader.chunk().expect("the trace should be intact") {
+        events_read += chunk.events.len() as u64;
     }
-    assert_eq!(read, events);
-    [writes.most, watched.1.most]
+    assert_eq!(events_read, events);
+    [write_probe.peak, probed_reader.1.peak]
 }
 
 #[test]
 fn trace_memory_is_independent_of_length() {
-    let _alone = ALONE.lock();
-    let (short, long) = (memory(200_000), memory(1_000_000));
-    // The numbers in the strings are one digit longer.
-    let same = |short: isize, long: isize| long <= short + short / 10;
+    let _guard = MEASUREMENT_LOCK.lock();
+    let (short, long) = (peak_memory(200_000), peak_memory(1_000_000));
+    // The longer trace needs slightly more memory, because the numbers in its strings have one more digit.
+    let is_similar = |short: isize, long: isize| long <= short + short / 10;
     assert!(
-        same(short[0], long[0]) && same(short[1], long[1]),
-        "{short:?} {long:?} bytes while written and while read"
+        is_similar(short[0], long[0]) && is_similar(short[1], long[1]),
+        "peak [write, read] memory grew from {short:?} to {long:?} bytes"
     );
     // The string table uses most of the memory.
     assert!(short[0] < 16 << 20 && short[1] < 2 << 20, "{short:?}");

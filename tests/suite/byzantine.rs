@@ -9,11 +9,11 @@ use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::text::Text;
 use sim_core::sim::{Setup, Sim, SimOutcome};
 
-use crate::mutants::Warned;
+use crate::mutants::WithByzantineNode;
 
 type Port = Multicast<Text, Reliable>;
 
-const NAMES: [&str; 6] = [
+const PROPERTIES: [&str; 6] = [
     "validity",
     "no_duplication",
     "no_creation",
@@ -22,11 +22,11 @@ const NAMES: [&str; 6] = [
     "consistency",
 ];
 
-/// A layer that activates all Byzantine behaviors of the process below it when a request arrives.
+/// A layer that activates all Byzantine behaviors of the layer below when a request arrives.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Turned;
+struct ActivateAdversary;
 
-impl Protocol for Turned {
+impl Protocol for ActivateAdversary {
     type Offers = Port;
     type Needs = Port;
     type Timer = Never;
@@ -35,18 +35,18 @@ impl Protocol for Turned {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(cast) => {
+            Event::Request(request) => {
                 fx.env().adversary.active = u64::MAX;
-                fx.request(cast);
+                fx.request(request);
             }
-            Event::Indication(said) => fx.indicate(said),
+            Event::Indication(indication) => fx.indicate(indication),
             Event::Timer(never) => match never {},
         }
     }
 }
 
 fn eager() -> Eager<Text> {
-    Eager::new(Originator::AtOnce, Relaying::On)
+    Eager::new(Originator::Immediate, Relaying::On)
 }
 
 /// Runs four processes, of which node 0 broadcasts once. Returns the violated properties and the outcome. The checkers
@@ -58,16 +58,20 @@ fn run<P: Node<Offers = Port>>(program: impl Fn(NodeId) -> P) -> (Vec<&'static s
         NodeId(0),
         Broadcast("yes".into()),
     );
-    for name in NAMES {
-        let property = checker::<Text, Reliable>(name, 4).expect("it is a property of the port");
-        let failed = Some(NodeId(0));
+    for name in PROPERTIES {
+        let property = checker::<Text, Reliable>(name, 4)
+            .expect("the multicast property should have a checker");
+        let byzantine = Some(NodeId(0));
         sim.watch(
-            Box::new(Warned { failed, property }),
+            Box::new(WithByzantineNode {
+                byzantine,
+                property,
+            }),
             SimDuration::from_secs(1),
         );
     }
     let outcome = sim.run();
-    let verdicts = NAMES.into_iter().zip(&outcome.verdicts);
+    let verdicts = PROPERTIES.into_iter().zip(&outcome.verdicts);
     let violated = verdicts
         .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)))
         .map(|(name, _)| name)
@@ -75,24 +79,28 @@ fn run<P: Node<Offers = Port>>(program: impl Fn(NodeId) -> P) -> (Vec<&'static s
     (violated, outcome)
 }
 
-fn attacked(behaviours: &[ByzantineBehavior]) -> (Vec<&'static str>, SimOutcome) {
+fn run_with_byzantine_sender(behaviors: &[ByzantineBehavior]) -> (Vec<&'static str>, SimOutcome) {
     run(|node| {
         let honest = eager().over(Basic::new());
         let process = match node {
-            NodeId(0) => Byzantine::new(honest, behaviours.to_vec()),
+            NodeId(0) => Byzantine::new(honest, behaviors.to_vec()),
             _ => Byzantine::honest(honest),
         };
-        Turned.over(process).over(AssumedLink::<_, Perfect>::new())
+        ActivateAdversary
+            .over(process)
+            .over(AssumedLink::<_, Perfect>::new())
     })
 }
 
 /// The Byzantine wrapper has no effect on an honest process.
 #[test]
 fn wrapper_does_not_affect_honest_process() {
-    let (violated, wrapped) = attacked(&[]);
+    let (violated, wrapped) = run_with_byzantine_sender(&[]);
     let (_, plain) = run(|_| {
         let honest = eager().over(Basic::new());
-        Turned.over(honest).over(AssumedLink::<_, Perfect>::new())
+        ActivateAdversary
+            .over(honest)
+            .over(AssumedLink::<_, Perfect>::new())
     });
     assert_eq!(violated, [""; 0]);
     assert_eq!(wrapped.fingerprint, plain.fingerprint);
@@ -103,12 +111,12 @@ fn wrapper_does_not_affect_honest_process() {
 /// Properties that exempt Byzantine processes must still hold.
 #[test]
 fn equivocation_violates_consistency_and_agreement_in_crash_model() {
-    let lie = ByzantineBehavior::Equivocate {
+    let equivocation = ByzantineBehavior::Equivocate {
         kinds: vec!["Data".into()],
         values: Some(["yes".into(), "no".into()]),
         to: vec![],
     };
-    let (violated, outcome) = attacked(&[lie]);
+    let (violated, outcome) = run_with_byzantine_sender(&[equivocation]);
     assert_eq!(violated, ["agreement", "uniform_agreement", "consistency"]);
     assert_eq!(outcome.marks["byzantine_equivocated"].count, 1);
 }
@@ -124,9 +132,9 @@ fn silence_and_floods_do_not_break_eager_broadcast() {
         kinds: vec![],
         copies: 3,
     };
-    for (behaviour, copies) in [(silent, 1), (flood, 12)] {
-        let mark = behaviour.mark();
-        let (violated, outcome) = attacked(&[behaviour]);
+    for (behavior, copies) in [(silent, 1), (flood, 12)] {
+        let mark = behavior.mark();
+        let (violated, outcome) = run_with_byzantine_sender(&[behavior]);
         assert_eq!(violated, [""; 0], "{mark}");
         // The three other nodes each relay once, to three peers.
         assert_eq!(outcome.counters.messages, copies + 9, "{mark}");

@@ -2,7 +2,7 @@
 
 use protocols::byzantine::{Byzantine, ByzantineBehavior};
 use protocols::link::AssumedLink;
-use protocols::multicast::property::{Promises, checker};
+use protocols::multicast::property::{Guarantees, checker};
 use protocols::multicast::{
     Amplification, AuthenticatedEcho, Broadcast, ByzantineReliable, Deliver, DoubleEcho, Multicast,
     Quorums, SignedEcho,
@@ -21,21 +21,21 @@ const SEEDS: std::ops::Range<u64> = 0..200;
 #[derive(Clone, Copy)]
 struct Cluster<'a> {
     nodes: u32,
-    traitors: &'a [u32],
-    behaviour: &'a ByzantineBehavior,
+    byzantine_nodes: &'a [u32],
+    behavior: &'a ByzantineBehavior,
 }
 
 /// The result of a run.
-struct Shown {
+struct RunResult {
     /// Names of the violated properties.
-    broken: Vec<&'static str>,
+    violations: Vec<&'static str>,
     outcome: SimOutcome,
 }
 
 impl Cluster<'_> {
-    fn run<G, M, P>(self, seed: u64, protocol: impl Fn() -> P) -> Shown
+    fn run<G, M, P>(self, seed: u64, protocol: impl Fn() -> P) -> RunResult
     where
-        G: Promises,
+        G: Guarantees,
         M: Payload,
         P: Protocol<Offers = Multicast<Text, G>, Needs = Link<M, Authenticated>>,
     {
@@ -44,8 +44,10 @@ impl Cluster<'_> {
             min: SimDuration::from_millis(1),
             max: SimDuration::from_millis(20),
         };
-        setup.network.default_channel.latency = delay.sampler().expect("a law of delay");
-        let turns = (0..).zip(self.traitors).map(|(number, node)| Fault {
+        setup.network.default_channel.latency = delay
+            .sampler()
+            .expect("the delay distribution should be valid");
+        let byzantine_faults = (0..).zip(self.byzantine_nodes).map(|(number, node)| Fault {
             number,
             trigger: Trigger::Start,
             action: Action::Byzantine {
@@ -54,35 +56,41 @@ impl Cluster<'_> {
             },
             duration: FaultDuration::Forever,
         });
-        setup.faults.extend(turns);
-        setup.counted_faults = u32::try_from(self.traitors.len()).expect("few");
+        setup.faults.extend(byzantine_faults);
+        setup.fault_count =
+            u32::try_from(self.byzantine_nodes.len()).expect("the value should fit in a u32");
         let mut sim = Sim::new(setup, |node: NodeId| {
-            let own = match self.traitors.contains(&node.0) {
-                true => vec![self.behaviour.clone()],
+            let node_behaviors = match self.byzantine_nodes.contains(&node.0) {
+                true => vec![self.behavior.clone()],
                 false => vec![],
             };
-            Byzantine::new(protocol(), own).over(AssumedLink::<_, Authenticated>::new())
+            Byzantine::new(protocol(), node_behaviors).over(AssumedLink::<_, Authenticated>::new())
         });
         sim.request(
             SimDuration::from_millis(1),
             NodeId(0),
             Broadcast("yes".into()),
         );
-        for about in G::PROMISED {
-            let property = checker::<Text, G>(about.name, self.nodes).expect("it is promised");
+        for info in G::GUARANTEED {
+            let property = checker::<Text, G>(info.name, self.nodes)
+                .expect("every guaranteed property should have a checker");
             sim.watch(property, SimDuration::from_secs(1));
         }
         let outcome = sim.run();
-        let verdicts = G::PROMISED.iter().zip(&outcome.verdicts);
-        let broken = verdicts
+        let verdicts = G::GUARANTEED.iter().zip(&outcome.verdicts);
+        let violations = verdicts
             .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)))
-            .map(|(about, _)| about.name)
+            .map(|(info, _)| info.name)
             .collect();
-        Shown { broken, outcome }
+        RunResult {
+            violations,
+            outcome,
+        }
     }
 }
 
-/// Sends "no" to the nodes in `to` and "yes" to the others. An empty list selects the second half of the nodes.
+/// Returns a behavior that sends "no" to the nodes in `to` and "yes" to the others. If `to` is empty, the second half
+/// of the nodes get "no".
 fn equivocate(to: &[u32]) -> ByzantineBehavior {
     ByzantineBehavior::Equivocate {
         kinds: vec![],
@@ -102,7 +110,7 @@ fn bracha(f: u32, quorum: Option<u32>) -> DoubleEcho<Text> {
     DoubleEcho::new(Quorums::new(Some(f), quorum), Amplification::On)
 }
 
-fn signed(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
+fn signed_echo(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
     let signatures = SignatureKeys::from_dealer_secret(scheme, [1; 32]);
     SignedEcho::new(Quorums::new(Some(f), None), signatures)
 }
@@ -110,133 +118,153 @@ fn signed(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
 /// Consistency (and totality, for Bracha) holds for any delays with one Byzantine node among four, or two among seven.
 #[test]
 fn consistency_holds_with_fewer_than_a_third_byzantine() {
-    let behaviours = [
+    let behaviors = [
         equivocate(&[]),
         equivocate(&[1]),
         equivocate(&[2, 3]),
         silent(&[1]),
         silent(&[1, 2]),
     ];
-    let (mut all, mut none) = (0, 0);
-    for (nodes, f, traitors) in [(4, 1, &[0][..]), (7, 2, &[0, 5])] {
-        for behaviour in &behaviours {
+    let (mut all_delivered, mut none_delivered) = (0, 0);
+    for (nodes, f, byzantine_nodes) in [(4, 1, &[0][..]), (7, 2, &[0, 5])] {
+        for behavior in &behaviors {
             let cluster = Cluster {
                 nodes,
-                traitors,
-                behaviour,
+                byzantine_nodes,
+                behavior,
             };
             for seed in SEEDS {
-                let case = format!("{behaviour:?} among {nodes}, seed {seed}");
+                let case = format!("{behavior:?}, {nodes} nodes, seed {seed}");
                 let echo = || AuthenticatedEcho::new(Quorums::new(Some(f), None));
                 let runs = [
                     cluster.run(seed, || bracha(f, None)),
                     cluster.run(seed, echo),
-                    cluster.run(seed, || signed(f, SignatureScheme::Symbolic)),
+                    cluster.run(seed, || signed_echo(f, SignatureScheme::Symbolic)),
                 ];
                 for run in &runs {
-                    assert_eq!(run.broken, [""; 0], "{case}");
-                    assert!(run.outcome.marks.contains_key(behaviour.mark()), "{case}");
+                    assert_eq!(run.violations, [""; 0], "{case}");
+                    assert!(run.outcome.marks.contains_key(behavior.mark()), "{case}");
                 }
                 match runs[0].outcome.counters.indications {
-                    0 => none += 1,
-                    _ => all += 1,
+                    0 => none_delivered += 1,
+                    _ => all_delivered += 1,
                 }
             }
         }
     }
     assert!(
-        all >= 100 && none >= 100,
-        "all delivered in {all} runs, and nobody in {none}: both are what totality is about"
+        all_delivered >= 100 && none_delivered >= 100,
+        "expected at least 100 runs of each outcome: all nodes delivered in {all_delivered} runs, and none delivered in {none_delivered}"
     );
 }
 
 /// Returns the number of seeds that violate consistency, and asserts that no other property is violated.
-fn share(nodes: u32, f: u32, quorum: Option<u32>, traitors: &[u32], to: &[u32]) -> usize {
+fn count_inconsistent_runs(
+    nodes: u32,
+    f: u32,
+    quorum: Option<u32>,
+    byzantine_nodes: &[u32],
+    to: &[u32],
+) -> usize {
     let cluster = Cluster {
         nodes,
-        traitors,
-        behaviour: &equivocate(to),
+        byzantine_nodes,
+        behavior: &equivocate(to),
     };
-    let breaks = |seed: &u64| {
-        let broken = cluster.run(*seed, || bracha(f, quorum)).broken;
+    let is_inconsistent = |seed: &u64| {
+        let violations = cluster.run(*seed, || bracha(f, quorum)).violations;
         assert!(
-            broken.iter().all(|name| *name == "consistency"),
-            "{broken:?} among {nodes}, seed {seed}"
+            violations.iter().all(|name| *name == "consistency"),
+            "unexpected violations {violations:?} with {nodes} nodes, seed {seed}"
         );
-        !broken.is_empty()
+        !violations.is_empty()
     };
-    SEEDS.filter(breaks).count()
+    SEEDS.filter(is_inconsistent).count()
 }
 
 /// With N = 3f, two quorums of size N−f can intersect in only a Byzantine node.
 #[test]
 fn small_quorums_let_equivocation_violate_consistency() {
     let [three, six] = [
-        share(3, 1, Some(2), &[0], &[]),
-        share(6, 2, Some(4), &[0, 5], &[3, 4]),
+        count_inconsistent_runs(3, 1, Some(2), &[0], &[]),
+        count_inconsistent_runs(6, 2, Some(4), &[0, 5], &[3, 4]),
     ];
-    assert!(three >= 100, "{three} of 200 seeds among three");
-    assert!(six >= 100, "{six} of 200 seeds among six");
+    assert!(
+        three >= 100,
+        "only {three} of 200 seeds violated consistency with three nodes"
+    );
+    assert!(
+        six >= 100,
+        "only {six} of 200 seeds violated consistency with six nodes"
+    );
     // The same attacks fail with one more node.
-    assert_eq!(share(4, 1, None, &[0], &[]), 0);
-    assert_eq!(share(7, 2, None, &[0, 5], &[3, 4]), 0);
+    assert_eq!(count_inconsistent_runs(4, 1, None, &[0], &[]), 0);
+    assert_eq!(count_inconsistent_runs(7, 2, None, &[0, 5], &[3, 4]), 0);
 }
 
 /// The published quorum sizes are safe with N = 3f, but a silent Byzantine node blocks progress.
 #[test]
 fn one_silent_node_of_three_blocks_progress() {
-    let behaviour = &silent(&[]);
-    for (nodes, broken, deliveries) in [(3, &["validity"][..], 0), (4, &[], 3)] {
+    let behavior = &silent(&[]);
+    for (nodes, violations, deliveries) in [(3, &["validity"][..], 0), (4, &[], 3)] {
         let cluster = Cluster {
             nodes,
-            traitors: &[2],
-            behaviour,
+            byzantine_nodes: &[2],
+            behavior,
         };
         for seed in SEEDS {
             let echo = || AuthenticatedEcho::new(Quorums::new(Some(1), None));
             let runs = [
                 cluster.run(seed, || bracha(1, None)),
                 cluster.run(seed, echo),
-                cluster.run(seed, || signed(1, SignatureScheme::Symbolic)),
+                cluster.run(seed, || signed_echo(1, SignatureScheme::Symbolic)),
             ];
             for run in runs {
                 // The Byzantine node still receives messages, including its own, so it may deliver too.
                 let delivered = run.outcome.counters.indications;
                 assert!((deliveries..=deliveries + 1).contains(&delivered), "{seed}");
-                assert_eq!(run.broken, broken, "among {nodes}, seed {seed}");
+                assert_eq!(run.violations, violations, "{nodes} nodes, seed {seed}");
             }
         }
     }
 }
 
-/// Totality mutant: an excluded node receives READY messages but does not amplify them.
+/// The Byzantine sender sends nothing to node 1. Without amplification, node 1 receives READY messages but never sends
+/// its own, which violates totality.
 #[test]
-fn without_amplification_exactly_totality_is_broken() {
+fn missing_amplification_violates_only_totality() {
     let cluster = Cluster {
         nodes: 4,
-        traitors: &[0],
-        behaviour: &silent(&[1]),
+        byzantine_nodes: &[0],
+        behavior: &silent(&[1]),
     };
     for seed in SEEDS {
-        let with = |amplification| {
+        let run_with = |amplification| {
             cluster.run(seed, || {
                 DoubleEcho::new(Quorums::new(Some(1), None), amplification)
             })
         };
-        assert_eq!(with(Amplification::Off).broken, ["totality"], "{seed}");
-        let kept = with(Amplification::On);
-        assert_eq!(kept.broken, [""; 0], "{seed}");
-        assert!(kept.outcome.marks.contains_key("ready_amplified"), "{seed}");
+        assert_eq!(
+            run_with(Amplification::Off).violations,
+            ["totality"],
+            "{seed}"
+        );
+        let amplified = run_with(Amplification::On);
+        assert_eq!(amplified.violations, [""; 0], "{seed}");
+        assert!(
+            amplified.outcome.marks.contains_key("ready_amplified"),
+            "{seed}"
+        );
     }
 }
 
-/// A layer that adds to its first delivery a message that node 3 never broadcast.
+/// A layer that delivers a fabricated message from node 3 before its first real delivery.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Invents {
+struct FabricatingLayer {
     done: bool,
 }
 
-impl Protocol for Invents {
+impl Protocol for FabricatingLayer {
     type Offers = Multicast<Text, ByzantineReliable>;
     type Needs = Multicast<Text, ByzantineReliable>;
     type Timer = Never;
@@ -245,8 +273,8 @@ impl Protocol for Invents {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(cast) => fx.request(cast),
-            Event::Indication(said) => {
+            Event::Request(request) => fx.request(request),
+            Event::Indication(indication) => {
                 if !self.done {
                     self.done = true;
                     fx.indicate(Deliver {
@@ -254,7 +282,7 @@ impl Protocol for Invents {
                         payload: "invented".into(),
                     });
                 }
-                fx.indicate(said);
+                fx.indicate(indication);
             }
             Event::Timer(never) => match never {},
         }
@@ -263,46 +291,46 @@ impl Protocol for Invents {
 
 /// Integrity mutant. Nodes may deliver any payload from a Byzantine sender, provided that all deliver the same one.
 #[test]
-fn inventing_a_message_breaks_exactly_integrity() {
-    // There is no node 9, so a Byzantine node that ignores only that node behaves correctly.
-    for (traitors, ignored, broken) in [
+fn fabricated_message_violates_only_integrity() {
+    // There is no node 9, so a Byzantine node that withholds messages only from node 9 behaves correctly.
+    for (byzantine_nodes, ignored, violations) in [
         (&[][..], 9, &["integrity"][..]),
         (&[3], 9, &["integrity"]),
         (&[3], 1, &[]),
     ] {
-        let behaviour = &silent(&[ignored]);
+        let behavior = &silent(&[ignored]);
         let cluster = Cluster {
             nodes: 4,
-            traitors,
-            behaviour,
+            byzantine_nodes,
+            behavior,
         };
-        let shown = cluster.run(1, || Invents::default().over(bracha(1, None)));
-        assert_eq!(shown.broken, broken);
+        let result = cluster.run(1, || FabricatingLayer::default().over(bracha(1, None)));
+        assert_eq!(result.violations, violations);
     }
 }
 
-/// Failure-free costs match the literature: network messages, messages including self-sends, and communication steps.
+/// Failure-free message counts match the literature, both with and without the messages that nodes send to themselves.
 #[test]
 fn broadcast_cost_matches_literature() {
-    let count = |shown: Shown| {
-        let counters = shown.outcome.counters;
+    let count = |result: RunResult| {
+        let counters = result.outcome.counters;
         (counters.messages, counters.messages_with_self)
     };
-    let behaviour = &silent(&[]);
+    let behavior = &silent(&[]);
     for seed in SEEDS {
-        for (nodes, f, echo_net, bracha_net) in [(4, 1, 15, 27), (7, 2, 48, 90)] {
+        for (nodes, f, echo_remote, bracha_remote) in [(4, 1, 15, 27), (7, 2, 48, 90)] {
             let cluster = Cluster {
                 nodes,
-                traitors: &[],
-                behaviour,
+                byzantine_nodes: &[],
+                behavior,
             };
             let n = u64::from(nodes);
             let echo = || AuthenticatedEcho::new(Quorums::new(Some(f), None));
             let run = cluster.run(seed, echo);
-            assert_eq!(count(run), (echo_net, n * n + n), "{seed}");
+            assert_eq!(count(run), (echo_remote, n * n + n), "{seed}");
             let run = cluster.run(seed, || bracha(f, None));
-            assert_eq!(count(run), (bracha_net, 2 * n * n + n), "{seed}");
-            let run = cluster.run(seed, || signed(f, SignatureScheme::Symbolic));
+            assert_eq!(count(run), (bracha_remote, 2 * n * n + n), "{seed}");
+            let run = cluster.run(seed, || signed_echo(f, SignatureScheme::Symbolic));
             assert_eq!(count(run), (3 * (n - 1), 3 * n), "{seed}");
         }
     }
@@ -310,23 +338,29 @@ fn broadcast_cost_matches_literature() {
 
 /// Symbolic and real signatures give the same run, except for byte counts.
 #[test]
-fn real_signatures_change_nothing_but_the_bytes() {
+fn real_signatures_change_only_byte_counts() {
     let cluster = Cluster {
         nodes: 4,
-        traitors: &[0],
-        behaviour: &equivocate(&[3]),
+        byzantine_nodes: &[0],
+        behavior: &equivocate(&[3]),
     };
     for seed in 0..5 {
         let [symbolic, real] = [SignatureScheme::Symbolic, SignatureScheme::Ed25519]
-            .map(|scheme| cluster.run(seed, || signed(1, scheme)));
-        assert_eq!(symbolic.broken, [""; 0]);
-        assert_eq!(real.broken, [""; 0]);
-        let (one, other) = (symbolic.outcome, real.outcome);
-        assert_eq!(one.counters.messages, other.counters.messages);
-        assert_eq!(one.counters.indications, other.counters.indications);
-        // Invalid are the signature of node 3, which signed "no", and, at node 3, the signatures for "yes" that arrive
-        // with "no".
-        assert_eq!(one.marks["signature_refused"].count, 2);
-        assert_eq!(other.marks["signature_refused"].count, 2);
+            .map(|scheme| cluster.run(seed, || signed_echo(1, scheme)));
+        assert_eq!(symbolic.violations, [""; 0]);
+        assert_eq!(real.violations, [""; 0]);
+        let (symbolic_outcome, real_outcome) = (symbolic.outcome, real.outcome);
+        assert_eq!(
+            symbolic_outcome.counters.messages,
+            real_outcome.counters.messages
+        );
+        assert_eq!(
+            symbolic_outcome.counters.indications,
+            real_outcome.counters.indications
+        );
+        // Two signature checks fail. The sender rejects the signature of node 3, which signed "no". Node 3 rejects the
+        // signatures for "yes", which arrive with the payload "no".
+        assert_eq!(symbolic_outcome.marks["signature_rejected"].count, 2);
+        assert_eq!(real_outcome.marks["signature_rejected"].count, 2);
     }
 }

@@ -1,33 +1,40 @@
-//! Small scenarios whose verdicts can be derived by hand. The first line of each describes the case.
+//! Small scenarios whose verdicts can be derived by hand. The first line of each scenario file describes its case.
 
 use std::path::Path;
 
 use scenarios::testing::runs;
-use shipped::shipped;
+use shipped::builtin_registry;
 
 #[test]
 fn small_cases_have_expected_verdicts() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
-    let all = runs(shipped(), folder);
-    assert!(all.len() >= 12, "{} runs", all.len());
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
+    let results = runs(builtin_registry(), directory);
+    assert!(
+        results.len() >= 12,
+        "expected at least 12 runs, found {}",
+        results.len()
+    );
 }
 
 #[test]
 fn an_exemption_is_reported_only_if_the_verdict_depends_on_it() {
     let summaries = |path: &str| -> Vec<String> {
-        let all = runs(shipped(), Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
-        all[0]
+        let results = runs(
+            builtin_registry(),
+            Path::new(env!("CARGO_MANIFEST_DIR")).join(path),
+        );
+        results[0]
             .run()
             .assertions
             .iter()
-            .map(|it| it.detail.clone())
+            .map(|assertion| assertion.detail.clone())
             .collect()
     };
     assert_eq!(
         summaries("cases/omission-exemption.ron"),
         [r#"2 of 2 correct nodes delivered "x"; exempt after omitting messages: node 2"#]
     );
-    // Here the omitting sender delivers its message like all other nodes.
+    // In this scenario the sender with the omission fault also delivers the message, so it needs no exemption.
     let relayed = summaries("../scenarios/processes/send-omission.ron");
     assert!(!relayed.concat().contains("exempt"), "{relayed:?}");
 }

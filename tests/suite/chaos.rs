@@ -1,104 +1,129 @@
-//! The search finds planted bugs and shrinks the failures to nearly the size of hand-minimized ones.
+//! Checks that the search finds planted bugs and shrinks each failure to nearly the size of a hand-minimized one.
 
 use std::ops::ControlFlow;
 
 use scenarios::format::{FaultFamily, Scenario, Sources};
 use scenarios::search::{Chaos, Failure, ScenarioLoader, Search, SearchSeeds, shrink};
-use shipped::shipped;
+use shipped::builtin_registry;
 
-use crate::golden::library;
+use crate::golden::library_dir;
 use crate::library::with_seed;
-use crate::search::{on, surroundings};
+use crate::search::{never_cancel, scenario_loader};
 
-/// Returns the first failing run within the run limit, and its failure.
+/// Searches up to `runs` runs for a failure that `filter` accepts. Returns the scenario of the first such run and its
+/// failure.
 fn first_failure(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     families: &[FaultFamily],
     runs: u64,
-    applies: fn(&Failure) -> bool,
+    filter: fn(&Failure) -> bool,
 ) -> Option<(Scenario, Failure)> {
-    let chaos = Chaos::of(scenario, families, None);
-    let hunt = Search {
+    let chaos = Chaos::for_families(scenario, families, None);
+    let search = Search {
         loader,
         scenario,
         chaos: Some(&chaos),
         requested: &[],
     };
     let mut found = None;
-    let senseless = hunt.run(SearchSeeds::all(1, runs), 2, &on, &mut |tried| {
-        found = tried
-            .failures
-            .into_iter()
-            .find(applies)
-            .map(|failure| (tried.seed, failure));
-        if found.is_some() {
-            ControlFlow::Break(())
-        } else {
-            on()
-        }
-    });
-    assert_eq!(senseless, 0, "{}", scenario.name);
-    found.map(|(seed, failure)| (hunt.scenario(seed).expect("it has run"), failure))
+    let invalid_runs = search.run(
+        SearchSeeds::unsharded(1, runs),
+        2,
+        &never_cancel,
+        &mut |attempt| {
+            found = attempt
+                .failures
+                .into_iter()
+                .find(filter)
+                .map(|failure| (attempt.seed, failure));
+            if found.is_some() {
+                ControlFlow::Break(())
+            } else {
+                never_cancel()
+            }
+        },
+    );
+    assert_eq!(invalid_runs, 0, "{}", scenario.name);
+    found.map(|(seed, failure)| {
+        (
+            search
+                .scenario(seed)
+                .expect("the failing seed should produce a scenario"),
+            failure,
+        )
+    })
 }
 
-/// Returns the number of messages left after shrinking the first failure of a variant of `mistakes`.
-fn left_of(mistake: &str) -> u64 {
+/// Shrinks the first failure of a variant of `consensus-bugs.ron` and returns the number of remaining messages.
+fn minimized_message_count(bug: &str) -> u64 {
     let sources = Sources::new();
-    let surroundings = surroundings(&sources, shipped().entries());
-    let scenario = with_seed(&library().join("agreement/mistakes.ron"), Some(mistake), 1);
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let scenario = with_seed(
+        &library_dir().join("consensus/consensus-bugs.ron"),
+        Some(bug),
+        1,
+    );
     let families = FaultFamily::ALL.map(|(_, family)| family);
-    // This bug usually shows first as a skipped entry, but the hand-written scenario has another symptom.
-    let applies: fn(&Failure) -> bool = match mistake {
+    // `compacts-uncommitted` usually shows up first as a `log_agreement` violation. Ignore those failures, because the
+    // hand-minimized scenario has a different symptom.
+    let filter: fn(&Failure) -> bool = match bug {
         "compacts-uncommitted" => |failure| failure.property != "log_agreement",
         _ => |_| true,
     };
-    let (failed, failure) =
-        first_failure(surroundings, &scenario, &families, 10_000, applies).expect(mistake);
-    shrink(surroundings, &failed, &failure, 10_000, &on).deliveries
+    let (failing_scenario, failure) =
+        first_failure(loader, &scenario, &families, 10_000, filter).expect(bug);
+    shrink(loader, &failing_scenario, &failure, 10_000, &never_cancel).deliveries
 }
 
-/// Asserts that each shrunk failure has at most 25% more messages than its variant of `fewest-messages`.
-fn are_nearly_as_short(pairs: &[(&str, &str)]) {
-    for (mistake, by_hand) in pairs {
-        let by_hand = with_seed(
-            &library().join("agreement/fewest-messages.ron"),
-            Some(by_hand),
+/// Asserts that each shrunk failure has at most 25% more messages than the hand-minimized one. Each pair holds a bug
+/// and the matching variant of `minimal-counterexamples.ron`.
+fn assert_near_minimal(pairs: &[(&str, &str)]) {
+    for (bug, hand_minimized) in pairs {
+        let hand_minimized = with_seed(
+            &library_dir().join("consensus/minimal-counterexamples.ron"),
+            Some(hand_minimized),
             1,
         );
-        let fewest = by_hand.network.deliver.as_deref().unwrap_or_default().len() as u64;
-        let left = left_of(mistake);
+        let baseline = hand_minimized
+            .network
+            .delivery_script
+            .as_deref()
+            .unwrap_or_default()
+            .len() as u64;
+        let minimized = minimized_message_count(bug);
         assert!(
-            4 * left <= 5 * fewest,
-            "{mistake}: {left}, by hand {fewest}"
+            4 * minimized <= 5 * baseline,
+            "{bug}: shrunk to {minimized} messages, but the hand-minimized scenario has {baseline}"
         );
     }
 }
 
 #[test]
 fn common_bugs_shrink_to_near_minimal_size() {
-    are_nearly_as_short(&[
-        ("before-elected", "not-elected"),
-        ("commonest", "commonest"),
-        ("cuts-log", "cut"),
-        ("late-reply", "late-answer"),
+    assert_near_minimal(&[
+        ("appends-before-elected", "appends-before-elected"),
+        ("most-common-index", "most-common-index"),
+        ("truncates-log", "stale-append"),
+        ("stale-response", "stale-response"),
     ]);
 }
 
 #[test]
-#[ignore = "a minute: cargo test --release -p stormglass-tests --test suite -- --ignored rare_mistakes"]
-fn rare_mistakes_are_made_nearly_as_small_as_by_hand() {
-    are_nearly_as_short(&[
-        ("counts-voter-twice", "voter-twice"),
-        ("counts-old-votes", "old-votes"),
-        ("forgets-vote", "forgotten"),
-        ("first-for-none", "no-first-entry"),
-        ("copies-commit-index", "copied"),
-        ("old-terms", "earlier-terms"),
-        ("late-rejection", "late-rejection"),
-        ("compacts-uncommitted", "compacted"),
-        ("vote-in-memory", "memory"),
+#[ignore = "takes a minute: cargo test --release -p stormglass-tests --test suite -- --ignored rare_bugs"]
+fn rare_bugs_shrink_to_near_minimal_size() {
+    assert_near_minimal(&[
+        ("counts-voter-twice", "counts-voter-twice"),
+        ("counts-old-votes", "counts-old-votes"),
+        ("forgets-vote", "forgets-vote"),
+        ("skips-first-entry-check", "skips-first-entry-check"),
+        ("copies-commit-index", "copies-commit-index"),
+        ("old-terms", "old-terms"),
+        ("stale-rejection", "stale-rejection"),
+        ("compacts-uncommitted", "compacts-uncommitted"),
+        ("vote-in-memory", "vote-in-memory"),
     ]);
-    // The failing run delivers more than a thousand messages, and each depends on the earlier ones.
-    assert!(left_of("reads-at-once") <= 30);
+    // Before shrinking, this failing run delivers more than a thousand messages, each of which depends on the earlier
+    // ones.
+    assert!(minimized_message_count("skips-read-index") <= 30);
 }

@@ -1,7 +1,8 @@
-//! Logical and physical clocks: their relation to causality, and mutants for the timestamp properties.
+//! Tests how logical and physical clocks relate to causality, and checks that the timestamp properties detect broken
+//! clocks.
 
 use proptest::prelude::{Strategy, any, prop_assert, prop_assert_eq, proptest};
-use protocols::clock::property::{askable, checker};
+use protocols::clock::property::{assertable, checker};
 use protocols::clock::{
     AnyClock, Clock, ClockKind, HybridClock, HybridTime, LamportClock, LamportTime, Timestamp,
     Timestamping, VectorClock, VectorTime,
@@ -15,9 +16,9 @@ use sim_core::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
 
 /// A clock that ignores received timestamps and counts only local events.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Deaf<C>(C);
+struct NoMergeClock<C>(C);
 
-impl<C: Clock> Clock for Deaf<C> {
+impl<C: Clock> Clock for NoMergeClock<C> {
     type Time = C::Time;
 
     fn tick(&mut self, me: NodeId, wall: impl FnOnce() -> LocalTime) -> C::Time {
@@ -28,19 +29,19 @@ impl<C: Clock> Clock for Deaf<C> {
         self.0.tick(me, wall)
     }
 
-    fn is_valid_timestamp(&self, heard: &C::Time, nodes: u32) -> bool {
-        self.0.is_valid_timestamp(heard, nodes)
+    fn is_valid_timestamp(&self, received: &C::Time, nodes: u32) -> bool {
+        self.0.is_valid_timestamp(received, nodes)
     }
 }
 
 /// A vector clock that counts only receive events, not its own broadcasts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Idle {
+struct NoTickClock {
     vector: VectorClock,
     last: VectorTime,
 }
 
-impl Clock for Idle {
+impl Clock for NoTickClock {
     type Time = VectorTime;
 
     fn tick(&mut self, _: NodeId, _: impl FnOnce() -> LocalTime) -> VectorTime {
@@ -50,32 +51,34 @@ impl Clock for Idle {
     fn receive(
         &mut self,
         me: NodeId,
-        heard: &VectorTime,
+        received: &VectorTime,
         wall: impl FnOnce() -> LocalTime,
     ) -> VectorTime {
-        self.last = self.vector.receive(me, heard, wall);
+        self.last = self.vector.receive(me, received, wall);
         self.last.clone()
     }
 
-    fn is_valid_timestamp(&self, heard: &VectorTime, nodes: u32) -> bool {
-        self.vector.is_valid_timestamp(heard, nodes)
+    fn is_valid_timestamp(&self, received: &VectorTime, nodes: u32) -> bool {
+        self.vector.is_valid_timestamp(received, nodes)
     }
 }
 
-/// Returns the properties that a run with these clocks violates. The run has a question, concurrent replies, and a
-/// message that follows them. The wall clock of node 1 lags by the given offset.
-fn violated<C: Clock>(clock: C, behind: SimDuration) -> Vec<&'static str> {
+/// Runs a workload with `clock` and returns the violated properties. The workload has a question, two concurrent
+/// replies and a follow-up message. The wall clock of node 1 lags by `lag`.
+fn violated_properties<C: Clock>(clock: C, lag: SimDuration) -> Vec<&'static str> {
     let mut setup = Setup::new(3, 1);
-    setup.counted_faults = 1;
+    setup.fault_count = 1;
     let delay = Delay::Fixed(SimDuration::from_millis(10));
-    setup.network.default_channel.latency = delay.sampler().expect("a law");
-    if behind > SimDuration::ZERO {
-        let by = -i64::try_from(behind.as_nanos()).expect("a short time");
+    setup.network.default_channel.latency = delay
+        .sampler()
+        .expect("the delay distribution should be valid");
+    if lag > SimDuration::ZERO {
+        let offset = -i64::try_from(lag.as_nanos()).expect("the lag should fit in an i64");
         let node = NodeId(1);
         setup.faults.push(Fault {
             number: 0,
             trigger: Trigger::Start,
-            action: Action::ClockSkew { node, by },
+            action: Action::ClockSkew { node, offset },
             duration: FaultDuration::Forever,
         });
     }
@@ -84,18 +87,22 @@ fn violated<C: Clock>(clock: C, behind: SimDuration) -> Vec<&'static str> {
             .over(Basic::<_, Perfect>::new())
             .over(AssumedLink::new())
     });
-    for (at, node, what) in [(100, 0, 1), (200, 1, 2), (200, 2, 3), (300, 0, 4)] {
-        sim.request(SimDuration::from_millis(at), NodeId(node), Broadcast(what));
+    for (at, node, payload) in [(100, 0, 1), (200, 1, 2), (200, 2, 3), (300, 0, 4)] {
+        sim.request(
+            SimDuration::from_millis(at),
+            NodeId(node),
+            Broadcast(payload),
+        );
     }
     // The replies are concurrent, and a plain multicast has no total order.
     let names = || {
-        let all = askable::<BestEffort>().map(|about| about.name);
+        let all = assertable::<BestEffort>().map(|info| info.name);
         all.filter(|name| *name != "total_order")
     };
     for name in names() {
         let property = checker::<u8, C::Time, BestEffort>(name, 3);
         sim.watch(
-            property.expect("a property of the port"),
+            property.expect("the clock property should have a checker"),
             SimDuration::from_secs(1),
         );
     }
@@ -106,43 +113,52 @@ fn violated<C: Clock>(clock: C, behind: SimDuration) -> Vec<&'static str> {
     violated.map(|(name, _)| name).collect()
 }
 
-const RIGHT: SimDuration = SimDuration::ZERO;
-const LATE: SimDuration = SimDuration::from_millis(150);
+const NO_LAG: SimDuration = SimDuration::ZERO;
+const LARGE_LAG: SimDuration = SimDuration::from_millis(150);
 const CHARACTERIZES: &str = "characterizes_causality";
 const CONSISTENT: &str = "consistent_with_causality";
 
 #[test]
 fn vector_clocks_characterize_causality_and_scalar_clocks_respect_it() {
-    for behind in [RIGHT, LATE] {
-        let of = |kind| violated(AnyClock::new(kind), behind);
-        assert_eq!(of(ClockKind::Vector), [""; 0]);
-        assert_eq!(of(ClockKind::Matrix), [""; 0]);
+    for lag in [NO_LAG, LARGE_LAG] {
+        let violations_for = |kind| violated_properties(AnyClock::new(kind), lag);
+        assert_eq!(violations_for(ClockKind::Vector), [""; 0]);
+        assert_eq!(violations_for(ClockKind::Matrix), [""; 0]);
         // Each of these clocks violates only the converse of the clock condition.
-        assert_eq!(of(ClockKind::Lamport), [CHARACTERIZES]);
-        assert_eq!(of(ClockKind::Hybrid), [CHARACTERIZES]);
+        assert_eq!(violations_for(ClockKind::Lamport), [CHARACTERIZES]);
+        assert_eq!(violations_for(ClockKind::Hybrid), [CHARACTERIZES]);
     }
     // If a wall clock lags by more than the message delay, the reply has an earlier timestamp than the question.
-    let wall = |behind| violated(AnyClock::new(ClockKind::Wall), behind);
+    let wall = |lag| violated_properties(AnyClock::new(ClockKind::Wall), lag);
     assert_eq!(wall(SimDuration::from_millis(9)), [CHARACTERIZES]);
     assert_eq!(
         wall(SimDuration::from_millis(11)),
         [CONSISTENT, CHARACTERIZES]
     );
-    assert_eq!(wall(LATE), [CONSISTENT, CHARACTERIZES]);
+    assert_eq!(wall(LARGE_LAG), [CONSISTENT, CHARACTERIZES]);
 }
 
-/// A clock that violates the clock condition also violates the converse, which is the stronger property.
+/// A clock that violates the clock condition also fails to characterize causality, which is the stronger property.
 #[test]
 fn clock_without_merge_or_tick_violates_clock_condition() {
     let both = [CONSISTENT, CHARACTERIZES];
-    assert_eq!(violated(Deaf(LamportClock::new()), RIGHT), both);
-    assert_eq!(violated(Deaf(VectorClock::new()), RIGHT), both);
-    assert_eq!(violated(Deaf(HybridClock::new()), LATE), both);
-    let idle = Idle {
+    assert_eq!(
+        violated_properties(NoMergeClock(LamportClock::new()), NO_LAG),
+        both
+    );
+    assert_eq!(
+        violated_properties(NoMergeClock(VectorClock::new()), NO_LAG),
+        both
+    );
+    assert_eq!(
+        violated_properties(NoMergeClock(HybridClock::new()), LARGE_LAG),
+        both
+    );
+    let no_tick = NoTickClock {
         vector: VectorClock::new(),
         last: VectorTime::new(),
     };
-    assert_eq!(violated(idle, RIGHT), both);
+    assert_eq!(violated_properties(no_tick, NO_LAG), both);
 }
 
 /// Lamport's total order extends happens-before: it has no ties and agrees with the timestamps.
@@ -158,14 +174,14 @@ fn total_order_extends_happens_before() {
     for one in &all {
         for two in &all {
             assert_eq!(one == two, one.cmp(two).is_eq());
-            if let Some(claim) = one.causal_cmp(two) {
-                assert_eq!(claim, one.cmp(two));
+            if let Some(causal_order) = one.causal_cmp(two) {
+                assert_eq!(causal_order, one.cmp(two));
             }
         }
     }
 }
 
-/// Returns the vector clock that covers the given events, each identified by its process.
+/// Generates vector timestamps from up to seven events on four processes.
 fn vectors() -> impl Strategy<Value = VectorTime> {
     proptest::collection::vec(0..4_u32, 0..8).prop_map(|events| {
         let mut vector = VectorTime::new();
@@ -180,7 +196,7 @@ proptest! {
     /// Vector clocks are partially ordered, and a merge is the least upper bound.
     #[test]
     fn merge_is_least_upper_bound(one in vectors(), two in vectors(), other in vectors()) {
-        let knows = |large: &VectorTime, small: &VectorTime| {
+        let dominates = |large: &VectorTime, small: &VectorTime| {
             large.compare(small).is_some_and(std::cmp::Ordering::is_ge)
         };
         let merge = |one: &VectorTime, two: &VectorTime| {
@@ -191,8 +207,8 @@ proptest! {
         let both = merge(&one, &two);
         prop_assert_eq!(&both, &merge(&two, &one));
         prop_assert_eq!(&both, &merge(&both, &two));
-        prop_assert!(knows(&both, &one) && knows(&both, &two) && both.is_well_formed());
-        prop_assert!(knows(&other, &both) == (knows(&other, &one) && knows(&other, &two)));
+        prop_assert!(dominates(&both, &one) && dominates(&both, &two) && both.is_well_formed());
+        prop_assert!(dominates(&other, &both) == (dominates(&other, &one) && dominates(&other, &two)));
         prop_assert_eq!(one.compare(&two), two.compare(&one).map(std::cmp::Ordering::reverse));
         prop_assert_eq!(one.compare(&two) == Some(std::cmp::Ordering::Equal), one == two);
     }
@@ -204,20 +220,20 @@ proptest! {
     ) {
         let (mut clock, me, other) = (HybridClock::new(), NodeId(0), NodeId(1));
         let mut last = None;
-        for (now, heard) in events {
+        for (now, received) in events {
             let wall = || LocalTime::from_nanos(now);
-            let heard = heard.map(|(time, count)| HybridTime {
+            let received = received.map(|(time, count)| HybridTime {
                 time_ns: i64::from(time),
                 count: u32::from(count),
                 node: other,
             });
-            let shown = match &heard {
-                Some(heard) => clock.receive(me, heard, wall),
+            let timestamp = match &received {
+                Some(received) => clock.receive(me, received, wall),
                 None => clock.tick(me, wall),
             };
-            prop_assert!(shown.time_ns >= now && last < Some(shown));
-            prop_assert!(heard.is_none_or(|heard| heard.causal_cmp(&shown).is_some_and(std::cmp::Ordering::is_lt)));
-            last = Some(shown);
+            prop_assert!(timestamp.time_ns >= now && last < Some(timestamp));
+            prop_assert!(received.is_none_or(|received| received.causal_cmp(&timestamp).is_some_and(std::cmp::Ordering::is_lt)));
+            last = Some(timestamp);
         }
     }
 }

@@ -12,23 +12,23 @@ use sim_core::trace::{Recorder, TraceEventKind, text};
 
 /// A scripted process that performs the requested actions and reports its events.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Puppet;
+struct ScriptedProcess;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Strings;
+struct ScriptPort;
 
-impl Port for Strings {
+impl Port for ScriptPort {
     type Request = Script;
-    type Indication = Said;
+    type Indication = Output;
 }
 
 /// The actions that a scripted process performs, in order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Script(Vec<Move>);
+struct Script(Vec<Step>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-enum Move {
-    Say(u8),
+enum Step {
+    Indicate(u8),
     Send(u8, Group),
     Arm(char, SimDuration),
     Disarm(char),
@@ -36,50 +36,50 @@ enum Move {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Said(u8);
+struct Output(u8);
 
 impl fmt::Display for Script {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} moves", self.0.len())
+        write!(f, "{} steps", self.0.len())
     }
 }
 
-impl fmt::Display for Said {
+impl fmt::Display for Output {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.0)
     }
 }
 
-impl Protocol for Puppet {
-    type Offers = Strings;
+impl Protocol for ScriptedProcess {
+    type Offers = ScriptPort;
     type Needs = Net<u8>;
     type Timer = char;
-    type Disk = Shelf;
+    type Disk = TestDisk;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Script(moves)) => {
-                for each in moves {
-                    match each {
-                        Move::Say(what) => fx.indicate(Said(what)),
-                        Move::Send(what, to) => fx.send(to, what),
-                        Move::Arm(tag, span) => fx.arm(tag, span),
-                        Move::Disarm(tag) => fx.disarm(tag),
-                        Move::Write(what) => fx.persist(what),
+            Event::Request(Script(steps)) => {
+                for step in steps {
+                    match step {
+                        Step::Indicate(value) => fx.indicate(Output(value)),
+                        Step::Send(value, to) => fx.send(to, value),
+                        Step::Arm(tag, duration) => fx.arm(tag, duration),
+                        Step::Disarm(tag) => fx.disarm(tag),
+                        Step::Write(value) => fx.persist(value),
                     }
                 }
             }
-            Event::Indication(Arrival { msg, .. }) => fx.indicate(Said(msg)),
-            Event::Timer(tag) => fx.indicate(Said(tag as u8)),
+            Event::Indication(Arrival { msg, .. }) => fx.indicate(Output(msg)),
+            Event::Timer(tag) => fx.indicate(Output(tag as u8)),
         }
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Shelf(Vec<u8>);
+struct TestDisk(Vec<u8>);
 
-impl Disk for Shelf {
+impl Disk for TestDisk {
     type Write = u8;
     fn apply(&mut self, write: u8) {
         self.0.push(write);
@@ -88,45 +88,53 @@ impl Disk for Shelf {
 
 const MS: SimDuration = SimDuration::from_millis(1);
 
-fn puppets(setup: Setup) -> Sim<'static, Puppet> {
-    let mut sim = Sim::new(setup, |_| Puppet);
+fn scripted_sim(setup: Setup) -> Sim<'static, ScriptedProcess> {
+    let mut sim = Sim::new(setup, |_| ScriptedProcess);
     sim.record(Recorder::new(true, 1_000).with_faults(vec!["faults[0]: a crash".to_owned()]));
     sim
 }
 
 /// Returns the trace lines of a run, with whitespace collapsed.
-fn story(sim: &mut Sim<'static, Puppet>) -> Vec<String> {
-    let trace = sim.run().trace.expect("it was recorded");
-    let squeeze = |line: String| line.split_whitespace().collect::<Vec<_>>().join(" ");
+fn run_and_trace_lines(sim: &mut Sim<'static, ScriptedProcess>) -> Vec<String> {
+    let trace = sim
+        .run()
+        .trace
+        .expect("the run should have recorded a trace");
+    let collapse_whitespace = |line: String| line.split_whitespace().collect::<Vec<_>>().join(" ");
     trace
-        .records
+        .events
         .iter()
-        .map(|record| squeeze(text::line(&trace, record).to_string()))
+        .map(|event| collapse_whitespace(text::line(&trace, event).to_string()))
         .collect()
 }
 
-fn tell(sim: &mut Sim<'static, Puppet>, at: SimDuration, node: u32, moves: &[Move]) {
-    sim.request(at, NodeId(node), Script(moves.to_vec()));
+fn schedule_script(
+    sim: &mut Sim<'static, ScriptedProcess>,
+    at: SimDuration,
+    node: u32,
+    steps: &[Step],
+) {
+    sim.request(at, NodeId(node), Script(steps.to_vec()));
 }
 
 #[test]
 fn executes_effects_in_order() {
-    let mut sim = puppets(Setup::new(2, 0));
-    tell(
+    let mut sim = scripted_sim(Setup::new(2, 0));
+    schedule_script(
         &mut sim,
         MS,
         0,
         &[
-            Move::Say(1),
-            Move::Send(2, Group::Others),
-            Move::Write(3),
-            Move::Say(4),
+            Step::Indicate(1),
+            Step::Send(2, Group::Others),
+            Step::Write(3),
+            Step::Indicate(4),
         ],
     );
     assert_eq!(
-        story(&mut sim),
+        run_and_trace_lines(&mut sim),
         [
-            "1.000 n0 request 4 moves",
+            "1.000 n0 request 4 steps",
             "1.000 n0 deliver 1",
             "1.000 n0 send #1 -> n1 2",
             "1.000 n0 persist 3",
@@ -139,25 +147,25 @@ fn executes_effects_in_order() {
 
 #[test]
 fn arming_a_pending_timer_again_replaces_it() {
-    let mut sim = puppets(Setup::new(1, 0));
+    let mut sim = scripted_sim(Setup::new(1, 0));
     let (a, b) = (
-        Move::Arm('a', SimDuration::from_millis(2)),
-        Move::Arm('b', MS),
+        Step::Arm('a', SimDuration::from_millis(2)),
+        Step::Arm('b', MS),
     );
-    tell(
+    schedule_script(
         &mut sim,
         SimDuration::ZERO,
         0,
-        &[Move::Arm('a', MS), a, b, Move::Disarm('b')],
+        &[Step::Arm('a', MS), a, b, Step::Disarm('b')],
     );
     assert_eq!(
-        story(&mut sim),
+        run_and_trace_lines(&mut sim),
         [
-            "0.000 n0 request 4 moves",
-            "0.000 n0 arm a for 1ms",
-            "0.000 n0 arm a for 2ms",
-            "0.000 n0 arm b for 1ms",
-            "0.000 n0 disarm b",
+            "0.000 n0 request 4 steps",
+            "0.000 n0 set_timer a for 1ms",
+            "0.000 n0 set_timer a for 2ms",
+            "0.000 n0 set_timer b for 1ms",
+            "0.000 n0 cancel b",
             "2.000 n0 timer a",
             "2.000 n0 deliver 97",
         ]
@@ -167,20 +175,20 @@ fn arming_a_pending_timer_again_replaces_it() {
 /// Simultaneous events run in the order in which they were scheduled.
 #[test]
 fn simultaneous_events_run_in_scheduling_order() {
-    let mut sim = puppets(Setup::new(3, 0));
-    for (node, what) in [(2, 5), (0, 6), (1, 7)] {
-        tell(
+    let mut sim = scripted_sim(Setup::new(3, 0));
+    for (node, value) in [(2, 5), (0, 6), (1, 7)] {
+        schedule_script(
             &mut sim,
             MS,
             node,
-            &[Move::Send(what, Group::One(NodeId(0)))],
+            &[Step::Send(value, Group::One(NodeId(0)))],
         );
     }
-    let delivered: Vec<String> = story(&mut sim)
+    let delivered: Vec<String> = run_and_trace_lines(&mut sim)
         .into_iter()
         .filter(|line| line.contains("deliver"))
         .collect();
-    // Node 0 receives its own message immediately. The others receive it after 1 ms, in send order.
+    // Node 0 receives its own message immediately. The messages from the other nodes arrive after 1 ms, in send order.
     assert_eq!(
         delivered,
         [
@@ -193,38 +201,38 @@ fn simultaneous_events_run_in_scheduling_order() {
 
 /// A crash after k sends interrupts a multicast. In-flight messages survive the crash, but timers do not.
 #[test]
-fn a_crash_keeps_exactly_the_prefix() {
+fn crash_executes_only_a_prefix_of_the_effects() {
     for copies in 0..=3 {
         let mut setup = Setup::new(4, 0);
-        setup.counted_faults = 1;
+        setup.fault_count = 1;
         let trigger = Trigger::AfterSends(NodeId(0), copies);
         setup.faults.push(Fault::crash(0, NodeId(0), trigger));
-        let mut sim = puppets(setup);
-        tell(
+        let mut sim = scripted_sim(setup);
+        schedule_script(
             &mut sim,
             MS,
             0,
             &[
-                Move::Arm('t', MS),
-                Move::Send(9, Group::Others),
-                Move::Say(1),
+                Step::Arm('t', MS),
+                Step::Send(9, Group::Others),
+                Step::Indicate(1),
             ],
         );
         let outcome = sim.run();
-        let trace = outcome.trace.expect("it was recorded");
+        let trace = outcome.trace.expect("the run should have recorded a trace");
         let count = |kind: &str| {
             trace
-                .records
+                .events
                 .iter()
-                .filter(|record| record.what.kind() == kind)
+                .filter(|event| event.kind.name() == kind)
                 .count() as u64
         };
         assert_eq!(
             (count("send"), count("recv"), count("crash"), count("timer")),
             (copies, copies, 1, 0)
         );
-        // Node 0 never indicates 1, because that effect follows the send at which it crashed. The others indicate what
-        // they received.
+        // Node 0 never indicates 1, because it crashes during the send that precedes that effect. The other nodes
+        // indicate the message that they received.
         assert_eq!(count("deliver"), copies);
         assert_eq!(outcome.counters.messages, copies);
     }
@@ -233,13 +241,13 @@ fn a_crash_keeps_exactly_the_prefix() {
 #[test]
 fn crash_precedes_simultaneous_requests() {
     let mut setup = Setup::new(2, 0);
-    setup.counted_faults = 1;
+    setup.fault_count = 1;
     setup
         .faults
         .push(Fault::crash(0, NodeId(0), Trigger::At(MS)));
-    let mut sim = puppets(setup);
-    tell(&mut sim, MS, 0, &[Move::Say(1)]);
-    tell(&mut sim, MS, 1, &[Move::Send(2, Group::One(NodeId(0)))]);
+    let mut sim = scripted_sim(setup);
+    schedule_script(&mut sim, MS, 0, &[Step::Indicate(1)]);
+    schedule_script(&mut sim, MS, 1, &[Step::Send(2, Group::One(NodeId(0)))]);
     let outcome = sim.run();
     let counters = &outcome.counters;
     assert_eq!(
@@ -254,49 +262,52 @@ fn crash_precedes_simultaneous_requests() {
 
 /// Each event records its cause, and the cause precedes the event.
 #[test]
-fn every_event_names_its_cause() {
-    let mut sim = puppets(Setup::new(3, 0));
-    tell(
+fn every_event_records_its_cause() {
+    let mut sim = scripted_sim(Setup::new(3, 0));
+    schedule_script(
         &mut sim,
         MS,
         0,
-        &[Move::Send(1, Group::All), Move::Arm('t', MS)],
+        &[Step::Send(1, Group::All), Step::Arm('t', MS)],
     );
-    let trace = sim.run().trace.expect("it was recorded");
-    for record in &trace.records {
-        let cause = trace.get(record.cause);
-        match record.what {
-            TraceEventKind::Request(_) => assert_eq!(record.cause, 0),
+    let trace = sim
+        .run()
+        .trace
+        .expect("the run should have recorded a trace");
+    for event in &trace.events {
+        let cause = trace.get(event.cause);
+        match event.kind {
+            TraceEventKind::Request(_) => assert_eq!(event.cause, 0),
             TraceEventKind::Recv { msg, .. } => {
                 assert!(
-                    matches!(cause.expect("a cause").what, TraceEventKind::Send { msg: sent, .. } if sent == msg)
+                    matches!(cause.expect("a receive should have a cause").kind, TraceEventKind::Send { msg: sent, .. } if sent == msg)
                 );
             }
             TraceEventKind::Timer(_) => assert!(matches!(
-                cause.expect("a cause").what,
+                cause.expect("a timer event should have a cause").kind,
                 TraceEventKind::Arm(..)
             )),
-            _ => assert!(cause.expect("a cause").id < record.id),
+            _ => assert!(cause.expect("the event should have a cause").id < event.id),
         }
     }
 }
 
-/// An observer does not affect the run.
+/// Recording a trace does not affect the run.
 #[test]
 fn observer_does_not_affect_run() {
-    let run = |watch: bool| {
-        let mut sim = Sim::new(Setup::new(5, 3), |_| Puppet);
-        if watch {
+    let run = |is_recorded: bool| {
+        let mut sim = Sim::new(Setup::new(5, 3), |_| ScriptedProcess);
+        if is_recorded {
             sim.record(Recorder::new(true, 3));
         }
-        tell(
+        schedule_script(
             &mut sim,
             MS,
             1,
             &[
-                Move::Send(1, Group::All),
-                Move::Arm('t', MS),
-                Move::Write(2),
+                Step::Send(1, Group::All),
+                Step::Arm('t', MS),
+                Step::Write(2),
             ],
         );
         let outcome = sim.run();
@@ -305,13 +316,13 @@ fn observer_does_not_affect_run() {
     assert_eq!(run(true), run(false));
 }
 
-/// Each budget stops a nonterminating protocol, and the outcome identifies the budget.
+/// Each limit (time, events and memory) stops a nonterminating protocol, and the stop reason identifies the limit.
 #[test]
 fn budgets_stop_nonterminating_run() {
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-    struct Storm;
-    impl Protocol for Storm {
-        type Offers = Strings;
+    struct Flooder;
+    impl Protocol for Flooder {
+        type Offers = ScriptPort;
         type Needs = Net<u8>;
         type Timer = Never;
         type Disk = ();
@@ -324,10 +335,14 @@ fn budgets_stop_nonterminating_run() {
     let run = |limits: Limits| {
         let mut setup = Setup::new(4, 0);
         setup.limits = limits;
-        let mut sim = Sim::new(setup, |_| Storm);
+        let mut sim = Sim::new(setup, |_| Flooder);
         sim.request(MS, NodeId(0), Script(vec![]));
         let outcome = sim.run();
-        (outcome.stop_reason, outcome.events, outcome.at.as_nanos())
+        (
+            outcome.stop_reason,
+            outcome.events,
+            outcome.end_time.as_nanos(),
+        )
     };
     let all = Limits {
         max_time: SimDuration::from_millis(9),
@@ -336,12 +351,12 @@ fn budgets_stop_nonterminating_run() {
         max_memory: 1 << 30,
     };
     assert_eq!(run(all), (StopReason::Time, run(all).1, 9_000_000));
-    let (ended, events, _) = run(Limits {
+    let (stop_reason, events, _) = run(Limits {
         max_events: 500,
         ..all
     });
     assert!(
-        ended == StopReason::Events && (500..510).contains(&events),
+        stop_reason == StopReason::Events && (500..510).contains(&events),
         "{events} events"
     );
     assert_eq!(
@@ -355,9 +370,9 @@ fn budgets_stop_nonterminating_run() {
 
     /// A zero-duration timer does not advance virtual time, but it does use up the event budget.
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-    struct Spin;
-    impl Protocol for Spin {
-        type Offers = Strings;
+    struct BusyLoop;
+    impl Protocol for BusyLoop {
+        type Offers = ScriptPort;
         type Needs = Net<u8>;
         type Timer = char;
         type Disk = ();
@@ -368,7 +383,7 @@ fn budgets_stop_nonterminating_run() {
     let mut setup = Setup::new(1, 0);
     setup.limits.max_events = 1_000;
     assert_eq!(
-        Sim::new(setup, |_| Spin).run().stop_reason,
+        Sim::new(setup, |_| BusyLoop).run().stop_reason,
         StopReason::Events
     );
 }
@@ -377,10 +392,14 @@ fn budgets_stop_nonterminating_run() {
 /// unique.
 #[test]
 fn periodic_job_end_is_exclusive() {
-    let mut sim = puppets(Setup::new(2, 0));
+    let mut sim = scripted_sim(Setup::new(2, 0));
     let repeat = Some(Repeat::periodic(MS, SimDuration::from_millis(4)));
     let nodes = vec![NodeId(1), NodeId(0)];
-    let nth_request = |_: &Script, n| Script(vec![Move::Say(u8::try_from(n).expect("small"))]);
+    let nth_request = |_: &Script, n| {
+        Script(vec![Step::Indicate(
+            u8::try_from(n).expect("the value should fit in a u8"),
+        )])
+    };
     let job = Job {
         at: SimDuration::from_millis(2),
         repeat,
@@ -390,35 +409,35 @@ fn periodic_job_end_is_exclusive() {
     };
     sim.add_job(job);
     assert_eq!(
-        story(&mut sim),
+        run_and_trace_lines(&mut sim),
         [
-            "2.000 n1 request 0 moves",
-            "2.000 n0 request 1 moves",
+            "2.000 n1 request 0 steps",
+            "2.000 n0 request 1 steps",
             "2.000 n0 deliver 1",
-            "3.000 n1 request 1 moves",
+            "3.000 n1 request 1 steps",
             "3.000 n1 deliver 2",
-            "3.000 n0 request 1 moves",
+            "3.000 n0 request 1 steps",
             "3.000 n0 deliver 3",
         ]
     );
 }
 
-/// Each process has its own inter-arrival times, which other jobs and crashes do not change. Requests that a process
-/// misses still consume their numbers.
+/// Each process has its own interarrival times, which other jobs and crashes do not change. A request that is skipped
+/// because the process is down still uses up its request number.
 #[test]
 fn inter_arrival_times_are_independent() {
-    let law: Sampler = Delay::Exponential {
+    let sampler: Sampler = Delay::Exponential {
         mean: SimDuration::from_millis(10),
         min: SimDuration::ZERO,
         max: None,
     }
     .sampler()
-    .expect("a law");
+    .expect("the delay distribution should be valid");
     let job = |stream, nodes: &[u32]| Job {
         at: SimDuration::ZERO,
         repeat: Some(Repeat {
-            every: Interarrival::Random {
-                distribution: law.clone(),
+            interarrival: Interarrival::Random {
+                distribution: sampler.clone(),
                 stream,
             },
             ramp: None,
@@ -426,45 +445,56 @@ fn inter_arrival_times_are_independent() {
             count: 40,
         }),
         nodes: nodes.iter().copied().map(NodeId).collect(),
-        request: Script(vec![Move::Say(0)]),
-        nth_request: |_, n| Script(vec![Move::Say(u8::try_from(n).expect("below 40"))]),
+        request: Script(vec![Step::Indicate(0)]),
+        nth_request: |_, n| {
+            Script(vec![Step::Indicate(
+                u8::try_from(n).expect("the request number should fit in a u8"),
+            )])
+        },
     };
-    let said = |setup: Setup, jobs: Vec<Job<Script>>| {
-        let mut sim = puppets(setup);
+    let deliveries = |setup: Setup, jobs: Vec<Job<Script>>| {
+        let mut sim = scripted_sim(setup);
         jobs.into_iter().for_each(|job| sim.add_job(job));
-        let mut said = story(&mut sim);
-        said.retain(|line| line.contains("n1 deliver"));
-        said
+        let mut deliveries = run_and_trace_lines(&mut sim);
+        deliveries.retain(|line| line.contains("n1 deliver"));
+        deliveries
     };
     let setup = Setup::new(2, 5);
-    let alone = said(setup.clone(), vec![job(1, &[1])]);
-    let numbers = |said: &[String]| -> Vec<String> {
-        let word = |line: &String| line.rsplit(' ').next().unwrap_or_default().to_owned();
-        said.iter().map(word).collect()
+    let alone = deliveries(setup.clone(), vec![job(1, &[1])]);
+    let numbers = |deliveries: &[String]| -> Vec<String> {
+        let last_word = |line: &String| line.rsplit(' ').next().unwrap_or_default().to_owned();
+        deliveries.iter().map(last_word).collect()
     };
     let all: Vec<String> = (0..40).map(|n: u32| n.to_string()).collect();
     assert_eq!(numbers(&alone), all);
-    let times = |said: &[String]| said.iter().map(|line| time(line)).collect::<Vec<f64>>();
-    let both = said(setup.clone(), vec![job(2, &[0]), job(1, &[0, 1])]);
+    let times = |deliveries: &[String]| {
+        deliveries
+            .iter()
+            .map(|line| line_time(line))
+            .collect::<Vec<f64>>()
+    };
+    let both = deliveries(setup.clone(), vec![job(2, &[0]), job(1, &[0, 1])]);
     assert_eq!(times(&both), times(&alone));
-    assert_ne!(said(setup.clone(), vec![job(2, &[1])]), alone);
-    let down = Fault {
+    assert_ne!(deliveries(setup.clone(), vec![job(2, &[1])]), alone);
+    let crash = Fault {
         duration: FaultDuration::For(SimDuration::from_millis(100)),
         ..Fault::crash(0, NodeId(1), Trigger::At(SimDuration::from_millis(100)))
     };
     let mut setup = setup;
-    setup.counted_faults = 1;
-    setup.faults.push(down);
-    let rest = said(setup, vec![job(1, &[1])]);
-    let is_down = |line: &&String| (100.0..200.0).contains(&time(line));
+    setup.fault_count = 1;
+    setup.faults.push(crash);
+    let after_crash = deliveries(setup, vec![job(1, &[1])]);
+    let is_down = |line: &&String| (100.0..200.0).contains(&line_time(line));
     let missed = alone.iter().filter(is_down).count();
     assert!((1..40).contains(&missed), "{alone:#?}");
-    let up: Vec<String> = alone.into_iter().filter(|line| !is_down(&line)).collect();
-    assert_eq!(rest, up);
+    let expected: Vec<String> = alone.into_iter().filter(|line| !is_down(&line)).collect();
+    assert_eq!(after_crash, expected);
 }
 
-/// Time of the event, in ms.
-fn time(line: &str) -> f64 {
+/// Returns the time of a trace line, in milliseconds.
+fn line_time(line: &str) -> f64 {
     let first = line.split(' ').next().unwrap_or_default();
-    first.parse().expect("a line begins with its time")
+    first
+        .parse()
+        .expect("a trace line should start with its time")
 }

@@ -2,10 +2,10 @@
 
 use scenarios::format::{
     LinkGuarantee, MessageComplexity, MessageCost, Overrides, RegistryEntry, Scenario, Sources,
-    formula, read,
+    evaluate_formula, read,
 };
 use scenarios::run::{AssertionStatus, Run, RunOptions};
-use shipped::shipped;
+use shipped::builtin_registry;
 use sim_core::sim::Counters;
 
 /// Delay distributions of every kind, used in turn. All delays are below 200 ms, so no failure detector suspects a
@@ -19,7 +19,7 @@ const DELAYS: [&str; 6] = [
     "Pareto(scale: \"2ms\", shape: 1.5, max: \"190ms\")",
 ];
 
-/// The request for a protocol with an exact cost, and assertions that every node takes part.
+/// The request that triggers one operation, and assertions that check that every node takes part.
 const MULTICAST: (&str, &str) = (
     r#"Multicast("hello")"#,
     r#""eventually agreement within 4s", "always no_duplication""#,
@@ -35,58 +35,62 @@ const EXCLUSION: (&str, &str) = (
 );
 
 /// One configuration of a protocol.
-struct Form {
+struct ProtocolVariant {
     entry: &'static dyn RegistryEntry,
     cost: &'static MessageCost,
 }
 
 /// Returns every configuration with an exact cost.
-fn forms() -> Vec<Form> {
-    let mut forms = Vec::new();
-    for entry in shipped().entries() {
+fn protocol_variants() -> Vec<ProtocolVariant> {
+    let mut variants = Vec::new();
+    for entry in builtin_registry().entries() {
         if let MessageComplexity::Exact(costs) = entry.info().messages {
             let entry = *entry;
-            forms.extend(costs.iter().map(|cost| Form { entry, cost }));
+            variants.extend(costs.iter().map(|cost| ProtocolVariant { entry, cost }));
         }
     }
-    forms
+    variants
 }
 
-impl Form {
-    fn configured(&self) -> String {
+impl ProtocolVariant {
+    fn protocol_text(&self) -> String {
         let name = self.entry.info().name;
         match self.cost.arguments {
             "" => name.to_owned(),
-            form => format!("{name}({form})"),
+            variant => format!("{name}({variant})"),
         }
     }
 
-    /// Gossip reaches all nodes only with some probability.
-    fn is_certain(&self) -> bool {
-        let promised = self.entry.properties();
-        !promised.iter().any(|about| about.number.starts_with("PB"))
+    /// Returns whether the protocol guarantees delivery. Gossip reaches all nodes only with some probability.
+    fn guarantees_delivery(&self) -> bool {
+        let properties = self.entry.properties();
+        !properties.iter().any(|info| info.number.starts_with("PB"))
     }
 
-    /// Runs one failure-free multicast, proposal or entry among `n` nodes. The initiator is not node 0, which has a
-    /// special role in some protocols.
+    /// Returns a scenario with one failure-free multicast, proposal or critical section entry among `n` nodes. The
+    /// initiator is not node 0, which has a special role in some protocols.
     fn scenario(&self, n: u64, seed: u64) -> Scenario {
-        let delay = DELAYS[usize::try_from(seed % 6).expect("small")];
+        let delay = DELAYS[usize::try_from(seed % 6).expect("the index should fit in a usize")];
         let links = match self.entry.required_links() {
             LinkGuarantee::FairLoss => "FairLoss".to_owned(),
-            needs => format!("Assumed({})", needs.name()),
+            guarantee => format!("Assumed({})", guarantee.name()),
         };
-        let (asked, sure) = match self.entry.properties()[0].number {
+        let (request, assertions) = match self.entry.properties()[0].number {
             "UC1" => CONSENSUS,
             "ME1" => EXCLUSION,
             _ => MULTICAST,
         };
         let text = format!(
             "Scenario(name: \"count\", seed: {seed}, nodes: {n}, network: (latency: {delay}), protocol: {}, \
-             links: {links}, workload: [(at: \"1ms\", node: {}, do: {asked})], \
+             links: {links}, workload: [(at: \"1ms\", node: {}, do: {request})], \
              stop: (at: \"5s\"), trace: Off, expect: [{}])",
-            self.configured(),
+            self.protocol_text(),
             1 + seed % (n - 1),
-            if self.is_certain() { sure } else { "" },
+            if self.guarantees_delivery() {
+                assertions
+            } else {
+                ""
+            },
         );
         scenario(text)
     }
@@ -96,52 +100,68 @@ impl Form {
         clippy::cast_possible_truncation,
         clippy::cast_precision_loss,
         clippy::cast_sign_loss,
-        reason = "a count of messages among twenty"
+        reason = "message counts for at most 20 nodes are small integers"
     )]
-    fn expected(&self, n: u64, text: &str) -> u64 {
-        let known = |name: &str| (name == "n").then_some(n as f64);
-        let number = formula(text, &known).unwrap_or_else(|| panic!("`{text}` is no formula"));
+    fn evaluate_formula(&self, n: u64, text: &str) -> u64 {
+        let lookup = |name: &str| (name == "n").then_some(n as f64);
+        let number = evaluate_formula(text, &lookup)
+            .unwrap_or_else(|| panic!("`{text}` is not a valid formula"));
         assert!(number >= 0.0 && number.fract() == 0.0, "{text} = {number}");
         number as u64
     }
 
-    /// Returns the counted messages, without and with self-sends.
-    fn counted(&self, run: &Run) -> (u64, u64) {
+    /// Returns the message counts of a run, first excluding and then including self-sends.
+    fn message_counts(&self, run: &Run) -> (u64, u64) {
         let counters = &run.metrics.counters;
         if self.cost.kinds.is_empty() {
             return (counters.messages, counters.messages_with_self);
         }
         let kinds = self.cost.kinds.iter().map(|kind| counters.kinds.get(kind));
-        kinds.fold((0, 0), |(net, with_self), copies| {
-            (net + copies.net, with_self + copies.with_self)
+        kinds.fold((0, 0), |(to_others, with_self), copies| {
+            (to_others + copies.to_others, with_self + copies.with_self)
         })
     }
 }
 
-/// Failure-free costs match the published ones for any delays: network messages, messages including self-sends, and,
-/// with constant delays, communication steps until the last delivery.
+/// Failure-free costs match the published formulas. The message counts, with and without self-sends, are checked for
+/// all delay distributions. The number of communication steps until the last delivery is checked only for constant
+/// delays.
 #[test]
 fn operation_cost_matches_formula() {
-    let forms = forms();
-    assert!(forms.len() >= 3, "the multicasts state their costs");
-    for form in &forms {
-        let (name, cost) = (form.configured(), form.cost);
+    let variants = protocol_variants();
+    assert!(
+        variants.len() >= 3,
+        "at least three protocols should declare an exact cost"
+    );
+    for variant in &variants {
+        let (name, cost) = (variant.protocol_text(), variant.cost);
         for n in 2..=20 {
-            let expected = (form.expected(n, cost.net), form.expected(n, cost.with_self));
-            for (seed, run) in runs(24, &|seed| form.scenario(n, seed)) {
-                let at = format!("{name}, n={n}, seed={seed}");
-                let held = |finding: &scenarios::run::AssertionResult| {
-                    finding.status == AssertionStatus::Held
+            let expected = (
+                variant.evaluate_formula(n, cost.to_others),
+                variant.evaluate_formula(n, cost.with_self),
+            );
+            for (seed, run) in runs(24, &|seed| variant.scenario(n, seed)) {
+                let case = format!("{name}, n={n}, seed={seed}");
+                let is_held = |result: &scenarios::run::AssertionResult| {
+                    result.status == AssertionStatus::Held
                 };
                 assert!(
-                    run.assertions.iter().all(held),
-                    "{at}: {:?}",
+                    run.assertions.iter().all(is_held),
+                    "{case}: {:?}",
                     run.assertions
                 );
-                assert_eq!(form.counted(&run), expected, "{at}: net and with self");
+                assert_eq!(
+                    variant.message_counts(&run),
+                    expected,
+                    "{case}: message counts excluding and including self-sends"
+                );
                 if seed % 6 == 0 {
                     let steps = u64::from(run.metrics.counters.depth);
-                    assert_eq!(steps, form.expected(n, cost.steps), "{at}: steps");
+                    assert_eq!(
+                        steps,
+                        variant.evaluate_formula(n, cost.steps),
+                        "{case}: steps"
+                    );
                 }
             }
         }
@@ -151,9 +171,14 @@ fn operation_cost_matches_formula() {
 fn scenario(text: String) -> Scenario {
     let mut sources = Sources::new();
     let file = sources.add("count.ron", text);
-    let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let errors = (sources.text(file), reading.diagnostics);
-    reading.scenario.unwrap_or_else(|| panic!("{errors:?}"))
+    let parsed = read(
+        &sources,
+        file,
+        &Overrides::default(),
+        builtin_registry().entries(),
+    );
+    let errors = (sources.text(file), parsed.diagnostics);
+    parsed.scenario.unwrap_or_else(|| panic!("{errors:?}"))
 }
 
 /// Returns the runs for the given number of seeds. The scenario is parsed once per delay distribution.
@@ -164,18 +189,22 @@ fn runs<'s>(
     (0..DELAYS.len() as u64).flat_map(move |first| {
         let mut scenario = scenario(first);
         (first..seeds).step_by(DELAYS.len()).map(move |seed| {
-            assert!(scenario.reseed(seed), "nothing is drawn but delays");
+            assert!(
+                scenario.reseed(seed),
+                "only the delays should depend on the seed"
+            );
             (seed, scenarios::run::run(&scenario, RunOptions::default()))
         })
     })
 }
 
-/// Returns the counters of the runs for the given number of seeds. The scenario text lacks only a name.
-fn counted(n: u64, seeds: u64, rest: &str) -> Vec<(u64, Counters)> {
+/// Runs a scenario once per seed and returns the counters. `fields` contains the protocol, the workload and any other
+/// scenario fields.
+fn counters_per_seed(n: u64, seeds: u64, fields: &str) -> Vec<(u64, Counters)> {
     let scenario = |seed| {
-        let delay = DELAYS[usize::try_from(seed % 6).expect("small")];
+        let delay = DELAYS[usize::try_from(seed % 6).expect("the index should fit in a usize")];
         let text = format!(
-            "Scenario(name: \"count\", seed: {seed}, nodes: {n}, network: (latency: {delay}), trace: Off, expect: [], {rest})"
+            "Scenario(name: \"count\", seed: {seed}, nodes: {n}, network: (latency: {delay}), trace: Off, expect: [], {fields})"
         );
         self::scenario(text)
     };
@@ -184,17 +213,18 @@ fn counted(n: u64, seeds: u64, rest: &str) -> Vec<(u64, Counters)> {
         .collect()
 }
 
-/// Gossip sends `fanout` messages per reached node, or per round.
+/// Push gossip sends `fanout` messages per reached node. Round-limited gossip multiplies the message count by `fanout`
+/// in each round.
 #[test]
 fn gossip_cost_matches_fanout() {
-    let cast = "workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))]";
+    let workload = "workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))]";
     for n in 3..=20 {
-        let rounds = format!("protocol: EagerProbabilistic(fanout: 2, rounds: 3), {cast}");
-        for (seed, rounds) in counted(n, 100, &rounds) {
+        let rounds = format!("protocol: EagerProbabilistic(fanout: 2, rounds: 3), {workload}");
+        for (seed, rounds) in counters_per_seed(n, 100, &rounds) {
             assert_eq!(rounds.messages, 2 + 4 + 8, "n={n} seed={seed}");
         }
-        let push = format!("protocol: PushGossip(fanout: 2), {cast}");
-        for (seed, push) in counted(n, 100, &push) {
+        let push = format!("protocol: PushGossip(fanout: 2), {workload}");
+        for (seed, push) in counters_per_seed(n, 100, &push) {
             assert_eq!(push.messages, 2 * push.indications, "n={n} seed={seed}");
         }
     }
@@ -203,7 +233,7 @@ fn gossip_cost_matches_fanout() {
 /// Agreement and messaging costs match theory for any delays, if all processes propose the same value and none fails.
 #[test]
 fn agreement_cost_matches_formula() {
-    // The consumer sends nothing else during this time.
+    // The session timeout is long enough that the consumer sends no other messages during the run.
     const LOG: &str = "PartitionedLog(session: \"1h\")";
     let (all, one) = ("at: \"1ms\", node: All", "at: \"1ms\", node: 1");
     let reads = "(at: \"3s\", node: 0, do: Read)";
@@ -218,14 +248,15 @@ fn agreement_cost_matches_formula() {
         "(at: \"1ms\", node: 2, do: Publish)".to_owned(),
         format!("({all}, do: Publish)"),
     );
-    // Includes the steps until the last node has its result, where theory predicts them.
+    // Each entry holds a protocol, a workload, the message count, and the number of communication steps until the last
+    // node has its result. A step count of 0 is not checked.
     let costs = [
         ("Pbft(timeout: \"5s\")", &appends, "2*n*(n-1)", 3),
         ("BenOr", &ben_or, "2*n*(n-1)", 2),
         ("QuorumRegister", &writes, "4*(n-1)", 4),
         ("QuorumRegister", &both, "8*(n-1)", 4),
-        ("QuorumRegister(one_writer: true)", &writes, "2*(n-1)", 2),
-        ("QuorumRegister(one_writer: true)", &both, "6*(n-1)", 4),
+        ("QuorumRegister(single_writer: true)", &writes, "2*(n-1)", 2),
+        ("QuorumRegister(single_writer: true)", &both, "6*(n-1)", 4),
         ("QuorumRegister(write_back: false)", &both, "6*(n-1)", 4),
         ("TwoPhaseCommit", &commits, "4*(n-1)", 3),
         ("ThreePhaseCommit", &commits, "5*(n-1)", 5),
@@ -241,25 +272,27 @@ fn agreement_cost_matches_formula() {
             _ => "Assumed(Reliable)",
         };
         // With two nodes, one is the broker and the other the consumer, so there is no producer.
-        let least = if links == "FairLoss" && protocol != "TwoPhaseCommit" {
+        let min_nodes = if links == "FairLoss" && protocol != "TwoPhaseCommit" {
             3
         } else {
             2
         };
-        for n in least..=20 {
-            let rest = format!("protocol: {protocol}, links: {links}, workload: [{workload}]");
-            let known = |name: &str| (name == "n").then_some(n as f64);
-            let expected = formula(cost, &known).expect("a formula");
-            for (seed, counted) in counted(n, 30, &rest) {
-                let measured = counted.messages as f64;
+        for n in min_nodes..=20 {
+            let fields = format!("protocol: {protocol}, links: {links}, workload: [{workload}]");
+            let lookup = |name: &str| (name == "n").then_some(n as f64);
+            let expected =
+                evaluate_formula(cost, &lookup).expect("the cost should be a valid formula");
+            for (seed, counters) in counters_per_seed(n, 30, &fields) {
+                let measured = counters.messages as f64;
                 assert!(
                     (measured - expected).abs() < 0.5,
                     "{protocol}, n={n}, seed={seed}: {measured} messages, not {expected}"
                 );
-                // Three nodes tolerate no Byzantine node, and two of them form a quorum.
-                let is_trusting = protocol.starts_with("Pbft") && n <= 3;
-                if steps > 0 && seed % 6 == 0 && !is_trusting {
-                    assert_eq!(counted.depth, steps, "{protocol}, n={n}: steps");
+                // With up to three nodes, PBFT tolerates no Byzantine node and uses smaller quorums, so the step count
+                // is not checked.
+                let tolerates_no_faults = protocol.starts_with("Pbft") && n <= 3;
+                if steps > 0 && seed % 6 == 0 && !tolerates_no_faults {
+                    assert_eq!(counters.depth, steps, "{protocol}, n={n}: steps");
                 }
             }
         }
@@ -269,91 +302,97 @@ fn agreement_cost_matches_formula() {
 /// The cost per request to a broker or service is independent of the number of requests.
 #[test]
 fn messaging_cost_matches_formula() {
-    const LOGS: &str = "stop: (at: \"6s\", when: Never)";
-    let publish = |many: u64, node: u64, what: &str| {
-        format!("(every: \"200ms\", from: \"500ms\", count: {many}, node: {node}, do: {what})")
+    const LOG_STOP_CONDITION: &str = "stop: (at: \"6s\", when: Never)";
+    let publish = |count: u64, node: u64, operation: &str| {
+        format!(
+            "(every: \"200ms\", from: \"500ms\", count: {count}, node: {node}, do: {operation})"
+        )
     };
-    let subscribe = |many: u64| format!("(at: \"1ms\", node: 1..={many}, do: Subscribe(\"a\")), ");
+    let subscribe =
+        |count: u64| format!("(at: \"1ms\", node: 1..={count}, do: Subscribe(\"a\")), ");
     let mut costs = Vec::new();
-    for few in 1..=4 {
-        let (topics, event) = (subscribe(few), "Publish(\"a\")");
-        costs.push(("Topics".to_owned(), topics, event, 2 + 2 * few, ""));
-        let saga = format!("Saga(services: {few})");
-        costs.push((saga, String::new(), "Begin", 2 * few, ""));
+    for size in 1..=4 {
+        let (topics, event) = (subscribe(size), "Publish(\"a\")");
+        costs.push(("Topics".to_owned(), topics, event, 2 + 2 * size, ""));
+        let saga = format!("Saga(services: {size})");
+        costs.push((saga, String::new(), "Begin", 2 * size, ""));
         // A record takes two writes: the record and its offset.
-        let record = 6 + 4 * (few - 1);
-        let log = format!("InSyncReplicas(brokers: {few}, session: \"1h\", lag_max: \"1h\")");
-        costs.push((log, String::new(), "Publish", record, LOGS));
+        let record = 6 + 4 * (size - 1);
+        let log = format!("InSyncReplicas(brokers: {size}, session: \"1h\", lag_max: \"1h\")");
+        costs.push((log, String::new(), "Publish", record, LOG_STOP_CONDITION));
     }
-    for (protocol, before, asked, cost, stop) in &costs {
-        let sent = |many: u64| {
-            let workload = format!("workload: [{before}{}]", publish(many, 7, asked));
-            let rest = format!("protocol: {protocol}, links: FairLoss, {workload}, {stop}");
-            counted(8, 1, &rest)[0].1.messages
+    for (protocol, subscriptions, request, cost, stop) in &costs {
+        let sent = |count: u64| {
+            let workload = format!("workload: [{subscriptions}{}]", publish(count, 7, request));
+            let fields = format!("protocol: {protocol}, links: FairLoss, {workload}, {stop}");
+            counters_per_seed(8, 1, &fields)[0].1.messages
         };
         assert_eq!(sent(20) - sent(10), 10 * cost, "{protocol}");
     }
 }
 
-/// A node sends requests to its row and column. A token circulates even if no node needs it.
+/// With Maekawa's algorithm, a node sends requests to its row and column. In a token ring, the token circulates even if
+/// no node needs it.
 #[test]
 fn mutex_entry_cost_matches_formula() {
-    let (entry, often) = (
+    let (entry, repeated_entries) = (
         "workload: [(at: \"1ms\", node: 1, do: Enter)]",
         "workload: [(every: \"2s\", from: \"1ms\", until: \"9s\", node: 2, do: Enter)]",
     );
     for root in 2..=5 {
         let n = root * root;
-        let rest = |workload| format!("protocol: Maekawa, links: Assumed(Fifo), {workload}");
-        for (seed, once) in counted(n, 30, &rest(entry)) {
+        let fields = |workload| format!("protocol: Maekawa, links: Assumed(Fifo), {workload}");
+        for (seed, once) in counters_per_seed(n, 30, &fields(entry)) {
             assert_eq!(once.messages, 6 * (root - 1), "n={n} seed={seed}");
         }
-        for (seed, five) in counted(n, 6, &rest(often)) {
+        for (seed, five) in counters_per_seed(n, 6, &fields(repeated_entries)) {
             assert_eq!(five.messages, 5 * 6 * (root - 1), "n={n} seed={seed}");
         }
     }
     for n in 3..=10 {
-        let ring = "protocol: TokenRing(rest: \"3ms\"), links: Assumed(Reliable), stop: (at: \"1s\", when: Never)";
-        let (seed, ring) = &counted(n, 1, ring)[0];
-        // One message every 10 ms, starting at 3 ms: 7 ms in flight, then the node holds the token.
+        let ring = "protocol: TokenRing(idle_time: \"3ms\"), links: Assumed(Reliable), stop: (at: \"1s\", when: Never)";
+        let (seed, ring) = &counters_per_seed(n, 1, ring)[0];
+        // One message every 10 ms, starting at 3 ms: the token is in flight for 7 ms, and the next node holds it for 3
+        // ms.
         assert_eq!((*seed, ring.messages), (0, 100), "n={n}");
     }
 }
 
-/// An election and a command each cost two messages per follower. Heartbeats continue regardless.
+/// An election and a command each cost two messages per follower, in addition to the heartbeats.
 #[test]
 fn leader_based_log_cost_matches_formula() {
     // Node 0 times out first. A heartbeat round trip is shorter than the heartbeat interval.
     const RAFT: &str = "protocol: Raft(timeout: \"1s\", heartbeat: \"400ms\", pre_vote: false)";
     for n in 3..=13 {
-        let slow = format!(
+        let drift = format!(
             "faults: [Drift(node: 1..={}, ppm: -700_000, until: \"3s\")]",
             n - 1
         );
         let run = |commands: &str| {
             let workload = format!("workload: [{commands}]");
             let stop = "stop: (at: \"6s\", when: Never)";
-            let mut runs = counted(n, 7, &format!("{RAFT}, {slow}, {workload}, {stop}"));
-            // With variable delays, a heartbeat may overtake a command, which is then retransmitted.
+            let mut runs = counters_per_seed(n, 7, &format!("{RAFT}, {drift}, {workload}, {stop}"));
+            // Keep only the runs with constant delays. With variable delays, a heartbeat may arrive before an earlier
+            // command, which is then retransmitted.
             runs.retain(|(seed, _)| seed % 6 == 0);
             runs
         };
-        let none = run("");
+        let without_command = run("");
         let one = run("(at: \"4s\", node: 0, do: Append(\"hello\"))");
-        assert!(!none.is_empty());
-        for ((seed, idle), (_, busy)) in none.iter().zip(&one) {
-            let at = format!("n={n}, seed={seed}");
+        assert!(!without_command.is_empty());
+        for ((seed, idle), (_, busy)) in without_command.iter().zip(&one) {
+            let case = format!("n={n}, seed={seed}");
             assert_eq!(
                 busy.messages - idle.messages,
                 2 * (n - 1),
-                "{at}: a command"
+                "{case}: a command should cost two messages per follower"
             );
-            for kind in ["RequestVote", "Voted"] {
-                assert_eq!(idle.kinds.get(kind).net, n - 1, "{at}: {kind}");
+            for kind in ["RequestVote", "RequestVoteResponse"] {
+                assert_eq!(idle.kinds.get(kind).to_others, n - 1, "{case}: {kind}");
             }
         }
         let steps = format!(
-            "Scenario(name: \"steps\", nodes: {n}, network: (latency: Fixed(\"7ms\")), trace: Off, {RAFT}, {slow}, \
+            "Scenario(name: \"steps\", nodes: {n}, network: (latency: Fixed(\"7ms\")), trace: Off, {RAFT}, {drift}, \
              workload: [(at: \"4s\", node: 0, do: Append(\"hello\"))], stop: (at: \"6s\", when: Never), \
              expect: [\"min(commit_latency) == 14ms\"])"
         );
@@ -361,7 +400,7 @@ fn leader_based_log_cost_matches_formula() {
         assert_eq!(
             run.assertions[0].status,
             AssertionStatus::Held,
-            "n={n}: a round trip"
+            "n={n}: a commit should take one round trip"
         );
     }
 }
@@ -382,7 +421,7 @@ fn detector_period_cost_matches_formula() {
         ),
         ("HeartbeatDetector(every: \"1s\")", "FairLoss", "n*(n-1)"),
         (
-            "PhiAccrualDetector(every: \"1s\", pause: \"400ms\")",
+            "PhiAccrualDetector(every: \"1s\", acceptable_pause: \"400ms\")",
             "FairLoss",
             "n*(n-1)",
         ),
@@ -396,18 +435,22 @@ fn detector_period_cost_matches_formula() {
         for n in 3..=20 {
             let until = |ms: u64| {
                 let stop = format!("stop: (at: \"{ms}ms\", when: Never)");
-                let rest = format!("protocol: {protocol}, links: {links}, {stop}");
-                counted(n, 10, &rest)
+                let fields = format!("protocol: {protocol}, links: {links}, {stop}");
+                counters_per_seed(n, 10, &fields)
             };
-            let known = |name: &str| (name == "n").then_some(n as f64);
-            let expected = 10.0 * formula(cost, &known).expect("a formula");
+            let lookup = |name: &str| (name == "n").then_some(n as f64);
+            let expected =
+                10.0 * evaluate_formula(cost, &lookup).expect("the cost should be a valid formula");
             for ((seed, early), (_, late)) in until(5_500).into_iter().zip(until(15_500)) {
                 let measured = (late.messages - early.messages) as f64;
                 assert!(
                     (measured - expected).abs() < 0.5,
                     "{protocol}, n={n}, seed={seed}: {measured} in ten periods, not {expected}"
                 );
-                assert_eq!(late.indications, 0, "{protocol}: nobody is suspected");
+                assert_eq!(
+                    late.indications, 0,
+                    "{protocol}: no node should be suspected"
+                );
             }
         }
     }

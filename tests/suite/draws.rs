@@ -1,4 +1,5 @@
-//! Keyed draws are stable: the fate of a message depends only on its sender, sequence number and receiver.
+//! Checks that keyed draws are stable: the delay and loss of a message depend only on its sender, sequence number and
+//! receiver.
 
 use std::collections::BTreeMap;
 
@@ -9,31 +10,39 @@ use sim_core::kernel::random::Delay;
 use sim_core::sim::{Fault, Setup, Sim, Trigger};
 use sim_core::trace::{DropReason, Recorder, TraceEventKind};
 
-/// The fate of a message: its arrival times, and whether it was lost.
+/// The outcome of sending a message: the delay of each copy, and whether the message was lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Fate {
-    took: Vec<u64>,
+struct MessageOutcome {
+    delays: Vec<u64>,
     lost: bool,
 }
 
 /// A message key that is stable across runs: sender, index of the sender's multicast, and receiver.
-type Name = (NodeId, u64, NodeId);
+type MessageKey = (NodeId, u64, NodeId);
 
-/// Returns the fate and content of every message.
-fn fates(seed: u64, crashes: &[Fault]) -> BTreeMap<Name, (Fate, String)> {
+/// Returns the outcome and summary of every message.
+fn message_outcomes(
+    seed: u64,
+    crashes: &[Fault],
+) -> BTreeMap<MessageKey, (MessageOutcome, String)> {
     let mut setup = Setup::new(8, seed);
-    let law = Delay::Exponential {
+    let delay = Delay::Exponential {
         mean: SimDuration::from_millis(3),
         min: SimDuration::ZERO,
         max: None,
     };
-    setup.network.default_channel.latency = law.sampler().expect("a law of delay");
-    setup.network.default_channel.loss = Probability::ratio(1, 5).expect("a probability").into();
-    setup.network.default_channel.duplicate = Probability::ratio(1, 5).expect("a probability");
-    setup.counted_faults = u32::try_from(crashes.len()).expect("few");
+    setup.network.default_channel.latency = delay
+        .sampler()
+        .expect("the delay distribution should be valid");
+    setup.network.default_channel.loss = Probability::ratio(1, 5)
+        .expect("1/5 should be a valid probability")
+        .into();
+    setup.network.default_channel.duplicate =
+        Probability::ratio(1, 5).expect("1/5 should be a valid probability");
+    setup.fault_count = u32::try_from(crashes.len()).expect("the value should fit in a u32");
     setup.faults = crashes.to_vec();
     let mut sim = Sim::new(setup, |_| {
-        Eager::<u8>::new(Originator::AtOnce, Relaying::On)
+        Eager::<u8>::new(Originator::Immediate, Relaying::On)
             .over(Basic::<_, Perfect>::new())
             .over(AssumedLink::new())
     });
@@ -42,80 +51,87 @@ fn fates(seed: u64, crashes: &[Fault]) -> BTreeMap<Name, (Fate, String)> {
         sim.request(
             SimDuration::from_millis(at),
             NodeId(node),
-            Broadcast(u8::try_from(at + u64::from(node)).expect("small")),
+            Broadcast(u8::try_from(at + u64::from(node)).expect("the value should fit in a u8")),
         );
     }
-    let trace = sim.run().trace.expect("it was recorded");
+    let trace = sim
+        .run()
+        .trace
+        .expect("the run should have recorded a trace");
     let mut sent = BTreeMap::new();
     let mut ordinals: BTreeMap<NodeId, (u64, u64)> = BTreeMap::new();
-    let mut fates: BTreeMap<Name, (Fate, String)> = BTreeMap::new();
-    for record in &trace.records {
-        match &record.what {
+    let mut outcomes: BTreeMap<MessageKey, (MessageOutcome, String)> = BTreeMap::new();
+    for event in &trace.events {
+        match &event.kind {
             TraceEventKind::Send { msg, to, text } => {
-                // The copies of a multicast are consecutive, so a new multicast begins when the receiver IDs start
-                // over.
-                let (ordinal, last) = ordinals.entry(record.node).or_insert((0, 0));
+                // The copies of a multicast have consecutive message numbers. A new multicast begins at a gap in the
+                // numbers, or when the receiver IDs start over.
+                let (ordinal, last) = ordinals.entry(event.node).or_insert((0, 0));
                 if *msg != *last + 1 || to.0 == 0 {
                     *ordinal += 1;
                 }
                 *last = *msg;
-                let name = (record.node, *ordinal, *to);
-                fates.insert(name, (Fate::default(), trace.text(*text).to_owned()));
+                let key = (event.node, *ordinal, *to);
+                outcomes.insert(
+                    key,
+                    (MessageOutcome::default(), trace.string(*text).to_owned()),
+                );
                 assert!(
-                    sent.insert(*msg, (name, record.at)).is_none(),
-                    "message numbers are unique"
+                    sent.insert(*msg, (key, event.at)).is_none(),
+                    "message numbers should be unique"
                 );
             }
             TraceEventKind::Drop {
                 msg,
-                why: DropReason::Lost(_),
+                reason: DropReason::Lost(_),
                 ..
             } => {
-                fates.entry(sent[msg].0).or_default().0.lost = true;
+                outcomes.entry(sent[msg].0).or_default().0.lost = true;
             }
-            // The delay is the same if the receiver is down.
+            // A message that is dropped because its receiver is down still arrived, so its delay counts too.
             TraceEventKind::Recv { msg, .. } | TraceEventKind::Drop { msg, .. } => {
-                let (name, when) = sent[msg];
-                fates
-                    .entry(name)
+                let (key, sent_at) = sent[msg];
+                outcomes
+                    .entry(key)
                     .or_default()
                     .0
-                    .took
-                    .push(record.at.since(when).as_nanos());
+                    .delays
+                    .push(event.at.since(sent_at).as_nanos());
             }
             _ => (),
         }
     }
-    fates
+    outcomes
 }
 
 /// Removing a fault does not change the loss, duplication or delay of any message that is sent in both runs.
 #[test]
 fn removing_a_fault_changes_no_other_draw() {
-    let (mut compared, mut same_words) = (0, 0);
+    let (mut compared, mut same_content) = (0, 0);
     for seed in 0..100 {
         let crash = |node, trigger, number| Fault::crash(number, NodeId(node), trigger);
         let (by_time, by_sends) = (
             Trigger::At(SimDuration::from_millis(2 + seed % 5)),
             Trigger::AfterSends(NodeId(3), seed % 7),
         );
-        let both = fates(seed, &[crash(3, by_sends.clone(), 0), crash(5, by_time, 1)]);
-        let one = fates(seed, &[crash(3, by_sends, 0)]);
-        for (name, (with, words)) in &both {
-            let Some((without, others)) = one.get(name) else {
+        let two_crashes =
+            message_outcomes(seed, &[crash(3, by_sends.clone(), 0), crash(5, by_time, 1)]);
+        let one_crash = message_outcomes(seed, &[crash(3, by_sends, 0)]);
+        for (key, (with_fault, summary)) in &two_crashes {
+            let Some((without_fault, other_summary)) = one_crash.get(key) else {
                 continue;
             };
-            assert_eq!(with, without, "seed {seed}, {name:?}");
+            assert_eq!(with_fault, without_fault, "seed {seed}, {key:?}");
             compared += 1;
-            same_words += u32::from(words == others);
+            same_content += u32::from(summary == other_summary);
         }
     }
     assert!(
         compared > 15_000,
-        "only {compared} messages were compared: the test sees little"
+        "too few messages were compared: {compared}"
     );
     assert!(
-        same_words * 100 > compared * 95,
-        "of {compared} messages only {same_words} say the same"
+        same_content * 100 > compared * 95,
+        "only {same_content} of {compared} messages have the same content in both runs"
     );
 }

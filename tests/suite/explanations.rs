@@ -2,35 +2,40 @@
 
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::RunOptions;
-use shipped::shipped;
+use shipped::builtin_registry;
 
-/// Returns the explanation of the first violation in a scenario with these fields: one reason per line, with its cause
-/// in brackets.
-fn story(fields: &str) -> Vec<String> {
+/// Runs a scenario with the given `fields` and returns the explanation of its first violation, one step per line. If a
+/// fault caused a step, the fault follows in brackets.
+fn explain(fields: &str) -> Vec<String> {
     let text = format!("Scenario(name: \"story\", {fields})");
     let mut sources = Sources::new();
     let file = sources.add("story.ron", text.as_str());
-    let entries = shipped().entries();
-    let reading = read(&sources, file, &Overrides::default(), entries);
-    let scenario = reading
+    let entries = builtin_registry().entries();
+    let parsed = read(&sources, file, &Overrides::default(), entries);
+    let scenario = parsed
         .scenario
-        .unwrap_or_else(|| panic!("{:?}", reading.diagnostics));
+        .unwrap_or_else(|| panic!("{:?}", parsed.diagnostics));
     let run = scenarios::run::run(&scenario, RunOptions::default());
-    let broken = run.assertions.iter().find(|finding| finding.is_violation());
-    let why = &broken.expect("a promise is broken").explanation;
-    let line = |reason: &scenarios::run::Reason| match &reason.cause {
+    let violated = run.assertions.iter().find(|result| result.is_violation());
+    let reasons = &violated
+        .expect("the run should violate an assertion")
+        .explanation;
+    let line = |reason: &scenarios::run::ExplanationStep| match &reason.cause {
         Some(cause) => {
-            assert!(reason.span.is_some(), "{cause} is written somewhere");
+            assert!(
+                reason.span.is_some(),
+                "{cause} should have a source location"
+            );
             format!("{} [{cause}]", reason.text)
         }
         None => reason.text.clone(),
     };
-    why.iter().map(line).collect()
+    reasons.iter().map(line).collect()
 }
 
 #[test]
 fn explains_loss_by_partition() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 5, protocol: EagerMulticast, links: Weaker(FairLoss), network: (latency: Fixed("1ms")),
         faults: [
             Crash(node: 4, at: "9s"),
@@ -42,24 +47,24 @@ fn explains_loss_by_partition() {
         expect: ["eventually agreement within 1s"]"#,
     );
     assert_eq!(
-        told,
+        explanation,
         [
             "2.000ms  nodes 2, 3 were partitioned from nodes 0, 1 [faults[2]]",
             "3.000ms  node 0 received the request Multicast \"hello\"",
             "3.000ms  node 0 delivered \"hello\" from n0",
-            "3.000ms  #3 from node 0 to node 2 was dropped by a partition: Data{0.0 \"hello\"} [faults[2]]",
-            "3.000ms  #4 from node 0 to node 3 was dropped by a partition: Data{0.0 \"hello\"} [faults[2]]",
-            "4.000ms  #8 from node 1 to node 2 was dropped by a partition: Data{0.0 \"hello\"} [faults[2]]",
-            "4.000ms  #9 from node 1 to node 3 was dropped by a partition: Data{0.0 \"hello\"} [faults[2]]",
+            "3.000ms  message #3 from node 0 to node 2 was dropped by a partition: Data{0.0 \"hello\"} [faults[2]]",
+            "3.000ms  message #4 from node 0 to node 3 was dropped by a partition: Data{0.0 \"hello\"} [faults[2]]",
+            "4.000ms  message #8 from node 1 to node 2 was dropped by a partition: Data{0.0 \"hello\"} [faults[2]]",
+            "4.000ms  message #9 from node 1 to node 3 was dropped by a partition: Data{0.0 \"hello\"} [faults[2]]",
             "50.000ms  the partition healed [faults[2]]",
         ],
-        "the crashes and the second partition have nothing to do with it"
+        "the explanation should omit the crashes and the second partition"
     );
 }
 
 #[test]
 fn explains_messages_held_until_heal() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 3, protocol: EagerMulticast, links: Assumed(Reliable), network: (latency: Fixed("1ms")),
         faults: [
             Isolate(node: 2, at: "2ms"),
@@ -70,22 +75,22 @@ fn explains_messages_held_until_heal() {
         workload: [(at: "3ms", node: 0, do: Multicast("hello"))],
         expect: ["eventually agreement within 1s"]"#,
     );
-    let waits = "was held by a partition that never healed: Data{0.0 \"hello\"} [faults[0]]";
+    let held_suffix = "was held by a partition that never healed: Data{0.0 \"hello\"} [faults[0]]";
     assert_eq!(
-        told,
+        explanation,
         [
             "2.000ms  node 2 was partitioned from nodes 0, 1 [faults[0]]",
             "3.000ms  node 0 received the request Multicast \"hello\"",
             "3.000ms  node 0 delivered \"hello\" from n0",
-            &format!("3.000ms  #3 from node 0 to node 2 {waits}"),
-            &format!("5.500ms  #6 from node 1 to node 2 {waits}"),
+            &format!("3.000ms  message #3 from node 0 to node 2 {held_suffix}"),
+            &format!("5.500ms  message #6 from node 1 to node 2 {held_suffix}"),
         ]
     );
 }
 
 #[test]
 fn explains_state_lost_in_restart() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 2, protocol: PerfectLink,
         network: (latency: Fixed("1ms"), between: [(from: 1, to: 0, loss: 1)]),
         faults: [Crash(node: 1, at: "4500us", restart: "6ms"), Crash(node: 0, at: "300ms")],
@@ -93,12 +98,12 @@ fn explains_state_lost_in_restart() {
         expect: ["always no_duplication"]"#,
     );
     assert_eq!(
-        told,
+        explanation,
         [
             "3.000ms  node 0 received the request \"hello\" to n1",
             "3.000ms  node 0 sent #1 to node 1: Msg{#0 \"hello\"}",
             "3.000ms  node 0 set timer `retransmit` for 200ms",
-            "4.000ms  #2 from node 1 to node 0 was lost: Ack{#0} [network.between[0].loss]",
+            "4.000ms  message #2 from node 1 to node 0 was lost: Ack{#0} [network.between[0].loss]",
             "4.000ms  node 1 delivered \"hello\" from n0 for the first time",
             "4.500ms  node 1 crashed after sending 1 message [faults[0]]",
             "6.000ms  node 1 restarted with only its persisted state [faults[0]]",
@@ -107,15 +112,15 @@ fn explains_state_lost_in_restart() {
             "204.000ms  node 1 received #3 from node 0",
             "204.000ms  node 1 delivered \"hello\" from n0",
         ],
-        "the crash at 300 ms came too late to matter"
+        "the explanation should omit the later crash at 300 ms"
     );
 }
 
 /// The producer persists its change and crashes before publishing it.
 #[test]
 fn explanation_starting_at_restart_mentions_crash() {
-    let told = story(
-        r#"nodes: 3, protocol: Queue(announce: StateFirst), network: (latency: Fixed("1ms")),
+    let explanation = explain(
+        r#"nodes: 3, protocol: Queue(publishing: StateFirst), network: (latency: Fixed("1ms")),
         faults: [Crash(node: 2, when: AfterWrites(0), for: "10ms")],
         workload: [(at: "0s", node: 2, do: Change(key: "order"))],
         expect: ["eventually no_lost_event within 1s"]"#,
@@ -125,41 +130,41 @@ fn explanation_starting_at_restart_mentions_crash() {
         "10.000ms  node 2 restarted with only its persisted state [faults[0]]",
         "10.000ms  node 2 delivered change #2.0 committed",
     ];
-    assert_eq!(told[..3], expected, "{told:?}");
+    assert_eq!(explanation[..3], expected, "{explanation:?}");
 }
 
-/// Work is queued behind other work, which is not its cause.
+/// A message that waits in a queue is not caused by the messages ahead of it.
 #[test]
 fn buffered_message_has_own_causal_chain() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 4, network: (latency: Fixed("1ms")),
-        protocol: Queue(consumers: 2, visibility: "50ms", work: Fixed("20ms")),
+        protocol: Queue(consumers: 2, visibility: "50ms", processing: Fixed("20ms")),
         workload: [(every: "1ms", count: 5, node: 3, do: Publish)],
         expect: ["always no_duplicate_effect"]"#,
     );
-    let is_told = |what: &str| told.iter().any(|line| line.contains(what));
+    let mentions = |text: &str| explanation.iter().any(|line| line.contains(text));
     assert!(
-        is_told("timer `message 4 visible` fired on node 0"),
-        "{told:#?}"
+        mentions("timer `message 4 visibility timeout` fired on node 0"),
+        "{explanation:#?}"
     );
-    assert!(is_told("Deliver{#3.4, attempt 2}"), "{told:#?}");
+    assert!(mentions("Deliver{#3.4, attempt 2}"), "{explanation:#?}");
     let others = ["#3.0", "#3.1", "#3.2", "#3.3"];
-    assert!(!others.into_iter().any(is_told), "{told:#?}");
+    assert!(!others.into_iter().any(mentions), "{explanation:#?}");
 }
 
 #[test]
 fn explains_equivocation() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 4, protocol: EagerMulticast, network: (latency: Fixed("1ms")), links: Assumed(Reliable),
         faults: [
-            Byzantine(node: 0, behaviour: [Equivocate(kinds: ["Data"], values: ["yes", "no"])]),
+            Byzantine(node: 0, behavior: [Equivocate(kinds: ["Data"], values: ["yes", "no"])]),
             Pause(node: 1, at: "50ms", for: "1s"),
         ],
         workload: [(at: "1ms", node: 0, do: Multicast("yes"))],
         expect: ["eventually agreement within 1s"]"#,
     );
     assert_eq!(
-        told,
+        explanation,
         [
             "0.000ms  node 0 became Byzantine [faults[0]]",
             "1.000ms  node 0 received the request Multicast \"yes\"",
@@ -176,15 +181,15 @@ fn explains_equivocation() {
 }
 
 #[test]
-fn a_forger_is_named() {
-    let told = story(
+fn explanation_names_the_forger() {
+    let explanation = explain(
         r#"nodes: 3, protocol: BestEffortMulticast, links: Weaker(FairLoss), network: (latency: Fixed("1ms")),
-        faults: [Byzantine(node: 2, behaviour: [Forge(sender: 1)])],
+        faults: [Byzantine(node: 2, behavior: [Forge(sender: 1)])],
         workload: [(at: "3ms", node: 2, do: Multicast("hello"))],
         expect: ["always no_creation"]"#,
     );
     assert_eq!(
-        told,
+        explanation,
         [
             "0.000ms  node 2 became Byzantine [faults[0]]",
             "3.000ms  node 2 received the request Multicast \"hello\"",
@@ -197,7 +202,7 @@ fn a_forger_is_named() {
 
 #[test]
 fn explains_every_loss_reason() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 5, protocol: BestEffortMulticast, links: Weaker(FairLoss),
         network: (latency: Fixed("1ms"), between: [(from: 0, to: 3, loss: 1), (from: 0, to: 4, corrupt: 1)]),
         faults: [
@@ -208,13 +213,13 @@ fn explains_every_loss_reason() {
         expect: ["eventually validity within 1s"]"#,
     );
     assert_eq!(
-        told,
+        explanation,
         [
             "1.000ms  node 1 crashed before sending any messages [faults[1]]",
             "3.000ms  node 0 received the request Multicast \"hello\"",
-            "3.000ms  #4 from node 0 to node 3 was lost: \"hello\" [network.between[0].loss]",
-            "3.000ms  #5 from node 0 to node 4 was corrupted and dropped: \"hello\" [network.between[1].corrupt]",
-            "4.000ms  #2 from node 0 to node 1 was dropped because the receiver was down: \"hello\" [faults[1]]",
+            "3.000ms  message #4 from node 0 to node 3 was lost: \"hello\" [network.between[0].loss]",
+            "3.000ms  message #5 from node 0 to node 4 was corrupted and dropped: \"hello\" [network.between[1].corrupt]",
+            "4.000ms  message #2 from node 0 to node 1 was dropped because the receiver was down: \"hello\" [faults[1]]",
             "10.000ms  node 1 restarted with an empty disk [faults[1]]",
         ]
     );
@@ -222,7 +227,7 @@ fn explains_every_loss_reason() {
 
 #[test]
 fn explains_relevant_clock_drift() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 3, protocol: LeaseManager(term: "100ms", margin: "10ms"), links: Assumed(Reliable),
         network: (latency: Fixed("1ms")),
         faults: [Drift(node: 1, ppm: -500000)],
@@ -230,7 +235,7 @@ fn explains_relevant_clock_drift() {
         expect: ["always mutual_exclusion"]"#,
     );
     assert_eq!(
-        told[..2],
+        explanation[..2],
         [
             "0.000ms  the clocks of node 1 drifted by -500000 ppm [faults[0]]",
             "3.000ms  node 1 received the request Acquire",
@@ -238,11 +243,11 @@ fn explains_relevant_clock_drift() {
     );
 }
 
-/// A polling failure detector on a network with only the given fault.
-fn suspicion(fault: &str) -> Vec<String> {
-    story(&format!(
+/// Explains a false suspicion by SWIM in a run with only the given fault.
+fn explain_suspicion(fault: &str) -> Vec<String> {
+    explain(&format!(
         r#"seed: 1, nodes: 4, network: (latency: Fixed("1ms")),
-        protocol: Swim(period: "1s", timeout: "300ms", proxies: 0, suspicion: "2s", refute: false),
+        protocol: Swim(period: "1s", timeout: "300ms", proxies: 0, suspicion_timeout: "2s", refute: false),
         faults: [{fault}], expect: ["always strong_accuracy"], stop: (at: "20s", when: Never)"#
     ))
 }
@@ -250,11 +255,11 @@ fn suspicion(fault: &str) -> Vec<String> {
 #[test]
 fn explains_dropped_probe() {
     assert_eq!(
-        suspicion(r#"Partition(groups: [0, 1], at: "500ms")"#),
+        explain_suspicion(r#"Partition(groups: [0, 1], at: "500ms")"#),
         [
             "500.000ms  node 0 was partitioned from node 1 [faults[0]]",
             "1.000s  timer `period` fired on node 0 3 times in a row (last at 3.000s)",
-            "2.000s  #17 from node 0 to node 1 was dropped by a partition: Ping{n0#3} [faults[0]]",
+            "2.000s  message #17 from node 0 to node 1 was dropped by a partition: Ping{n0#3} [faults[0]]",
             "3.000s  node 0 set timer `suspicion of n1` for 2s",
             "5.000s  timer `suspicion of n1` fired on node 0",
             "5.000s  node 0 delivered Suspect n1",
@@ -264,38 +269,43 @@ fn explains_dropped_probe() {
 
 #[test]
 fn explains_late_probe() {
-    let late =
-        "2.000s  #18 from node 2 to node 1 was not received until 3.002s: Ping{n2#3} [faults[0]]";
-    let told = suspicion(r#"Slow(node: 1, processing: Fixed("400ms"), at: "500ms")"#);
-    assert!(told.iter().any(|line| line == late), "{told:#?}");
+    let late = "2.000s  message #18 from node 2 to node 1 was not received until 3.002s: Ping{n2#3} [faults[0]]";
+    let explanation =
+        explain_suspicion(r#"Slow(node: 1, processing: Fixed("400ms"), at: "500ms")"#);
+    assert!(
+        explanation.iter().any(|line| line == late),
+        "{explanation:#?}"
+    );
 }
 
-/// The last timer to fire is the processing timer, which is not a timeout. The broker had been waiting for an
-/// acknowledgment.
+/// The explanation mentions the dropped acknowledgment that the broker was waiting for, even though the last timer to
+/// fire is a processing timer rather than a timeout.
 #[test]
 fn explains_dropped_ack() {
-    let told = story(
-        r#"nodes: 3, protocol: Queue(visibility: "500ms", work: Fixed("20ms")),
+    let explanation = explain(
+        r#"nodes: 3, protocol: Queue(visibility: "500ms", processing: Fixed("20ms")),
         workload: [(at: "0s", node: 2, do: Publish(key: "bob"))],
         faults: [Partition(groups: [[0, 2], [1]], at: "10ms", heal: "100ms")], expect: ["always no_duplicate_effect"]"#,
     );
-    let lost =
-        "22.000ms  #4 from node 1 to node 0 was dropped by a partition: Ack{#2.0} [faults[0]]";
-    assert!(told.iter().any(|line| line == lost), "{told:#?}");
+    let lost = "22.000ms  message #4 from node 1 to node 0 was dropped by a partition: Ack{#2.0} [faults[0]]";
+    assert!(
+        explanation.iter().any(|line| line == lost),
+        "{explanation:#?}"
+    );
 }
 
 #[test]
 fn explanation_reports_end_of_pause() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 2, network: (latency: Fixed("1ms")), protocol: HeartbeatDetector(every: "1s", timeout: "3s"),
         faults: [Pause(node: 1, at: "5500ms", for: "10s")], expect: ["always strong_accuracy"],
         stop: (at: "30s", when: Never)"#,
     );
     assert_eq!(
-        told[4..],
+        explanation[4..],
         [
             "5.500s  node 1 was paused from 5.500s to 15.500s [faults[0]]",
-            "8.001s  timer `silence of n1` fired on node 0",
+            "8.001s  timer `timeout for n1` fired on node 0",
             "8.001s  node 0 had received nothing from node 1 since 5.001s",
             "8.001s  node 0 delivered Suspect n1",
         ]
@@ -304,15 +314,15 @@ fn explanation_reports_end_of_pause() {
 
 #[test]
 fn explanation_lists_voters() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 5, network: (latency: Fixed("1ms")), links: Assumed(Authenticated),
         protocol: AuthenticatedEcho(f: 1, quorum: 2),
-        faults: [Byzantine(node: 0, behaviour: [Equivocate(values: ["yes", "no"])])],
+        faults: [Byzantine(node: 0, behavior: [Equivocate(values: ["yes", "no"])])],
         workload: [(at: "1ms", node: 0, do: Multicast("yes"))],
         expect: ["always consistency"]"#,
     );
     assert_eq!(
-        told[told.len() - 3..],
+        explanation[explanation.len() - 3..],
         [
             "2.000ms  node 3 received #24 from itself",
             "2.000ms  node 3 had also received the same message from node 0",
@@ -323,7 +333,7 @@ fn explanation_lists_voters() {
 
 #[test]
 fn explains_unanswered_request() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 3, protocol: LeaseManager(term: "100ms", margin: "10ms"), links: Assumed(Reliable),
         network: (latency: Fixed("1ms")),
         faults: [Crash(node: 0, at: "5500us")],
@@ -331,10 +341,10 @@ fn explains_unanswered_request() {
         expect: ["eventually eventual_grant within 1s"]"#,
     );
     assert_eq!(
-        told,
+        explanation,
         [
             "4.000ms  node 2 received the request Acquire",
-            "4.000ms  the last message that node 2 sent was #3 to node 0: Ask 0.1",
+            "4.000ms  the last message that node 2 sent was #3 to node 0: AcquireRequest 0.1",
             "5.500ms  node 0 crashed after sending 1 message [faults[0]]",
             "no message was ever sent to node 2",
         ]
@@ -343,7 +353,7 @@ fn explains_unanswered_request() {
 
 #[test]
 fn explains_latency_and_count_failures() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 3, protocol: EagerMulticast, network: (latency: Fixed("1ms")),
         faults: [Pause(node: 2, at: "2ms", for: "50ms")],
         workload: [(at: "3ms", node: 0, do: Multicast("hello"))],
@@ -352,38 +362,40 @@ fn explains_latency_and_count_failures() {
     let last =
         "this was the slowest sample: it took 49ms, including a wait of 49ms until node 2 received";
     assert!(
-        told.last().is_some_and(|line| line.starts_with(last)),
-        "{told:#?}"
+        explanation
+            .last()
+            .is_some_and(|line| line.starts_with(last)),
+        "{explanation:#?}"
     );
-    let told = story(
+    let explanation = explain(
         r#"nodes: 3, protocol: EagerMulticast, links: Assumed(Reliable),
         workload: [(at: "3ms", node: 0, do: Multicast("hello"))], expect: ["messages < 3"]"#,
     );
-    assert_eq!(told, ["Data 6"]);
+    assert_eq!(explanation, ["Data 6"]);
 }
 
 /// For a run that took too long, the explanation gives the last event and where the time was spent.
 #[test]
-fn a_run_that_took_too_long_has_a_last_event() {
-    let told = story(
+fn explains_slow_run_by_its_last_event() {
+    let explanation = explain(
         r#"nodes: 3, protocol: EagerMulticast, network: (latency: Fixed("1ms")), links: Reliable(rto: "200ms"),
         faults: [Partition(groups: [[0], [1, 2]], at: "0s", heal: "100ms")],
         workload: [(at: "3ms", node: 0, do: Multicast("hello"))],
         expect: ["virtual_time < 100ms"]"#,
     );
-    let is_told = |what: &str| told.iter().any(|line| line.contains(what));
-    assert!(is_told("was dropped by a partition"), "{told:#?}");
-    let last = told.last().map(String::as_str).unwrap_or_default();
+    let mentions = |text: &str| explanation.iter().any(|line| line.contains(text));
+    assert!(mentions("was dropped by a partition"), "{explanation:#?}");
+    let last = explanation.last().map(String::as_str).unwrap_or_default();
     assert!(
         last.starts_with(
             "this was the last event: the run took 206ms, including a wait of 200ms until timer"
         ),
-        "{told:#?}"
+        "{explanation:#?}"
     );
 }
 
-/// An early violation is explained in a run of any length. For an obligation that is never met, the report says that it
-/// cannot be explained.
+/// An early violation is explained even if the run is too long to record in full. If the violation occurs after the
+/// recording has reached the memory limit, the report states that no explanation is available.
 #[test]
 fn explains_early_violation_in_long_run() {
     let fields = |memory: &str, expect: &str| {
@@ -394,20 +406,20 @@ fn explains_early_violation_in_long_run() {
         )
     };
     let safety = "always strong_accuracy";
-    let whole = story(&fields("4GiB", safety));
-    assert!(whole.len() > 3, "{whole:#?}");
-    assert_eq!(story(&fields("1MiB", safety)), whole);
-    let told = story(&fields("1MiB", "virtual_time < 1s"));
+    let full_explanation = explain(&fields("4GiB", safety));
+    assert!(full_explanation.len() > 3, "{full_explanation:#?}");
+    assert_eq!(explain(&fields("1MiB", safety)), full_explanation);
+    let explanation = explain(&fields("1MiB", "virtual_time < 1s"));
     assert!(
-        matches!(&told[..], [one] if one.starts_with("no explanation available: ")),
-        "{told:#?}"
+        matches!(&explanation[..], [one] if one.starts_with("no explanation available: ")),
+        "{explanation:#?}"
     );
 }
 
-/// Elections and other commands take longer, but they are not the commands that were too slow.
+/// The explanation follows the slowest command, and not an election or another command.
 #[test]
 fn slowest_command_is_explained_by_own_commit() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 3, protocol: Raft, network: (latency: Fixed("1ms")),
         faults: [Partition(groups: [[0], [1, 2]], at: "1s", heal: "2s")],
         workload: [
@@ -418,31 +430,31 @@ fn slowest_command_is_explained_by_own_commit() {
         stop: (at: "5s", when: Never),
         expect: ["max(commit_latency) < 500ms"]"#,
     );
-    let is_told = |what: &str| told.iter().any(|line| line.contains(what));
+    let mentions = |text: &str| explanation.iter().any(|line| line.contains(text));
     assert!(
-        is_told("1.100s  node 0 received the request Append \"cut off\""),
-        "{told:#?}"
+        mentions("1.100s  node 0 received the request Append \"cut off\""),
+        "{explanation:#?}"
     );
-    let [.., commit, last] = &told[..] else {
-        panic!("{told:?}")
+    let [.., commit, last] = &explanation[..] else {
+        panic!("{explanation:?}")
     };
-    assert!(commit.ends_with(": \"cut off\""), "{told:#?}");
+    assert!(commit.ends_with(": \"cut off\""), "{explanation:#?}");
     assert!(
         last.starts_with("this was the slowest sample: it took "),
-        "{told:#?}"
+        "{explanation:#?}"
     );
 }
 
 #[test]
 fn explains_backlog_by_consumer_crash() {
-    let told = story(
-        r#"nodes: 3, protocol: Queue(work: Fixed("1ms"), visibility: "10s"), network: (latency: Fixed("1ms")),
+    let explanation = explain(
+        r#"nodes: 3, protocol: Queue(processing: Fixed("1ms"), visibility: "10s"), network: (latency: Fixed("1ms")),
         faults: [Crash(node: 1, at: "105ms", for: "1s")],
         workload: [(every: "10ms", count: 50, node: 2, do: Publish)],
         expect: ["max(depth) <= 10"]"#,
     );
     assert_eq!(
-        told,
+        explanation,
         [
             "105.000ms  node 1 crashed after sending 11 messages [faults[0]]",
             "490.000ms  node 2 received the request Publish",
@@ -455,7 +467,7 @@ fn explains_backlog_by_consumer_crash() {
 
 #[test]
 fn explains_reordering_by_leader_crash() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 6, protocol: InSyncReplicas(brokers: 3, session: "200ms", lag_max: "400ms", retry: "100ms"),
         network: (latency: Uniform("1ms", "5ms")),
         faults: [Crash(node: 1, at: "400ms")],
@@ -463,12 +475,12 @@ fn explains_reordering_by_leader_crash() {
         expect: ["always key_order"], stop: (at: "2500ms", when: Never)"#,
     );
     assert_eq!(
-        told[..4],
+        explanation[..4],
         [
             "400.000ms  node 1 crashed after sending 120 messages [faults[0]]",
             "420.000ms  node 5 received the request Publish \"ann\"",
             "420.000ms  node 5 delivered #5.16 published",
-            "424.216ms  #310 from node 5 to node 1 was dropped because the receiver was down: Publish{#5.16 \"ann\"} (and 1 more like it) [faults[0]]",
+            "424.216ms  message #310 from node 5 to node 1 was dropped because the receiver was down: Publish{#5.16 \"ann\"} (and 1 more like it) [faults[0]]",
         ]
     );
 }
@@ -476,15 +488,15 @@ fn explains_reordering_by_leader_crash() {
 /// The consumer acknowledges the message and crashes before processing it.
 #[test]
 fn lost_message_is_traced_to_last_holder() {
-    let told = story(
-        r#"nodes: 3, protocol: Queue(work: Fixed("20ms"), acknowledge: OnReceipt), network: (latency: Fixed("1ms")),
+    let explanation = explain(
+        r#"nodes: 3, protocol: Queue(processing: Fixed("20ms"), acknowledge: OnReceipt), network: (latency: Fixed("1ms")),
         faults: [Crash(node: 1, at: "10ms", for: "1s")],
         workload: [(at: "0ms", node: 2, do: Publish)],
         expect: ["eventually no_lost_message within 1s"]"#,
     );
-    let last = told.len().saturating_sub(4);
+    let last = explanation.len().saturating_sub(4);
     assert_eq!(
-        told[last..],
+        explanation[last..],
         [
             "2.000ms  node 1 received #3 from node 0",
             "2.000ms  node 1 sent #4 to node 0: Ack{#2.0}",
@@ -496,29 +508,32 @@ fn lost_message_is_traced_to_last_holder() {
 
 #[test]
 fn explains_unroutable_message() {
-    let told = story(
+    let explanation = explain(
         r#"nodes: 3, protocol: Queue(queues: [(name: "jobs")]), network: (latency: Fixed("1ms")),
         workload: [(at: "0ms", node: 2, do: Publish(key: "job"))],
         expect: ["eventually no_lost_message within 1s"]"#,
     );
-    let marked = "1.000ms  node 0 recorded the mark unroutable".to_owned();
-    assert!(told.contains(&marked), "{told:?}");
+    let mark_line = "1.000ms  node 0 emitted the mark `unroutable`".to_owned();
+    assert!(explanation.contains(&mark_line), "{explanation:?}");
 }
 
 #[test]
-fn a_membership_change_is_named_when_a_command_is_never_committed() {
-    let told = story(
+fn explains_uncommitted_command_by_membership_change() {
+    let explanation = explain(
         r#"nodes: 2, protocol: Raft, stop: (at: "4s", when: Never),
         workload: [(at: "0s", node: 0, do: Remove(1)), (at: "2s", node: 1, do: Append("x"))],
         expect: ["eventually no_lost_command within 1s"]"#,
     )
     .join("\n");
-    assert!(told.contains("appended a membership change"), "{told}");
+    assert!(
+        explanation.contains("appended a membership change"),
+        "{explanation}"
+    );
 }
 
 #[test]
-fn an_idle_fault_does_not_clear_the_one_that_fired() {
-    let lines = story(
+fn redundant_fault_does_not_hide_the_fault_that_fired() {
+    let lines = explain(
         r#"nodes: 2, protocol: BestEffortMulticast, links: Weaker(FairLoss),
         workload: [(at: "10ms", node: 0, do: Multicast("x"))],
         faults: [Isolate(node: 1, at: "0s", for: "1s"), Isolate(node: 1, at: "1ms", for: "1s")],

@@ -8,16 +8,18 @@ fn root() -> PathBuf {
 }
 
 /// Returns all Rust files under a directory, with their contents.
-fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
+fn rust_sources(directory: &Path) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     for entry in
-        fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()))
+        fs::read_dir(directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()))
     {
-        let path = entry.expect("it can be read").path();
+        let path = entry
+            .expect("the directory entry should be readable")
+            .path();
         if path.is_dir() {
-            found.extend(sources(&path));
-        } else if path.extension().is_some_and(|end| end == "rs") {
-            let text = fs::read_to_string(&path).expect("it can be read");
+            found.extend(rust_sources(&path));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = fs::read_to_string(&path).expect("the source file should be readable");
             found.push((path, text));
         }
     }
@@ -25,27 +27,31 @@ fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
 }
 
 /// Returns the code of a file without comments or documentation.
-fn code(text: &str) -> impl Iterator<Item = &str> {
+fn code_lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines()
         .filter(|line| !line.trim_start().starts_with("//"))
 }
 
-fn none_says(folder: &str, words: &[&str], why: &str) {
-    let all = sources(&root().join(folder));
-    assert!(!all.is_empty(), "{folder} has files");
-    for (path, text) in all {
-        for line in code(&text) {
-            for word in words {
-                assert!(!line.contains(word), "{}: {why}: {line}", path.display());
+fn assert_no_code_contains(directory: &str, patterns: &[&str], rule: &str) {
+    let files = rust_sources(&root().join(directory));
+    assert!(!files.is_empty(), "{directory} should contain Rust files");
+    for (path, text) in files {
+        for line in code_lines(&text) {
+            for pattern in patterns {
+                assert!(
+                    !line.contains(pattern),
+                    "{}: {rule}: {line}",
+                    path.display()
+                );
             }
         }
     }
 }
 
-/// Returns the workspace dependencies of each crate.
+/// Each crate depends only on the workspace crates in the layers below it.
 #[test]
-fn crates_depend_only_downwards() {
-    let ours = [
+fn crates_depend_only_on_lower_layers() {
+    let workspace_crates = [
         "stormglass",
         "sim-core",
         "abstractions",
@@ -82,19 +88,25 @@ fn crates_depend_only_downwards() {
         ),
     ];
     for (name, allowed) in allowed {
-        let manifest =
-            fs::read_to_string(root().join(name).join("Cargo.toml")).expect("a manifest");
+        let manifest = fs::read_to_string(root().join(name).join("Cargo.toml"))
+            .expect("the manifest should be readable");
         let dependencies = manifest
             .split("[dependencies]")
             .nth(1)
-            .expect("dependencies");
-        let dependencies = dependencies.split("\n[").next().expect("a section");
+            .expect("the manifest should have a dependencies section");
+        let dependencies = dependencies
+            .split("\n[")
+            .next()
+            .expect("the dependencies section should exist");
         for line in dependencies.lines().filter(|line| !line.trim().is_empty()) {
-            let dependency = line.split(['.', ' ', '=']).next().expect("a name");
-            if ours.contains(&dependency) {
+            let dependency = line
+                .split(['.', ' ', '='])
+                .next()
+                .expect("a dependency line should start with a name");
+            if workspace_crates.contains(&dependency) {
                 assert!(
                     allowed.contains(&dependency),
-                    "{name} may not depend on {dependency}"
+                    "{name} must not depend on {dependency}"
                 );
             }
         }
@@ -102,67 +114,69 @@ fn crates_depend_only_downwards() {
 }
 
 #[test]
-fn the_core_is_small() {
-    let manifest = fs::read_to_string(root().join("sim-core/Cargo.toml")).expect("a manifest");
+fn core_has_at_most_three_dependencies() {
+    let manifest = fs::read_to_string(root().join("sim-core/Cargo.toml"))
+        .expect("the manifest should be readable");
     let section = manifest
         .split("[dependencies]")
         .nth(1)
         .and_then(|rest| rest.split("\n[").next())
-        .expect("dependencies");
+        .expect("the manifest should have a dependencies section");
     let count = section
         .lines()
         .filter(|line| !line.trim().is_empty())
         .count();
     assert!(
         count <= 3,
-        "the core has at most three dependencies, not {count}"
+        "sim-core must have at most three dependencies, found {count}"
     );
 }
 
 #[test]
 fn the_kernel_never_imports_the_engine() {
-    none_says(
+    assert_no_code_contains(
         "sim-core/src/kernel",
         &["sim::", "trace::", "std::net", "std::fs"],
-        "the kernel knows no engine",
+        "the kernel must not import the engine",
     );
 }
 
 #[test]
 fn parser_contains_no_scenario_keywords() {
-    none_says(
+    assert_no_code_contains(
         "scenarios/src/reader",
         &["crate::format", "crate::overlay", "crate::run"],
-        "the reader is general",
+        "the parser must not depend on the scenario format",
     );
 }
 
 #[test]
 fn the_trace_never_imports_the_engine() {
-    none_says(
+    assert_no_code_contains(
         "sim-core/src/trace",
         &["crate::sim"],
-        "a trace is read without the simulator",
+        "traces must be readable without the simulator",
     );
 }
 
 #[test]
 fn protocols_import_no_driver() {
-    for folder in ["protocols/src", "protocols/abstractions/src"] {
-        none_says(
-            folder,
+    for directory in ["protocols/src", "protocols/abstractions/src"] {
+        assert_no_code_contains(
+            directory,
             &["sim::", "trace::", "std::"],
-            "a protocol names no driver",
+            "protocols must not import a driver",
         );
-        let text = fs::read_to_string(root().join(folder).join("lib.rs")).expect("it is there");
+        let text = fs::read_to_string(root().join(directory).join("lib.rs"))
+            .expect("lib.rs should be readable");
         assert!(text.contains("#![no_std]"));
     }
 }
 
 #[test]
 fn only_the_cli_prints() {
-    let words = ["println!", "print!(", "std::env", "stdout()"];
-    for folder in [
+    let patterns = ["println!", "print!(", "std::env", "stdout()"];
+    for directory in [
         "sim-core/src",
         "protocols/src",
         "protocols/abstractions/src",
@@ -172,23 +186,28 @@ fn only_the_cli_prints() {
         "cluster/src",
         "viz/src",
     ] {
-        none_says(folder, &words, "a library prints nothing");
+        assert_no_code_contains(directory, &patterns, "library crates must not print");
     }
     // The stable storage tests communicate with a child process.
-    for (path, text) in sources(&root().join("udp/src")) {
+    for (path, text) in rust_sources(&root().join("udp/src")) {
         let is_test = path.file_name().is_some_and(|name| name == "tests.rs");
-        // The one environment variable, which disables the Linux-only optimizations.
-        let checked = |line: &&str| !is_test && !line.contains("STORMGLASS_PORTABLE");
-        for line in code(&text).filter(checked) {
-            let said = words.iter().find(|word| line.contains(**word));
-            assert_eq!(said, None, "{}: a library prints nothing", path.display());
+        // The only allowed environment variable is the one that disables the Linux-only optimizations.
+        let is_checked = |line: &&str| !is_test && !line.contains("STORMGLASS_PORTABLE");
+        for line in code_lines(&text).filter(is_checked) {
+            let violation = patterns.iter().find(|pattern| line.contains(**pattern));
+            assert_eq!(
+                violation,
+                None,
+                "{}: library crates must not print",
+                path.display()
+            );
         }
     }
 }
 
 #[test]
 fn only_real_network_code_uses_sockets() {
-    for folder in [
+    for directory in [
         "sim-core/src",
         "protocols/src",
         "protocols/abstractions/src",
@@ -197,10 +216,10 @@ fn only_real_network_code_uses_sockets() {
         "stats/src",
         "viz/src",
     ] {
-        none_says(
-            folder,
+        assert_no_code_contains(
+            directory,
             &["std::net", "SocketAddr", "UdpSocket"],
-            "only `udp` opens sockets",
+            "this crate must not use sockets",
         );
     }
 }
@@ -218,8 +237,8 @@ fn no_crate_has_unsafe_code() {
         ("cli", "lib.rs"),
         ("cli", "main.rs"),
     ] {
-        let text =
-            fs::read_to_string(root().join(name).join("src").join(file)).expect("it is there");
+        let text = fs::read_to_string(root().join(name).join("src").join(file))
+            .expect("the crate root should be readable");
         assert!(text.contains("#![forbid(unsafe_code)]"), "{name}");
     }
 }

@@ -8,7 +8,7 @@ use std::thread;
 
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{RunOptions, Verdict};
-use shipped::shipped;
+use shipped::builtin_registry;
 
 use crate::golden::{all_files, library_runs, runs_by_file};
 
@@ -16,7 +16,7 @@ use crate::golden::{all_files, library_runs, runs_by_file};
 #[test]
 fn every_scenario_has_description_and_look_at_line() {
     for file in all_files() {
-        let text = fs::read_to_string(&file).expect("it can be read");
+        let text = fs::read_to_string(&file).expect("the scenario file should be readable");
         let header: String = text
             .lines()
             .take_while(|line| line.starts_with("//"))
@@ -25,10 +25,10 @@ fn every_scenario_has_description_and_look_at_line() {
         let name = file
             .file_stem()
             .and_then(|stem| stem.to_str())
-            .expect("a name");
+            .expect("the file name should be UTF-8");
         assert!(
             text.contains(&format!("name: \"{name}\"")),
-            "{}: the name is the file's",
+            "{}: the scenario name should match the file name",
             file.display()
         );
     }
@@ -43,27 +43,28 @@ fn the_resolved_scenario_gives_the_same_run() {
                 continue;
             }
             let mut sources = Sources::new();
-            // Use the same directory, because paths in the file are relative.
-            let place = file.with_file_name("resolved.ron").display().to_string();
-            let resolved = sources.add(place, tested.scenario().resolved());
-            let reading = read(
+            // Place the resolved scenario in the original's directory, because scenarios refer to other files by
+            // relative path.
+            let resolved_path = file.with_file_name("resolved.ron").display().to_string();
+            let resolved = sources.add(resolved_path, tested.scenario().resolved_text());
+            let parsed = read(
                 &sources,
                 resolved,
                 &Overrides::default(),
-                shipped().entries(),
+                builtin_registry().entries(),
             );
-            let again = reading
+            let reparsed = parsed
                 .scenario
-                .unwrap_or_else(|| panic!("{}: {:?}", tested.title(), reading.diagnostics));
+                .unwrap_or_else(|| panic!("{}: {:?}", tested.title(), parsed.diagnostics));
             assert_eq!(
-                again.resolved(),
-                tested.scenario().resolved(),
+                reparsed.resolved_text(),
+                tested.scenario().resolved_text(),
                 "{}",
                 tested.title()
             );
-            let same = scenarios::run::run(&again, RunOptions::default());
+            let rerun = scenarios::run::run(&reparsed, RunOptions::default());
             assert_eq!(
-                same.fingerprint,
+                rerun.fingerprint,
                 tested.run().fingerprint,
                 "{}",
                 tested.title()
@@ -76,12 +77,12 @@ fn the_resolved_scenario_gives_the_same_run() {
 #[test]
 fn every_sent_message_kind_is_declared() {
     for tested in library_runs() {
-        let known = tested.scenario().protocol.message_kinds();
-        let known = known.unwrap_or_else(|| panic!("{}", tested.title()));
+        let declared = tested.scenario().protocol.message_kinds();
+        let declared = declared.unwrap_or_else(|| panic!("{}", tested.title()));
         for (kind, _) in tested.run().metrics.counters.kinds.iter() {
             assert!(
-                known.contains(&kind),
-                "{}: {kind} of {known:?}",
+                declared.contains(&kind),
+                "{}: message kind {kind} is not among the declared kinds {declared:?}",
                 tested.title()
             );
         }
@@ -91,37 +92,41 @@ fn every_sent_message_kind_is_declared() {
 /// Returns the scenario of a file, or one of its variants, with another seed.
 pub fn with_seed(file: &Path, variant: Option<&str>, seed: u64) -> Scenario {
     let mut sources = Sources::new();
-    let text = fs::read_to_string(file).expect("it can be read");
+    let text = fs::read_to_string(file).expect("the scenario file should be readable");
     let source = sources.add(file.display().to_string(), text);
     let overrides = Overrides {
         variant: variant.map(|name| sources.add("variant", name)),
         sets: vec![sources.add("seed", format!("seed={seed}"))],
         ..Overrides::default()
     };
-    let reading = read(&sources, source, &overrides, shipped().entries());
-    let scenario = reading.scenario;
-    scenario.unwrap_or_else(|| panic!("{}: {:?}", file.display(), reading.diagnostics))
+    let parsed = read(&sources, source, &overrides, builtin_registry().entries());
+    let scenario = parsed.scenario;
+    scenario.unwrap_or_else(|| panic!("{}: {:?}", file.display(), parsed.diagnostics))
 }
 
-/// Scenarios that demonstrate searching for rare failing seeds.
-const SOUGHT: [&str; 2] = ["wrong-moment", "mistakes"];
+/// Scenarios that fail only for rare seeds, to demonstrate the search.
+const SEED_DEPENDENT_SCENARIOS: [&str; 2] = ["volatile-deduplication", "consensus-bugs"];
 
 /// A scenario's assertions must not depend on its seed. Short runs get 200 seeds, long ones 5.
 #[test]
-#[ignore = "minutes: cargo test --release -p stormglass-tests --test suite -- --ignored every_scenario_holds"]
+#[ignore = "takes minutes: cargo test --release -p stormglass-tests --test suite -- --ignored every_scenario_holds"]
 fn every_scenario_holds_for_200_seeds() {
     let all = runs_by_file()
         .iter()
         .flat_map(|(file, runs)| runs.iter().map(move |run| (file, run)));
-    let left = Mutex::new(all);
-    let some = || {
-        let mut broken = Vec::new();
+    let remaining = Mutex::new(all);
+    let worker = || {
+        let mut failures = Vec::new();
         loop {
-            let Some((file, tested)) = left.lock().expect("nobody panics with it").next() else {
-                return broken;
+            let Some((file, tested)) = remaining
+                .lock()
+                .expect("the lock should not be poisoned")
+                .next()
+            else {
+                return failures;
             };
             let name = tested.title().split('/').next().unwrap_or_default();
-            if SOUGHT.contains(&name) {
+            if SEED_DEPENDENT_SCENARIOS.contains(&name) {
                 continue;
             }
             let variant = tested.title().split_once('/').map(|(_, variant)| variant);
@@ -135,21 +140,25 @@ fn every_scenario_holds_for_200_seeds() {
                     scenarios::run::run(&with_seed(file, variant, *seed), RunOptions::default());
                 run.verdict != Verdict::Pass
             };
-            let failed: Vec<u64> = (1..=seeds).filter(fails).collect();
-            if !failed.is_empty() {
-                let first = &failed[..failed.len().min(5)];
-                broken.push(format!(
-                    "{}: {} of {seeds}, first {first:?}",
+            let failed_seeds: Vec<u64> = (1..=seeds).filter(fails).collect();
+            if !failed_seeds.is_empty() {
+                let first = &failed_seeds[..failed_seeds.len().min(5)];
+                failures.push(format!(
+                    "{}: {} of {seeds} seeds failed, starting with {first:?}",
                     tested.title(),
-                    failed.len()
+                    failed_seeds.len()
                 ));
             }
         }
     };
-    let broken = thread::scope(|scope| {
-        let others = scope.spawn(some);
-        let own = some();
-        [own, others.join().expect("runs do not panic")].concat()
+    let failures = thread::scope(|scope| {
+        let other_failures = scope.spawn(worker);
+        let own_failures = worker();
+        [
+            own_failures,
+            other_failures.join().expect("no run should panic"),
+        ]
+        .concat()
     });
-    assert!(broken.is_empty(), "{}", broken.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

@@ -1,6 +1,6 @@
-//! Links under crash-recovery. The tests inject a crash after each effect in turn.
+//! Tests links under crash-recovery. Each test repeats a run once per effect, and injects a crash after that effect.
 
-use protocols::link::property::{Promises, checker};
+use protocols::link::property::{Guarantees, checker};
 use protocols::link::{
     AnyLink, CongestionControl, DEFAULT_MAX_BACKLOG, Keyring, LinkConfig, RetransmissionConfig,
     Retransmit, Rto,
@@ -21,64 +21,67 @@ const CONFIG: RetransmissionConfig = RetransmissionConfig {
     congestion_control: CongestionControl::Disabled,
 };
 
-type Wire<Q> = Arrival<<AnyLink<u8, Q> as Node>::Wire>;
+type WireMessage<Q> = Arrival<<AnyLink<u8, Q> as Node>::Wire>;
 
-type Judge<Q> = Box<dyn Property<Link<u8, Q>>>;
+type Checker<Q> = Box<dyn Property<Link<u8, Q>>>;
 
-/// Two processes and the channel between them. The second crashes after a given number of effects and recovers
+/// Two processes and the channel between them. The second process crashes after a given number of effects and recovers
 /// immediately.
-struct Story<Q: Promises> {
-    choice: LinkConfig,
-    rigs: [TestHarness<AnyLink<u8, Q>>; 2],
-    armed: [Option<SimDuration>; 2],
+struct CrashFixture<Q: Guarantees> {
+    config: LinkConfig,
+    harnesses: [TestHarness<AnyLink<u8, Q>>; 2],
+    timers: [Option<SimDuration>; 2],
     /// In-flight messages and their receivers.
-    wire: Vec<(usize, Wire<Q>)>,
+    in_flight: Vec<(usize, WireMessage<Q>)>,
     disk: <AnyLink<u8, Q> as Protocol>::Disk,
-    lives: u32,
+    incarnations: u32,
     effects_left: u32,
-    judges: Vec<(&'static str, Judge<Q>)>,
-    violated: Vec<&'static str>,
-    /// Indications of the second process.
-    said: Vec<u8>,
+    checkers: Vec<(&'static str, Checker<Q>)>,
+    violations: Vec<&'static str>,
+    /// The payloads that the second process delivered.
+    delivered: Vec<u8>,
     now: u64,
 }
 
-impl<Q: Promises> Story<Q> {
-    fn new(choice: LinkConfig, crash_after: u32) -> Self {
-        let judge = |about: &sim_core::kernel::property::PropertyInfo| {
+impl<Q: Guarantees> CrashFixture<Q> {
+    fn new(config: LinkConfig, crash_after: u32) -> Self {
+        let property_checker = |info: &sim_core::kernel::property::PropertyInfo| {
             let overlay = Overlay::complete(2);
-            let judge = checker(about.name, &overlay).expect("it is promised");
-            (about.name, judge)
+            let property_checker = checker(info.name, &overlay)
+                .expect("every guaranteed property should have a checker");
+            (info.name, property_checker)
         };
-        let mut story = Story {
-            choice,
-            rigs: [0, 1].map(|me| rig(choice, me)),
-            armed: [None; 2],
-            wire: Vec::new(),
+        let mut fixture = CrashFixture {
+            config,
+            harnesses: [0, 1].map(|me| link_harness(config, me)),
+            timers: [None; 2],
+            in_flight: Vec::new(),
             disk: Default::default(),
-            lives: 1,
+            incarnations: 1,
             effects_left: crash_after,
-            judges: Q::PROMISED.iter().map(judge).collect(),
-            violated: Vec::new(),
-            said: Vec::new(),
+            checkers: Q::GUARANTEED.iter().map(property_checker).collect(),
+            violations: Vec::new(),
+            delivered: Vec::new(),
             now: 0,
         };
         for node in [0, 1] {
-            story.rigs[node].boot();
-            story.carry_out(node);
+            fixture.harnesses[node].boot();
+            fixture.execute_effects(node);
         }
-        story
+        fixture
     }
 
-    fn see(&mut self, fact: &Observation<'_, Link<u8, Q>>) {
+    fn observe(&mut self, observation: &Observation<'_, Link<u8, Q>>) {
         let at = SimTime::from_nanos(self.now);
         let moment = Moment {
             at,
             event: self.now,
         };
-        for (name, judge) in &mut self.judges {
-            if judge.observe(moment, fact).is_err() && !self.violated.contains(name) {
-                self.violated.push(name);
+        for (name, property_checker) in &mut self.checkers {
+            if property_checker.observe(moment, observation).is_err()
+                && !self.violations.contains(name)
+            {
+                self.violations.push(name);
             }
         }
     }
@@ -87,33 +90,34 @@ impl<Q: Promises> Story<Q> {
         self.now += 1;
         let to = Group::One(NodeId(1));
         let request: Req<Link<u8, Q>> = Transmit { to, msg };
-        self.see(&Observation::Requested(NodeId(0), &request));
-        self.rigs[0].request(request);
-        self.carry_out(0);
+        self.observe(&Observation::Requested(NodeId(0), &request));
+        self.harnesses[0].request(request);
+        self.execute_effects(0);
     }
 
-    /// Delivers messages in LIFO order, and fires timers when none are in flight.
-    fn settle(&mut self) {
+    /// Delivers messages in LIFO order, and fires timers whenever no message is in flight.
+    fn run_until_quiescent(&mut self) {
         for _ in 0..1_000 {
             self.now += 1;
-            if let Some((to, arrival)) = self.wire.pop() {
-                self.rigs[to].indication(arrival);
-                self.carry_out(to);
-            } else if let Some(node) = [0, 1].into_iter().find(|node| self.armed[*node].is_some()) {
-                let span = self.armed[node].take().expect("it is armed");
-                self.rigs[node].advance(span).timer(Retransmit);
-                self.carry_out(node);
+            if let Some((to, arrival)) = self.in_flight.pop() {
+                self.harnesses[to].indication(arrival);
+                self.execute_effects(to);
+            } else if let Some(node) = [0, 1].into_iter().find(|node| self.timers[*node].is_some())
+            {
+                let duration = self.timers[node].take().expect("the timer should be armed");
+                self.harnesses[node].advance(duration).timer(Retransmit);
+                self.execute_effects(node);
             } else {
                 return;
             }
         }
-        panic!("it never rests");
+        panic!("the link did not become quiescent within 1,000 steps");
     }
 
-    /// Executes effects like a driver, with a crash between two of them.
-    fn carry_out(&mut self, node: usize) {
-        for effect in self.rigs[node].effects() {
-            if node == 1 && self.lives == 1 {
+    /// Executes a node's effects as a driver would, and crashes node 1 when it reaches the crash point.
+    fn execute_effects(&mut self, node: usize) {
+        for effect in self.harnesses[node].effects() {
+            if node == 1 && self.incarnations == 1 {
                 if self.effects_left == 0 {
                     return self.crash();
                 }
@@ -121,20 +125,21 @@ impl<Q: Promises> Story<Q> {
             }
             match effect {
                 Effect::Request(Transmit { to, msg }) => {
-                    let from = NodeId(u32::try_from(node).expect("0 or 1"));
+                    let from =
+                        NodeId(u32::try_from(node).expect("the node index should be 0 or 1"));
                     let other = 1 - node;
-                    let wanted = [Group::Others, Group::One(NodeId(1 - from.0))];
-                    assert!(wanted.contains(&to));
-                    self.wire.push((other, Arrival { from, msg }));
+                    let valid_receivers = [Group::Others, Group::One(NodeId(1 - from.0))];
+                    assert!(valid_receivers.contains(&to));
+                    self.in_flight.push((other, Arrival { from, msg }));
                 }
-                Effect::Indicate(said) => {
-                    let said: Ind<Link<u8, Q>> = said;
+                Effect::Indicate(indication) => {
+                    let indication: Ind<Link<u8, Q>> = indication;
                     assert_eq!(node, 1);
-                    self.said.push(said.msg);
-                    self.see(&Observation::Indicated(NodeId(1), &said));
+                    self.delivered.push(indication.msg);
+                    self.observe(&Observation::Indicated(NodeId(1), &indication));
                 }
-                Effect::Arm(Retransmit, span) => self.armed[node] = Some(span),
-                Effect::Disarm(Retransmit) => self.armed[node] = None,
+                Effect::Arm(Retransmit, duration) => self.timers[node] = Some(duration),
+                Effect::Disarm(Retransmit) => self.timers[node] = None,
                 Effect::Persist(write) => self.disk.apply(write),
                 Effect::Mark(_) | Effect::Gauge(..) => (),
             }
@@ -142,21 +147,21 @@ impl<Q: Promises> Story<Q> {
     }
 
     fn crash(&mut self) {
-        self.see(&Observation::Crashed(NodeId(1)));
+        self.observe(&Observation::Crashed(NodeId(1)));
         self.now += 1;
-        self.see(&Observation::Recovered(NodeId(1)));
-        (self.rigs[1], self.armed[1]) = (rig(self.choice, 1), None);
+        self.observe(&Observation::Recovered(NodeId(1)));
+        (self.harnesses[1], self.timers[1]) = (link_harness(self.config, 1), None);
         let boot = Boot {
             disk: self.disk.clone(),
-            incarnation: self.lives,
+            incarnation: self.incarnations,
         };
-        self.lives += 1;
-        self.rigs[1].boot_with(boot);
-        self.carry_out(1);
+        self.incarnations += 1;
+        self.harnesses[1].boot_with(boot);
+        self.execute_effects(1);
     }
 
     /// Returns the violated properties.
-    fn end(mut self) -> Vec<&'static str> {
+    fn finish(mut self) -> Vec<&'static str> {
         let at = SimTime::from_nanos(self.now);
         let end = RunEnd {
             at,
@@ -165,76 +170,77 @@ impl<Q: Promises> Story<Q> {
             within: SimDuration::from_secs(1),
             disruptions: Disruptions::new(),
         };
-        for (name, judge) in &mut self.judges {
-            if !self.violated.contains(name)
-                && matches!(judge.finish(&end), CheckResult::Violated(_))
+        for (name, property_checker) in &mut self.checkers {
+            if !self.violations.contains(name)
+                && matches!(property_checker.finish(&end), CheckResult::Violated(_))
             {
-                self.violated.push(name);
+                self.violations.push(name);
             }
         }
-        self.violated
+        self.violations
     }
 }
 
-fn rig<Q: Promises>(choice: LinkConfig, me: u32) -> TestHarness<AnyLink<u8, Q>> {
+fn link_harness<Q: Guarantees>(config: LinkConfig, me: u32) -> TestHarness<AnyLink<u8, Q>> {
     let me = NodeId(me);
-    let mut rig = TestHarness::new(AnyLink::new(choice, Keyring::from_seed(1, me)));
-    rig.as_node(me, 2);
-    rig
+    let mut harness = TestHarness::new(AnyLink::new(config, Keyring::from_seed(1, me)));
+    harness.as_node(me, 2);
+    harness
 }
 
 /// Sends four concurrent messages, then two more after quiescence. Returns the violations for each crash point.
-fn broken_by_a_crash<Q: Promises>(choice: LinkConfig) -> Vec<Vec<&'static str>> {
-    let mut broken = Vec::new();
+fn violations_per_crash_point<Q: Guarantees>(config: LinkConfig) -> Vec<Vec<&'static str>> {
+    let mut violations = Vec::new();
     for crash_after in 0.. {
-        let mut story = Story::<Q>::new(choice, crash_after);
-        (0..4).for_each(|msg| story.send(msg));
-        story.settle();
-        let before = story.said.len();
-        (4..6).for_each(|msg| story.send(msg));
-        story.settle();
-        if story.lives == 1 {
+        let mut fixture = CrashFixture::<Q>::new(config, crash_after);
+        (0..4).for_each(|msg| fixture.send(msg));
+        fixture.run_until_quiescent();
+        let first_phase_count = fixture.delivered.len();
+        (4..6).for_each(|msg| fixture.send(msg));
+        fixture.run_until_quiescent();
+        if fixture.incarnations == 1 {
             break; // The run ended before the crash point.
         }
-        let after = &story.said[before..];
-        let late = [4, 5].map(|msg| after.contains(&msg));
-        // On every link, a message arrives if it is sent after the recovery has been announced.
+        let second_phase = &fixture.delivered[first_phase_count..];
+        let was_delivered = [4, 5].map(|msg| second_phase.contains(&msg));
+        // If the receiver crashes early, it announces its recovery before the second phase. Every link must then
+        // deliver the messages of that phase.
         let crashed_late = crash_after >= 8;
         assert!(
-            crashed_late || late == [true; 2],
-            "{choice:?} {crash_after} {after:?}"
+            crashed_late || was_delivered == [true; 2],
+            "{config:?} {crash_after} {second_phase:?}"
         );
-        broken.push(story.end());
+        violations.push(fixture.finish());
     }
-    assert!(broken.len() > 8, "the crash had places to fall");
-    broken
+    assert!(violations.len() > 8, "expected more than 8 crash points");
+    violations
 }
 
-/// LPL1 to LPL3 hold for every crash point.
+/// The logged perfect link properties (LPL1 to LPL3) hold for every crash point.
 #[test]
 fn a_logged_link_survives_a_crash_after_any_effect() {
-    for broken in broken_by_a_crash::<Logged>(LinkConfig::Logged(CONFIG)) {
-        assert_eq!(broken, [""; 0]);
+    for violations in violations_per_crash_point::<Logged>(LinkConfig::Logged(CONFIG)) {
+        assert_eq!(violations, [""; 0]);
     }
 }
 
 /// A link with volatile state redelivers unacknowledged messages. All other properties hold.
 #[test]
 fn a_perfect_link_may_deliver_twice_across_a_recovery() {
-    let broken = broken_by_a_crash::<Perfect>(LinkConfig::Perfect(CONFIG));
-    assert!(broken.contains(&vec!["no_duplication"]));
-    let known: [&[&str]; 2] = [&[], &["no_duplication"]];
-    assert!(broken.iter().all(|names| known.contains(&&names[..])));
+    let violations = violations_per_crash_point::<Perfect>(LinkConfig::Perfect(CONFIG));
+    assert!(violations.contains(&vec!["no_duplication"]));
+    let allowed: [&[&str]; 2] = [&[], &["no_duplication"]];
+    assert!(violations.iter().all(|names| allowed.contains(&&names[..])));
 }
 
 /// Messages in flight when the receiver crashes are lost. No message is delivered twice or out of order.
 #[test]
 fn fifo_link_drops_messages_of_old_incarnation_and_keeps_order() {
-    let broken = broken_by_a_crash::<Fifo>(LinkConfig::Fifo(CONFIG));
-    assert!(broken.contains(&vec!["reliable_delivery"]));
-    let known: [&[&str]; 2] = [&[], &["reliable_delivery"]];
+    let violations = violations_per_crash_point::<Fifo>(LinkConfig::Fifo(CONFIG));
+    assert!(violations.contains(&vec!["reliable_delivery"]));
+    let allowed: [&[&str]; 2] = [&[], &["reliable_delivery"]];
     assert!(
-        broken.iter().all(|names| known.contains(&&names[..])),
-        "{broken:?}"
+        violations.iter().all(|names| allowed.contains(&&names[..])),
+        "{violations:?}"
     );
 }

@@ -7,130 +7,156 @@ use scenarios::run::{
     AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, keys_from_seed,
     real_time_limitations,
 };
-use scenarios::testing::Tested;
+use scenarios::testing::TestRun;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{AnyEngine, BootState, InstanceConfig, Output, SimOutcome, StopReason};
 
 use crate::golden::library_runs;
 
-/// Runs parts of a cluster side by side and routes messages between them. Returns the combined result.
-fn carry(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
-    let homes: Vec<BTreeSet<NodeId>> = parts.iter().map(|part| part.here.clone()).collect();
-    let witnesses: Vec<SharedHistory> = parts.iter().map(|_| SharedHistory::default()).collect();
-    let host = |(part, witness): (InstanceConfig, &SharedHistory)| {
+/// Runs one engine instance per entry of `parts` in lockstep, and routes messages between the instances. Returns the
+/// combined outcome.
+fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
+    let node_sets: Vec<BTreeSet<NodeId>> =
+        parts.iter().map(|part| part.local_nodes.clone()).collect();
+    let histories: Vec<SharedHistory> = parts.iter().map(|_| SharedHistory::default()).collect();
+    let create_engine = |(part, history): (InstanceConfig, &SharedHistory)| {
         let keys = keys_from_seed(scenario.seed);
-        scenarios::run::real_time_engine(scenario, part, keys, Some(SharedHistory::clone(witness)))
+        scenarios::run::real_time_engine(scenario, part, keys, Some(SharedHistory::clone(history)))
     };
-    let mut parts: Vec<Box<AnyEngine<'static>>> =
-        parts.into_iter().zip(&witnesses).map(host).collect();
-    for (part, home) in parts.iter_mut().zip(&homes) {
-        let lives: Vec<BootState> = home.iter().map(|node| BootState::initial(*node)).collect();
-        part.start(&lives).expect("a first life can begin");
+    let mut parts: Vec<Box<AnyEngine<'static>>> = parts
+        .into_iter()
+        .zip(&histories)
+        .map(create_engine)
+        .collect();
+    for (part, local_nodes) in parts.iter_mut().zip(&node_sets) {
+        let boot_states: Vec<BootState> = local_nodes
+            .iter()
+            .map(|node| BootState::initial(*node))
+            .collect();
+        part.start(&boot_states)
+            .expect("the first incarnation should start");
     }
-    let (end, when_quiet) = parts[0].limits();
+    let (end, stop_when_quiescent) = parts[0].limits();
     let mut now = SimTime::ZERO;
-    let ended = loop {
+    let stop_reason = loop {
         let outputs: Vec<Output> = parts
             .iter_mut()
             .flat_map(|part| std::mem::take(part.outputs()))
             .collect();
         for output in outputs {
             if let Output::Sent(packet) = output {
-                let home = homes.iter().position(|home| home.contains(&packet.to));
-                if let Some(home) = home {
-                    parts[home].receive(now, &packet).expect("it is a message");
+                let local_nodes = node_sets
+                    .iter()
+                    .position(|local_nodes| local_nodes.contains(&packet.to));
+                if let Some(local_nodes) = local_nodes {
+                    parts[local_nodes]
+                        .receive(now, &packet)
+                        .expect("the engine should accept the packet");
                 }
             }
         }
-        if when_quiet && parts.iter().all(|part| part.is_quiescent()) {
+        if stop_when_quiescent && parts.iter().all(|part| part.is_quiescent()) {
             break StopReason::Quiescent;
         }
         let next = parts.iter_mut().filter_map(|part| part.next_at()).min();
         now = next.unwrap_or(end).min(end).max(now);
-        let over: Vec<StopReason> = parts
+        let stop_reasons: Vec<StopReason> = parts
             .iter_mut()
             .filter_map(|part| part.advance(now))
             .collect();
-        if let Some(ended) = over.first() {
-            break *ended;
+        if let Some(stop_reason) = stop_reasons.first() {
+            break *stop_reason;
         }
     };
-    let quiet = (ended == StopReason::Quiescent).then_some(now);
-    if let [only] = &mut parts[..] {
-        return only.end(ended, quiet);
+    let idle_since = (stop_reason == StopReason::Quiescent).then_some(now);
+    if let [engine] = &mut parts[..] {
+        return engine.end(stop_reason, idle_since);
     }
-    let parts = parts.iter_mut().zip(witnesses).map(|(part, seen)| PartRun {
-        outcome: part.end(ended, quiet),
-        observations: seen.take(),
-    });
-    scenarios::run::merge_parts(scenario, parts.collect(), ended, quiet)
+    let parts = parts
+        .iter_mut()
+        .zip(histories)
+        .map(|(part, observed)| PartRun {
+            outcome: part.end(stop_reason, idle_since),
+            observations: observed.take(),
+        });
+    scenarios::run::merge_parts(scenario, parts.collect(), stop_reason, idle_since)
 }
 
 /// Returns the library's short runs, including variants.
-fn short_runs() -> impl Iterator<Item = &'static Tested> {
+fn short_runs() -> impl Iterator<Item = &'static TestRun> {
     library_runs().filter(|tested| tested.run().metrics.counters.messages <= 5_000)
 }
 
-/// The message for a property that cannot be checked across separate OS processes.
-const UNSEEN_STATES: &str = "nobody sees the states of all processes together";
+/// The suffix of the message from `real_time_limitations` for an invariant that cannot be checked across OS processes.
+const UNOBSERVABLE_INVARIANT: &str = "cannot be checked across processes";
 
-/// Returns the differences from the simulation when the cluster is split into these parts.
-fn differences(apart: bool, parts: impl Fn(&Scenario) -> Vec<InstanceConfig>) -> Vec<String> {
-    let mut different = Vec::new();
+/// Repeats each short run in real-time mode, with the engine instances that `parts` returns. Returns the differences
+/// from the simulation.
+fn differences(is_split: bool, parts: impl Fn(&Scenario) -> Vec<InstanceConfig>) -> Vec<String> {
+    let mut mismatches = Vec::new();
     let mut compared = 0;
     for tested in short_runs() {
         let (title, scenario, simulated) = (tested.title(), tested.scenario(), tested.run());
-        let said = real_time_limitations(scenario, apart);
-        let of_states = scenario.protocol.invariants();
-        // Ignore anything that applies only to a real network or is not observable.
-        let is_no_matter =
-            |said: &String| said.starts_with("links") || said.ends_with(UNSEEN_STATES);
-        // The result depends on the order of simultaneous arrivals from several nodes.
-        let has_ties =
-            apart && (title.starts_with("members") || title == "mistakes/changes-too-soon");
-        // Every part is polled at every instant, and many small runs cover as much as a few large ones.
-        let is_long = apart && scenario.nodes > 12;
-        if has_ties || is_long || !said.iter().all(is_no_matter) {
+        let limitations = real_time_limitations(scenario, is_split);
+        let invariants = scenario.protocol.invariants();
+        // Ignore limitations that concern real links or state invariants.
+        let is_irrelevant = |limitations: &String| {
+            limitations.starts_with("links") || limitations.ends_with(UNOBSERVABLE_INVARIANT)
+        };
+        // Skip scenarios whose result depends on the order of simultaneous arrivals from several nodes.
+        let has_ties = is_split
+            && (title.starts_with("membership-change")
+                || title == "consensus-bugs/changes-too-soon");
+        // Skip large split clusters. They are slow because every instance is polled at every instant, and the many
+        // small runs give the same coverage.
+        let is_long = is_split && scenario.nodes > 12;
+        if has_ties || is_long || !limitations.iter().all(is_irrelevant) {
             continue;
         }
-        let outcome = carry(scenario, parts(scenario));
+        let outcome = run_parts(scenario, parts(scenario));
         let run = evaluate_outcome(scenario, outcome, None, simulated.metrics.steps);
-        let mut real = run.metrics.counters.clone();
-        let mut virt = simulated.metrics.counters.clone();
-        // In-flight messages are held outside the engine.
-        (real.pending_max, virt.pending_max) = (0, 0);
-        if apart && run.ended == StopReason::Time {
-            // A message in flight to a crashed process has not yet been reported as lost.
-            (real.to_crashed, virt.to_crashed) = (0, 0);
+        let mut real_counters = run.metrics.counters.clone();
+        let mut simulated_counters = simulated.metrics.counters.clone();
+        // Ignore `peak_pending`, because in real-time mode the engine does not hold the messages in flight.
+        (real_counters.peak_pending, simulated_counters.peak_pending) = (0, 0);
+        if is_split && run.stop_reason == StopReason::Time {
+            // Ignore `to_crashed`, because messages to a crashed process may still be in flight and not counted yet.
+            (real_counters.to_crashed, simulated_counters.to_crashed) = (0, 0);
         }
-        let is_seen = |subject: &String| !apart || !of_states.contains(&subject.as_str());
+        let is_observable = |subject: &String| !is_split || !invariants.contains(&subject.as_str());
         let statuses = |run: &Run| -> Vec<AssertionStatus> {
-            let seen = run.assertions.iter().filter(|one| is_seen(&one.subject));
-            seen.map(|one| one.status).collect()
+            let observed = run
+                .assertions
+                .iter()
+                .filter(|assertion| is_observable(&assertion.subject));
+            observed.map(|assertion| assertion.status).collect()
         };
-        if statuses(&run) != statuses(simulated) || real != virt {
-            different.push(format!("{title}: {:?}\n{real:?}\n{virt:?}", run.assertions));
+        if statuses(&run) != statuses(simulated) || real_counters != simulated_counters {
+            mismatches.push(format!(
+                "{title}: {:?}\n{real_counters:?}\n{simulated_counters:?}",
+                run.assertions
+            ));
         }
         compared += 1;
     }
-    assert!(compared > 100, "{compared} runs");
-    different
+    assert!(compared > 100, "only {compared} runs were compared");
+    mismatches
 }
 
 #[test]
 fn real_time_run_matches_simulation() {
-    let different = differences(false, |scenario| {
+    let mismatches = differences(false, |scenario| {
         vec![InstanceConfig::all_nodes(scenario.nodes, scenario.seed)]
     });
-    assert!(different.is_empty(), "{}", different.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
 #[test]
 fn split_cluster_matches_simulation() {
     let part = |scenario: &Scenario, node: u32| InstanceConfig {
-        here: BTreeSet::from([NodeId(node)]),
-        base: u64::from(node) << 48,
+        local_nodes: BTreeSet::from([NodeId(node)]),
+        number_offset: u64::from(node) << 48,
         ..InstanceConfig::all_nodes(scenario.nodes, scenario.seed)
     };
     let parts = |scenario: &Scenario| -> Vec<InstanceConfig> {
@@ -138,6 +164,6 @@ fn split_cluster_matches_simulation() {
             .map(|node| part(scenario, node))
             .collect()
     };
-    let different = differences(true, parts);
-    assert!(different.is_empty(), "{}", different.join("\n"));
+    let mismatches = differences(true, parts);
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }

@@ -2,81 +2,87 @@
 
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{RunOptions, Verdict, run};
-use shipped::shipped;
+use shipped::builtin_registry;
 
-/// Returns the diagnostics for a 5-node cluster of this protocol in which `node` receives a publish request.
-fn told(protocol: &str, node: u32) -> Vec<String> {
+/// Returns the diagnostics for a 5-node scenario that sends a publish request to `node`.
+fn publish_diagnostics(protocol: &str, node: u32) -> Vec<String> {
     let text = format!(
         "Scenario(name: \"roles\", nodes: 5, protocol: {protocol}, workload: [(at: \"1ms\", node: {node}, do: Publish)])"
     );
     let mut sources = Sources::new();
     let file = sources.add("roles.ron", text);
-    let entries = shipped().entries();
-    let reading = read(&sources, file, &Overrides::default(), entries);
-    let told = reading.diagnostics.iter();
-    told.map(|problem| format!("{}: {}", problem.title, problem.label))
+    let entries = builtin_registry().entries();
+    let parsed = read(&sources, file, &Overrides::default(), entries);
+    let diagnostics = parsed.diagnostics.iter();
+    diagnostics
+        .map(|diagnostic| format!("{}: {}", diagnostic.title, diagnostic.label))
         .collect()
 }
 
 #[test]
 fn request_to_wrong_role_lists_node_roles() {
-    assert_eq!(told("Queue(consumers: 2)", 3), [""; 0]);
+    assert_eq!(publish_diagnostics("Queue(consumers: 2)", 3), [""; 0]);
     assert_eq!(
-        told("Queue(consumers: 2)", 1),
+        publish_diagnostics("Queue(consumers: 2)", 1),
         [
             "this workload entry never runs: node 0 is a broker, nodes 1 and 2 are consumers, nodes 3 and 4 are producers; only producers accept requests"
         ]
     );
     assert_eq!(
-        told("PartitionedLog(consumers: 4)", 3),
+        publish_diagnostics("PartitionedLog(consumers: 4)", 3),
         [
             "this workload entry never runs: node 0 is a broker, nodes 1 to 4 are consumers; none of them accepts requests"
         ]
     );
     assert_eq!(
-        told("Queue(consumers: 5)", 3),
+        publish_diagnostics("Queue(consumers: 5)", 3),
         [
             "`consumers` requires 5 nodes, but the cluster has only 4 in addition to the broker: node 0 is the broker"
         ]
     );
 }
 
-/// Returns the diagnostics and help text for a 5-node cluster whose last node receives this request.
-fn refused(protocol: &str, operation: &str) -> Vec<String> {
+/// Returns the diagnostics and help text for a 5-node scenario that sends `operation` to the last node.
+fn request_diagnostics(protocol: &str, operation: &str) -> Vec<String> {
     let text = format!(
         "Scenario(name: \"names\", nodes: 5, protocol: {protocol}, workload: [(at: \"1ms\", node: 4, do: {operation})])"
     );
     let mut sources = Sources::new();
     let file = sources.add("names.ron", text.as_str());
-    let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let told = reading.diagnostics.iter().map(|problem| {
-        let place = &text[problem.place.range()];
-        let help = problem.help.as_ref();
+    let parsed = read(
+        &sources,
+        file,
+        &Overrides::default(),
+        builtin_registry().entries(),
+    );
+    let diagnostics = parsed.diagnostics.iter().map(|diagnostic| {
+        let snippet = &text[diagnostic.span.range()];
+        let help = diagnostic.help.as_ref();
         let help = help.map_or(String::new(), |(help, _)| format!("; {help}"));
-        format!("{place}: {}{help}", problem.title)
+        format!("{snippet}: {}{help}", diagnostic.title)
     });
-    told.collect()
+    diagnostics.collect()
 }
 
 #[test]
 fn request_must_name_existing_destination() {
     let queue = "Queue(queues: [(name: \"jobs\"), (name: \"replies\", requester: 4)], exchanges: [(name: \"orders\")])";
-    let fine = r#"Publish(exchange: "orders", reply_to: "replies")"#;
-    assert_eq!(refused(queue, fine), [""; 0]);
+    let valid_request = r#"Publish(exchange: "orders", reply_to: "replies")"#;
+    assert_eq!(request_diagnostics(queue, valid_request), [""; 0]);
     assert_eq!(
-        refused(queue, r#"Publish(exchange: "ordres")"#),
+        request_diagnostics(queue, r#"Publish(exchange: "ordres")"#),
         ["exchange: \"ordres\": no exchange is named `ordres`; did you mean `orders`?"]
     );
     assert_eq!(
-        refused(queue, r#"Change(key: "jobs", reply_to: "reply")"#),
+        request_diagnostics(queue, r#"Change(key: "jobs", reply_to: "reply")"#),
         ["reply_to: \"reply\": no queue is named `reply`; did you mean `replies`?"]
     );
     assert_eq!(
-        refused("Queue", r#"Publish(exchange: "orders")"#),
+        request_diagnostics("Queue", r#"Publish(exchange: "orders")"#),
         ["exchange: \"orders\": no exchange is named `orders`"]
     );
     assert_eq!(
-        refused(
+        request_diagnostics(
             "PartitionedLog",
             r#"Publish(key: "ann", reply_to: "replies")"#
         ),
@@ -90,15 +96,20 @@ fn mirror_reports_message_locations() {
     let text = r#"Scenario(name: "letters", nodes: 6, network: (latency: Uniform("1ms", "5ms")),
         protocol: Queue(
             queues: [(name: "jobs", consumers: 2, dead_letters: "later"), (name: "later")],
-            attempts: 1, failure: 0.5, accepted: AtReplica, prefetch: 2, visibility: "500ms", work: Fixed("5ms"), retry: "100ms",
+            attempts: 1, failure: 0.5, durability: AtReplica, prefetch: 2, visibility: "500ms", processing: Fixed("5ms"), retry: "100ms",
         ),
         workload: [(every: "2ms", count: 100, node: 5, do: Publish(key: "jobs"))],
         faults: [Crash(node: 0, at: "150ms")],
         expect: ["eventually no_lost_message within 5s"], stop: (at: "30s", when: Quiescent))"#;
     let mut sources = Sources::new();
     let file = sources.add("letters.ron", text);
-    let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let mut scenario = reading.scenario.expect("it is a scenario");
+    let parsed = read(
+        &sources,
+        file,
+        &Overrides::default(),
+        builtin_registry().entries(),
+    );
+    let mut scenario = parsed.scenario.expect("the scenario should be valid");
     for seed in 1..=20 {
         scenario.seed = seed;
         let run = run(&scenario, RunOptions::default());
@@ -106,7 +117,8 @@ fn mirror_reports_message_locations() {
     }
 }
 
-/// A consumer with zero processing time reports an empty buffer. Otherwise the metric would have no value.
+/// A consumer with zero processing time never buffers a message. It must still report a buffer size of 0, so that the
+/// metric has a value.
 #[test]
 fn empty_buffer_has_a_metric_value() {
     let text = r#"Scenario(name: "idle", nodes: 3, protocol: Queue,
@@ -114,9 +126,9 @@ fn empty_buffer_has_a_metric_value() {
         expect: ["max(buffer) between 1s and 2s <= 0"])"#;
     let mut sources = Sources::new();
     let file = sources.add("idle.ron", text);
-    let entries = shipped().entries();
-    let reading = read(&sources, file, &Overrides::default(), entries);
-    let scenario = reading.scenario.expect("it is a scenario");
+    let entries = builtin_registry().entries();
+    let parsed = read(&sources, file, &Overrides::default(), entries);
+    let scenario = parsed.scenario.expect("the scenario should be valid");
     let run = run(&scenario, RunOptions::default());
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.assertions);
 }

@@ -1,19 +1,19 @@
-//! Metamorphic tests: changes to a library scenario whose effect on the verdict is known in advance.
+//! Metamorphic tests. Each test changes the library scenarios in a way that has a known effect on the verdict.
 
 use std::path::Path;
 
 use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
 use scenarios::run::{AssertionResult, AssertionStatus, Run, RunOptions, run};
-use scenarios::testing::Tested;
-use shipped::shipped;
+use scenarios::testing::TestRun;
+use shipped::builtin_registry;
 
 use crate::golden::runs_by_file;
 
 /// Maximum number of events per run in the ordinary tests. The release suite covers longer runs.
 const SHORT_RUN_EVENTS: u64 = 2_000;
 
-/// Returns the library's runs with at most this many events, each with the path of its file.
-fn library(max_events: u64) -> impl Iterator<Item = (&'static Path, &'static Tested)> {
+/// Returns the library's runs with at most `max_events` events, each with the path of its file.
+fn library_runs_up_to(max_events: u64) -> impl Iterator<Item = (&'static Path, &'static TestRun)> {
     let files = runs_by_file().iter();
     files
         .flat_map(|(path, runs)| runs.iter().map(move |tested| (path.as_path(), tested)))
@@ -21,22 +21,22 @@ fn library(max_events: u64) -> impl Iterator<Item = (&'static Path, &'static Tes
 }
 
 /// Parses a scenario again with additional faults. Returns `None` if the faults make it invalid.
-fn with_faults(path: &Path, scenario: &Scenario, more: &[&str]) -> Option<Scenario> {
-    let own = scenario
+fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> Option<Scenario> {
+    let scripted_faults = scenario
         .faults
         .iter()
         .filter(|fault| fault.kind.chaos().is_none());
-    let faults: Vec<&str> = own
+    let faults: Vec<&str> = scripted_faults
         .map(|fault| fault.text.as_str())
-        .chain(more.iter().copied())
+        .chain(extra_faults.iter().copied())
         .collect();
     let mut sources = Sources::new();
-    let file = sources.add(path.display().to_string(), scenario.resolved());
+    let file = sources.add(path.display().to_string(), scenario.resolved_text());
     let overrides = Overrides {
         sets: vec![sources.add("--set", format!("faults=[{}]", faults.join(", ")))],
         ..Overrides::default()
     };
-    read(&sources, file, &overrides, shipped().entries()).scenario
+    read(&sources, file, &overrides, builtin_registry().entries()).scenario
 }
 
 fn execute(scenario: &Scenario) -> Run {
@@ -47,17 +47,17 @@ fn execute(scenario: &Scenario) -> Run {
     run(scenario, options)
 }
 
-/// Describes each assertion that satisfies `applies` and has different statuses in the two runs.
+/// Describes each assertion that `filter` accepts and that has a different status in the two runs.
 fn differences(
     title: &str,
-    one: &Run,
-    other: &Run,
-    applies: fn(&AssertionResult) -> bool,
+    left: &Run,
+    right: &Run,
+    filter: fn(&AssertionResult) -> bool,
 ) -> Vec<String> {
-    let pairs = one.assertions.iter().zip(&other.assertions);
+    let pairs = left.assertions.iter().zip(&right.assertions);
     pairs
-        .filter(|(one, other)| applies(one) && one.status != other.status)
-        .map(|(one, other)| format!("{title}: {}: {} / {}", one.text, one.detail, other.detail))
+        .filter(|(left, right)| filter(left) && left.status != right.status)
+        .map(|(left, right)| format!("{title}: {}: {} / {}", left.text, left.detail, right.detail))
         .collect()
 }
 
@@ -65,16 +65,16 @@ fn differences(
 fn times_fired(scenario: &Scenario, run: &Run) -> u64 {
     let id = format!("faults[{}]", scenario.faults.len() - 1);
     let fault = run.faults.iter().find(|fault| fault.id == id);
-    fault.expect("every fault is reported").fired
+    fault.expect("the run should report every fault").fired
 }
 
-fn idle_faults_change_no_verdict(max_events: u64) {
+fn assert_unfired_faults_change_no_verdict(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for (path, tested) in library(max_events) {
-        let late = tested.scenario().stop.at.as_nanos() / 8 * 7 + 17;
+    for (path, tested) in library_runs_up_to(max_events) {
+        let late_time_ns = tested.scenario().stop.at.as_nanos() / 8 * 7 + 17;
         for fault in [
             "Omission(node: All, send: 0.000000001)".to_owned(),
-            format!(r#"Isolate(node: 0, at: "{late}ns", for: "1ns")"#),
+            format!(r#"Isolate(node: 0, at: "{late_time_ns}ns", for: "1ns")"#),
         ] {
             let Some(scenario) = with_faults(path, tested.scenario(), &[&fault]) else {
                 continue;
@@ -82,10 +82,11 @@ fn idle_faults_change_no_verdict(max_events: u64) {
             let run = execute(&scenario);
             if times_fired(&scenario, &run) == 0 {
                 compared += 1;
-                // Metrics such as `events` and `virtual_time` count the fault itself.
+                // Ignore metric assertions, because metrics such as `events` and `virtual_time` include the fault's
+                // own events.
                 let title = format!("{} with {fault}", tested.title());
-                failures.extend(differences(&title, tested.run(), &run, |it| {
-                    it.kind != "metric"
+                failures.extend(differences(&title, tested.run(), &run, |assertion| {
+                    assertion.kind != "metric"
                 }));
             }
         }
@@ -94,9 +95,9 @@ fn idle_faults_change_no_verdict(max_events: u64) {
     assert!(compared > 800, "only {compared} runs were compared");
 }
 
-fn omissions_match_one_way_cuts(max_events: u64) {
+fn assert_omissions_match_one_way_partitions(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for (path, tested) in library(max_events) {
+    for (path, tested) in library_runs_up_to(max_events) {
         let duration = tested.run().metrics.virtual_time_ns;
         let window = format!(
             r#"at: "{}ns", for: "{}ns""#,
@@ -109,20 +110,22 @@ fn omissions_match_one_way_cuts(max_events: u64) {
             format!("OneWay(from: 0, to: 1..={last}, {window})"),
         ];
         let scenarios = faults.map(|fault| with_faults(path, tested.scenario(), &[&fault]));
-        let [Some(omission), Some(cut)] = scenarios else {
+        let [Some(omission), Some(partition)] = scenarios else {
             continue;
         };
         // Over assumed links, a one-way partition delays messages instead of dropping them.
-        if cut.links.is_assumed() {
+        if partition.links.is_assumed() {
             continue;
         }
-        let (omitted, dropped) = (execute(&omission), execute(&cut));
+        let (omitted, dropped) = (execute(&omission), execute(&partition));
         let fired = times_fired(&omission, &omitted);
-        if fired > 0 && fired == times_fired(&cut, &dropped) {
+        if fired > 0 && fired == times_fired(&partition, &dropped) {
             compared += 1;
-            // By definition, these two properties apply only to correct nodes.
-            let covers_all_nodes = |it: &AssertionResult| {
-                it.kind == "always" && !matches!(&*it.subject, "agreement" | "total_order")
+            // Skip `agreement` and `total_order`. They apply only to correct nodes, and a node with an omission fault
+            // is not correct, whereas a partitioned node is.
+            let covers_all_nodes = |assertion: &AssertionResult| {
+                assertion.kind == "always"
+                    && !matches!(&*assertion.subject, "agreement" | "total_order")
             };
             failures.extend(differences(
                 tested.title(),
@@ -136,11 +139,11 @@ fn omissions_match_one_way_cuts(max_events: u64) {
     assert!(compared > 100, "only {compared} runs were compared");
 }
 
-fn longer_deadlines_add_no_violation(max_events: u64) {
+fn assert_longer_deadlines_add_no_violation(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for (path, tested) in library(max_events) {
+    for (path, tested) in library_runs_up_to(max_events) {
         let scenario = with_faults(path, tested.scenario(), &[]);
-        let mut scenario = scenario.expect("a resolved scenario can be read");
+        let mut scenario = scenario.expect("the resolved scenario should be valid");
         for assertion in &mut scenario.expect {
             if let AssertionKind::Eventually { within, .. } = &mut assertion.kind {
                 *within = within.saturating_mul(3);
@@ -166,23 +169,23 @@ fn longer_deadlines_add_no_violation(max_events: u64) {
 
 #[test]
 fn a_fault_that_never_fires_changes_no_verdict() {
-    idle_faults_change_no_verdict(SHORT_RUN_EVENTS);
+    assert_unfired_faults_change_no_verdict(SHORT_RUN_EVENTS);
 }
 
 #[test]
-fn an_omission_and_a_one_way_cut_give_the_same_safety_verdict() {
-    omissions_match_one_way_cuts(SHORT_RUN_EVENTS);
+fn omission_and_one_way_partition_give_the_same_safety_verdict() {
+    assert_omissions_match_one_way_partitions(SHORT_RUN_EVENTS);
 }
 
 #[test]
 fn a_longer_deadline_never_turns_a_pass_into_a_failure() {
-    longer_deadlines_add_no_violation(SHORT_RUN_EVENTS);
+    assert_longer_deadlines_add_no_violation(SHORT_RUN_EVENTS);
 }
 
 #[test]
-#[ignore = "heavy: the whole library, for the release suite"]
-fn the_relations_hold_for_long_runs_too() {
-    idle_faults_change_no_verdict(u64::MAX);
-    omissions_match_one_way_cuts(u64::MAX);
-    longer_deadlines_add_no_violation(u64::MAX);
+#[ignore = "release suite: runs the whole library"]
+fn metamorphic_relations_hold_for_long_runs() {
+    assert_unfired_faults_change_no_verdict(u64::MAX);
+    assert_omissions_match_one_way_partitions(u64::MAX);
+    assert_longer_deadlines_add_no_violation(u64::MAX);
 }

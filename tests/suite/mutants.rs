@@ -4,7 +4,7 @@ mod atomic_commit;
 mod consensus;
 
 use protocols::link::AssumedLink;
-use protocols::multicast::property::{Promises, checker};
+use protocols::multicast::property::{Guarantees, checker};
 use protocols::multicast::{
     Basic, Broadcast, Deliver, Eager, Multicast, Originator, Relaying, Reliable,
 };
@@ -14,22 +14,22 @@ use sim_core::kernel::property::{
 };
 use sim_core::sim::{Fault, Setup, Sim, Trigger};
 
-/// A bug injected by a layer above a correct multicast.
+/// A bug injected by a layer that wraps a correct multicast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
     /// Drops the first multicast.
-    LosesACast,
+    DropsBroadcast,
     /// Node 2 drops the first delivery from another node.
-    KeepsADeliveryBack,
+    DropsDelivery,
     /// Node 1 delivers everything twice.
     DeliversTwice,
     /// Every node also delivers a message that was never sent.
-    Invents,
+    FabricatesMessage,
     /// Every node delivers two messages for one multicast by node 0, which is known to be Byzantine.
-    DeliversBoth,
+    DeliversConflictingPayloads,
     /// Rearms a timer forever.
-    NeverRests,
+    NeverQuiesces,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -47,34 +47,38 @@ impl Protocol for Mutant {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(_) if self.bug == Bug::LosesACast && !self.done => self.done = true,
-            Event::Request(cast) => {
-                if self.bug == Bug::NeverRests {
+            Event::Request(_) if self.bug == Bug::DropsBroadcast && !self.done => self.done = true,
+            Event::Request(request) => {
+                if self.bug == Bug::NeverQuiesces {
                     fx.arm('x', SimDuration::from_millis(1));
                 }
-                fx.request(cast);
+                fx.request(request);
             }
-            Event::Indication(said) => {
-                let (me, from_other) = (fx.me(), said.origin != fx.me());
+            Event::Indication(delivery) => {
+                let (me, from_other) = (fx.me(), delivery.origin != fx.me());
                 match self.bug {
-                    Bug::KeepsADeliveryBack if me == NodeId(2) && from_other && !self.done => {
+                    Bug::DropsDelivery if me == NodeId(2) && from_other && !self.done => {
                         self.done = true
                     }
                     Bug::DeliversTwice if me == NodeId(1) => {
-                        fx.indicate(said.clone());
-                        fx.indicate(said);
+                        fx.indicate(delivery.clone());
+                        fx.indicate(delivery);
                     }
-                    Bug::Invents | Bug::DeliversBoth if !self.done => {
+                    Bug::FabricatesMessage | Bug::DeliversConflictingPayloads if !self.done => {
                         self.done = true;
                         // Node 3 sends nothing, so one payload attributed to it does not violate consistency.
-                        let origin = if self.bug == Bug::Invents { 3 } else { 0 };
+                        let origin = if self.bug == Bug::FabricatesMessage {
+                            3
+                        } else {
+                            0
+                        };
                         fx.indicate(Deliver {
                             origin: NodeId(origin),
                             payload: 99,
                         });
-                        fx.indicate(said);
+                        fx.indicate(delivery);
                     }
-                    _ => fx.indicate(said),
+                    _ => fx.indicate(delivery),
                 }
             }
             Event::Timer(tag) => fx.arm(tag, SimDuration::from_millis(1)),
@@ -84,18 +88,22 @@ impl Protocol for Mutant {
 
 /// A checker wrapper that first marks a process as Byzantine.
 #[derive(Clone, Hash)]
-pub struct Warned<P: Port> {
-    pub failed: Option<NodeId>,
+pub struct WithByzantineNode<P: Port> {
+    pub byzantine: Option<NodeId>,
     pub property: Box<dyn Property<P>>,
 }
 
-impl<P: Port> Property<P> for Warned<P> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
-        if let Some(node) = self.failed.take() {
+impl<P: Port> Property<P> for WithByzantineNode<P> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        if let Some(node) = self.byzantine.take() {
             self.property
                 .observe(moment, &Observation::Byzantine(node))?;
         }
-        self.property.observe(moment, fact)
+        self.property.observe(moment, observation)
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
@@ -113,20 +121,20 @@ const PROPERTIES: [&str; 6] = [
 ];
 
 /// Returns the properties that the mutant violates on a fault-free network.
-fn caught(bug: Bug) -> Vec<&'static str> {
-    let byzantine = (bug == Bug::DeliversBoth).then_some(NodeId(0));
-    violated(None, byzantine, |_| {
+fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
+    let byzantine = (bug == Bug::DeliversConflictingPayloads).then_some(NodeId(0));
+    violated_properties(None, byzantine, |_| {
         Mutant { bug, done: false }
-            .over(Eager::new(Originator::AtOnce, Relaying::On))
+            .over(Eager::new(Originator::Immediate, Relaying::On))
             .over(Basic::<_, Perfect>::new())
             .over(AssumedLink::new())
     })
 }
 
-/// Returns the properties that the program violates. The checkers know which nodes are Byzantine.
-fn violated<P>(
+/// Runs the program and returns the violated properties. The checkers treat the `byzantine` node, if any, as Byzantine.
+fn violated_properties<P>(
     crash: Option<Fault>,
-    failed: Option<NodeId>,
+    byzantine: Option<NodeId>,
     program: impl Fn(NodeId) -> P,
 ) -> Vec<&'static str>
 where
@@ -134,16 +142,23 @@ where
 {
     let mut setup = Setup::new(4, 1);
     setup.limits.max_time = SimDuration::from_secs(2);
-    setup.counted_faults = 1;
+    setup.fault_count = 1;
     setup.faults.extend(crash);
     let mut sim = Sim::new(setup, program);
-    for (at, what) in [(1, 7), (500, 8)] {
-        sim.request(SimDuration::from_millis(at), NodeId(0), Broadcast(what));
+    for (at, payload) in [(1, 7), (500, 8)] {
+        sim.request(SimDuration::from_millis(at), NodeId(0), Broadcast(payload));
     }
     let second = SimDuration::from_secs(1);
     for name in PROPERTIES {
-        let property = checker::<u8, Reliable>(name, 4).expect("it is a property of the port");
-        sim.watch(Box::new(Warned { failed, property }), second);
+        let property =
+            checker::<u8, Reliable>(name, 4).expect("the multicast property should have a checker");
+        sim.watch(
+            Box::new(WithByzantineNode {
+                byzantine,
+                property,
+            }),
+            second,
+        );
     }
     sim.watch(Box::new(Quiescence::default()), second);
     let verdicts = sim.run().verdicts;
@@ -156,57 +171,63 @@ where
 
 #[test]
 fn correct_layer_violates_no_property() {
-    assert_eq!(caught(Bug::None), [""; 0]);
+    assert_eq!(violations_for_bug(Bug::None), [""; 0]);
 }
 
 #[test]
 fn each_mutant_is_caught_by_exactly_its_property() {
-    assert_eq!(caught(Bug::LosesACast), ["validity"]);
-    assert_eq!(caught(Bug::DeliversTwice), ["no_duplication"]);
-    assert_eq!(caught(Bug::Invents), ["no_creation"]);
-    assert_eq!(caught(Bug::DeliversBoth), ["consistency"]);
-    assert_eq!(caught(Bug::NeverRests), ["quiescent"]);
+    assert_eq!(violations_for_bug(Bug::DropsBroadcast), ["validity"]);
+    assert_eq!(violations_for_bug(Bug::DeliversTwice), ["no_duplication"]);
+    assert_eq!(violations_for_bug(Bug::FabricatesMessage), ["no_creation"]);
+    assert_eq!(
+        violations_for_bug(Bug::DeliversConflictingPayloads),
+        ["consistency"]
+    );
+    assert_eq!(violations_for_bug(Bug::NeverQuiesces), ["quiescent"]);
     // A violation of agreement also violates uniform agreement, which is stronger.
     assert_eq!(
-        caught(Bug::KeepsADeliveryBack),
+        violations_for_bug(Bug::DropsDelivery),
         ["agreement", "uniform_agreement"]
     );
 }
 
-/// Eager broadcast needs no mutation here: the sender delivers immediately and crashes before sending, so only a faulty
-/// process has delivered.
+/// Unmodified eager broadcast violates uniform agreement if the sender delivers immediately and crashes before sending.
+/// Only the faulty process has then delivered, so regular agreement still holds.
 #[test]
 fn delivery_by_crashed_process_violates_only_uniform_agreement() {
     let crash = Fault::crash(0, NodeId(0), Trigger::AfterSends(NodeId(0), 0));
     let program = |_| {
-        Eager::new(Originator::AtOnce, Relaying::On)
+        Eager::new(Originator::Immediate, Relaying::On)
             .over(Basic::<_, Perfect>::new())
             .over(AssumedLink::new())
     };
-    assert_eq!(violated(Some(crash), None, program), ["uniform_agreement"]);
-    assert_eq!(violated(None, None, program), [""; 0]);
+    assert_eq!(
+        violated_properties(Some(crash), None, program),
+        ["uniform_agreement"]
+    );
+    assert_eq!(violated_properties(None, None, program), [""; 0]);
 }
 
-/// Every guaranteed property has a checker and a label from the literature.
+/// Every guaranteed property has a checker and a textbook number, such as RB1.
 #[test]
 fn every_guaranteed_property_has_a_checker() {
-    fn all<G: Promises>() {
-        for about in G::PROMISED {
-            assert!(checker::<u8, G>(about.name, 3).is_some(), "{}", about.name);
+    fn assert_checkers_exist<G: Guarantees>() {
+        for info in G::GUARANTEED {
+            assert!(checker::<u8, G>(info.name, 3).is_some(), "{}", info.name);
             assert!(
-                !about.number.is_empty() && about.description.ends_with('.'),
+                !info.number.is_empty() && info.description.ends_with('.'),
                 "{}",
-                about.name
+                info.name
             );
         }
     }
-    all::<Reliable>();
-    all::<protocols::multicast::BestEffort>();
-    all::<protocols::multicast::Uniform>();
-    all::<protocols::multicast::Probabilistic>();
-    all::<protocols::multicast::FifoOrder>();
-    all::<protocols::multicast::CausalOrder>();
-    all::<protocols::multicast::TotalOrder>();
-    all::<protocols::multicast::Consistent>();
-    all::<protocols::multicast::ByzantineReliable>();
+    assert_checkers_exist::<Reliable>();
+    assert_checkers_exist::<protocols::multicast::BestEffort>();
+    assert_checkers_exist::<protocols::multicast::Uniform>();
+    assert_checkers_exist::<protocols::multicast::Probabilistic>();
+    assert_checkers_exist::<protocols::multicast::FifoOrder>();
+    assert_checkers_exist::<protocols::multicast::CausalOrder>();
+    assert_checkers_exist::<protocols::multicast::TotalOrder>();
+    assert_checkers_exist::<protocols::multicast::Consistent>();
+    assert_checkers_exist::<protocols::multicast::ByzantineReliable>();
 }

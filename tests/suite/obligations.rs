@@ -1,6 +1,6 @@
 //! Liveness obligations: met in time, met late, or still pending when the run ends.
 
-use protocols::multicast::property::{Promises, checker};
+use protocols::multicast::property::{Guarantees, checker};
 use protocols::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
@@ -10,8 +10,8 @@ use sim_core::kernel::time::{SimDuration, SimTime};
 
 type Port<G> = Multicast<u8, G>;
 
-/// Feeds observations to a checker, one per millisecond by default.
-struct Harness<G: Promises> {
+/// Feeds observations to a checker, with times in milliseconds.
+struct Harness<G: Guarantees> {
     property: Box<dyn Property<Port<G>>>,
     event: u64,
 }
@@ -20,32 +20,32 @@ const fn ms(ms: u64) -> SimTime {
     SimTime::from_nanos(ms * 1_000_000)
 }
 
-impl<G: Promises> Harness<G> {
-    fn of(name: &str) -> Self {
+impl<G: Guarantees> Harness<G> {
+    fn for_property(name: &str) -> Self {
         Harness {
-            property: checker(name, 3).expect("it is a property of a multicast"),
+            property: checker(name, 3).expect("the multicast property should have a checker"),
             event: 0,
         }
     }
 
-    fn see(&mut self, at: u64, fact: &Observation<'_, Port<G>>) -> &mut Self {
+    fn observe(&mut self, at: u64, observation: &Observation<'_, Port<G>>) -> &mut Self {
         self.event += 1;
         let moment = Moment {
             at: ms(at),
             event: self.event,
         };
         self.property
-            .observe(moment, fact)
-            .expect("liveness is judged at the end");
+            .observe(moment, observation)
+            .expect("the observation should not violate a safety property");
         self
     }
 
-    fn cast(&mut self, at: u64, node: u32) -> &mut Self {
-        self.see(at, &Observation::Requested(NodeId(node), &Broadcast(7)))
+    fn broadcast(&mut self, at: u64, node: u32) -> &mut Self {
+        self.observe(at, &Observation::Requested(NodeId(node), &Broadcast(7)))
     }
 
     fn deliver(&mut self, at: u64, node: u32, origin: u32) -> &mut Self {
-        self.see(
+        self.observe(
             at,
             &Observation::Indicated(
                 NodeId(node),
@@ -58,35 +58,35 @@ impl<G: Promises> Harness<G> {
     }
 
     fn crash(&mut self, at: u64, node: u32) -> &mut Self {
-        self.see(at, &Observation::Crashed(NodeId(node)))
+        self.observe(at, &Observation::Crashed(NodeId(node)))
     }
 
     fn recover(&mut self, at: u64, node: u32) -> &mut Self {
-        self.see(at, &Observation::Recovered(NodeId(node)))
+        self.observe(at, &Observation::Recovered(NodeId(node)))
     }
 
-    fn fail(&mut self, at: u64, node: u32) -> &mut Self {
-        self.see(at, &Observation::Byzantine(NodeId(node)))
+    fn become_byzantine(&mut self, at: u64, node: u32) -> &mut Self {
+        self.observe(at, &Observation::Byzantine(NodeId(node)))
     }
 
     /// Returns true if a safety property is violated when `node` delivers `payload` from `origin`.
-    fn refuses(&mut self, at: u64, node: u32, origin: u32, payload: u8) -> bool {
+    fn delivery_violates(&mut self, at: u64, node: u32, origin: u32, payload: u8) -> bool {
         self.event += 1;
         let moment = Moment {
             at: ms(at),
             event: self.event,
         };
-        let said = Deliver {
+        let delivery = Deliver {
             origin: NodeId(origin),
             payload,
         };
-        let fact = Observation::Indicated(NodeId(node), &said);
-        self.property.observe(moment, &fact).is_err()
+        let observation = Observation::Indicated(NodeId(node), &delivery);
+        self.property.observe(moment, &observation).is_err()
     }
 
     /// Returns the result for a run that ended at `at`, with a bound of 10 ms.
-    fn end(&mut self, at: u64, quiet: bool, complete: bool) -> &'static str {
-        let (within, idle_since) = (SimDuration::from_millis(10), quiet.then_some(ms(at)));
+    fn result_at(&mut self, at: u64, quiescent: bool, complete: bool) -> &'static str {
+        let (within, idle_since) = (SimDuration::from_millis(10), quiescent.then_some(ms(at)));
         let end = RunEnd {
             at: ms(at),
             complete,
@@ -106,38 +106,44 @@ impl<G: Promises> Harness<G> {
 
 /// BEB1 requires delivery by all processes, RB1 only by the sender.
 #[test]
-fn validity_applies_to_processes_named_by_guarantee() {
+fn validity_scope_depends_on_guarantee() {
     assert_eq!(
-        Harness::<Reliable>::of("validity")
-            .cast(1, 0)
+        Harness::<Reliable>::for_property("validity")
+            .broadcast(1, 0)
             .deliver(2, 0, 0)
-            .end(50, true, true),
+            .result_at(50, true, true),
         "held"
     );
     assert_eq!(
-        Harness::<BestEffort>::of("validity")
-            .cast(1, 0)
+        Harness::<BestEffort>::for_property("validity")
+            .broadcast(1, 0)
             .deliver(2, 0, 0)
-            .end(50, true, true),
+            .result_at(50, true, true),
         "violated"
     );
-    let mut late_elsewhere = Harness::<Reliable>::of("validity");
-    late_elsewhere.cast(1, 0).deliver(2, 0, 0).deliver(40, 1, 0);
+    let mut late_elsewhere = Harness::<Reliable>::for_property("validity");
+    late_elsewhere
+        .broadcast(1, 0)
+        .deliver(2, 0, 0)
+        .deliver(40, 1, 0);
     assert_eq!(
-        late_elsewhere.end(50, true, true),
+        late_elsewhere.result_at(50, true, true),
         "held",
-        "RB1 says nothing about node 1"
+        "RB1 does not constrain node 1"
     );
-    let mut late_itself = Harness::<Reliable>::of("validity");
+    let mut late_at_sender = Harness::<Reliable>::for_property("validity");
     assert_eq!(
-        late_itself.cast(1, 0).deliver(12, 0, 0).end(50, true, true),
+        late_at_sender
+            .broadcast(1, 0)
+            .deliver(12, 0, 0)
+            .result_at(50, true, true),
         "violated"
     );
     assert_eq!(
-        Harness::<Reliable>::of("validity")
-            .cast(1, 0)
+        Harness::<Reliable>::for_property("validity")
+            .broadcast(1, 0)
             .crash(2, 0)
-            .end(50, true, true),
+            .result_at(50, true, true),
         "not exercised"
     );
 }
@@ -145,199 +151,272 @@ fn validity_applies_to_processes_named_by_guarantee() {
 /// An obligation can be met in time, met late, pending, or never met.
 #[test]
 fn obligation_is_checked_against_deadline() {
-    let agreement = |second: &[u64]| {
-        let mut harness = Harness::<Reliable>::of("agreement");
-        harness.cast(1, 0).deliver(2, 0, 0).deliver(3, 1, 0);
-        for at in second {
+    let agreement = |delivery_times: &[u64]| {
+        let mut harness = Harness::<Reliable>::for_property("agreement");
+        harness.broadcast(1, 0).deliver(2, 0, 0).deliver(3, 1, 0);
+        for at in delivery_times {
             harness.deliver(*at, 2, 0);
         }
         harness
     };
     assert_eq!(
-        agreement(&[12]).end(50, true, true),
+        agreement(&[12]).result_at(50, true, true),
         "held",
-        "exactly at the deadline"
+        "a delivery exactly at the deadline is in time"
     );
     assert_eq!(
-        agreement(&[13]).end(50, true, true),
+        agreement(&[13]).result_at(50, true, true),
         "violated",
-        "a millisecond too late"
+        "the delivery misses the deadline by 1 ms"
     );
     assert_eq!(
-        agreement(&[]).end(11, false, true),
+        agreement(&[]).result_at(11, false, true),
         "pending",
-        "its time has not run out"
+        "the deadline has not passed"
     );
     assert_eq!(
-        agreement(&[]).end(12, false, true),
+        agreement(&[]).result_at(12, false, true),
         "violated",
-        "all of that instant has happened"
+        "the run includes every event up to the deadline"
     );
     assert_eq!(
-        agreement(&[]).end(12, false, false),
+        agreement(&[]).result_at(12, false, false),
         "pending",
-        "a budget stopped within that instant"
+        "the run hit a limit at the deadline, so the delivery could still occur"
     );
     assert_eq!(
-        agreement(&[]).end(4, true, true),
+        agreement(&[]).result_at(4, true, true),
         "violated",
-        "nobody can pay any more"
+        "the run is quiescent, so the delivery can no longer occur"
     );
     assert_eq!(
-        agreement(&[4, 40]).end(50, true, true),
+        agreement(&[4, 40]).result_at(50, true, true),
         "held",
-        "a duplicate pays nothing and is not late"
+        "a duplicate after the deadline is not a late delivery"
     );
 }
 
-/// A delivery by a process that later crashes obliges the correct processes only under uniform agreement.
+/// A delivery by a process that later crashes creates an obligation only under uniform agreement.
 #[test]
 fn crashed_process_matters_only_for_uniform_agreement() {
-    for (name, finding) in [
+    for (name, result) in [
         ("agreement", "not exercised"),
         ("uniform_agreement", "violated"),
     ] {
-        let mut harness = Harness::<Reliable>::of(name);
+        let mut harness = Harness::<Reliable>::for_property(name);
         assert_eq!(
             harness
-                .cast(1, 0)
+                .broadcast(1, 0)
                 .deliver(2, 0, 0)
                 .crash(3, 0)
-                .end(50, true, true),
-            finding,
+                .result_at(50, true, true),
+            result,
             "{name}"
         );
-        let mut harness = Harness::<Reliable>::of(name);
+        let mut harness = Harness::<Reliable>::for_property(name);
         harness
-            .cast(1, 0)
+            .broadcast(1, 0)
             .deliver(2, 0, 0)
             .deliver(3, 1, 0)
             .crash(4, 2);
         assert_eq!(
-            harness.end(50, true, true),
+            harness.result_at(50, true, true),
             "held",
-            "{name}: node 2 owes nothing"
+            "{name}: node 2 crashed, so it has no obligation"
         );
     }
 }
 
 /// A process is correct unless it crashes permanently. A recovered process has the usual obligations, and its
-/// deliveries oblige the others.
+/// deliveries create obligations for the others.
 #[test]
 fn a_process_that_recovers_is_correct_again() {
-    let mut owes = Harness::<Reliable>::of("agreement");
-    owes.cast(1, 0).crash(2, 2).deliver(3, 0, 0);
-    owes.deliver(3, 1, 0).recover(4, 2);
-    assert_eq!(owes.end(50, true, true), "violated", "node 2 is back");
-    assert_eq!(owes.deliver(6, 2, 0).end(50, true, true), "held");
-    let mut obliges = Harness::<Reliable>::of("agreement");
-    obliges.cast(1, 0).deliver(2, 0, 0).crash(3, 0);
-    assert_eq!(obliges.end(50, true, true), "not exercised");
-    assert_eq!(obliges.recover(4, 0).end(50, true, true), "violated");
-    let mut caster = Harness::<Reliable>::of("validity");
-    caster.cast(1, 0).crash(2, 0).recover(3, 0);
-    assert_eq!(caster.end(50, true, true), "violated");
+    let mut recovered_receiver = Harness::<Reliable>::for_property("agreement");
+    recovered_receiver
+        .broadcast(1, 0)
+        .crash(2, 2)
+        .deliver(3, 0, 0);
+    recovered_receiver.deliver(3, 1, 0).recover(4, 2);
+    assert_eq!(
+        recovered_receiver.result_at(50, true, true),
+        "violated",
+        "node 2 recovered, so it must deliver"
+    );
+    assert_eq!(
+        recovered_receiver
+            .deliver(6, 2, 0)
+            .result_at(50, true, true),
+        "held"
+    );
+    let mut recovered_deliverer = Harness::<Reliable>::for_property("agreement");
+    recovered_deliverer
+        .broadcast(1, 0)
+        .deliver(2, 0, 0)
+        .crash(3, 0);
+    assert_eq!(
+        recovered_deliverer.result_at(50, true, true),
+        "not exercised"
+    );
+    assert_eq!(
+        recovered_deliverer.recover(4, 0).result_at(50, true, true),
+        "violated"
+    );
+    let mut recovered_sender = Harness::<Reliable>::for_property("validity");
+    recovered_sender.broadcast(1, 0).crash(2, 0).recover(3, 0);
+    assert_eq!(recovered_sender.result_at(50, true, true), "violated");
 }
 
 /// A Byzantine process never becomes correct again, and even uniform agreement ignores its deliveries.
 #[test]
 fn byzantine_process_has_and_creates_no_obligations() {
     for name in ["agreement", "uniform_agreement"] {
-        let mut harness = Harness::<Reliable>::of(name);
-        harness.cast(1, 0).deliver(2, 0, 0).fail(3, 0).recover(4, 0);
-        assert_eq!(harness.end(50, true, true), "not exercised", "{name}");
-        let mut harness = Harness::<Reliable>::of(name);
-        harness.cast(1, 0).deliver(2, 0, 0).deliver(3, 1, 0);
-        assert_eq!(harness.fail(4, 2).end(50, true, true), "held", "{name}");
+        let mut harness = Harness::<Reliable>::for_property(name);
+        harness
+            .broadcast(1, 0)
+            .deliver(2, 0, 0)
+            .become_byzantine(3, 0)
+            .recover(4, 0);
+        assert_eq!(harness.result_at(50, true, true), "not exercised", "{name}");
+        let mut harness = Harness::<Reliable>::for_property(name);
+        harness.broadcast(1, 0).deliver(2, 0, 0).deliver(3, 1, 0);
+        assert_eq!(
+            harness.become_byzantine(4, 2).result_at(50, true, true),
+            "held",
+            "{name}"
+        );
     }
-    let mut validity = Harness::<BestEffort>::of("validity");
-    validity.cast(1, 0).fail(2, 0);
-    assert_eq!(validity.end(50, true, true), "not exercised");
+    let mut validity = Harness::<BestEffort>::for_property("validity");
+    validity.broadcast(1, 0).become_byzantine(2, 0);
+    assert_eq!(validity.result_at(50, true, true), "not exercised");
 }
 
 /// A delivery counts as log replay only if it occurs at the instant of recovery and repeats an earlier delivery.
 #[test]
 fn log_replay_is_not_duplicate_delivery() {
     let recovered = || {
-        let mut harness = Harness::<Reliable>::of("no_duplication");
+        let mut harness = Harness::<Reliable>::for_property("no_duplication");
         harness
-            .cast(1, 0)
+            .broadcast(1, 0)
             .deliver(2, 1, 0)
             .crash(3, 1)
             .recover(5, 1);
         harness
     };
-    assert!(!recovered().refuses(5, 1, 0, 7), "its log");
-    assert!(recovered().deliver(5, 1, 0).refuses(5, 1, 0, 7), "twice");
-    assert!(recovered().refuses(6, 1, 0, 7), "a millisecond later");
+    assert!(
+        !recovered().delivery_violates(5, 1, 0, 7),
+        "a delivery at the instant of recovery is a log replay"
+    );
+    assert!(
+        recovered().deliver(5, 1, 0).delivery_violates(5, 1, 0, 7),
+        "a second replay is a duplicate"
+    );
+    assert!(
+        recovered().delivery_violates(6, 1, 0, 7),
+        "a delivery after the instant of recovery is a duplicate"
+    );
     let mut first = recovered();
-    first.cast(5, 2);
-    assert!(!first.refuses(5, 1, 2, 7), "its log knew more than it said");
-    assert!(first.refuses(6, 1, 2, 7), "and that was its delivery");
+    first.broadcast(5, 2);
+    assert!(
+        !first.delivery_violates(5, 1, 2, 7),
+        "the log may contain a message that was not delivered before the crash"
+    );
+    assert!(
+        first.delivery_violates(6, 1, 2, 7),
+        "the replay counts as the first delivery"
+    );
 }
 
-/// RB3 ignores deliveries by a Byzantine process and deliveries attributed to it.
+/// RB3 ignores deliveries by a Byzantine process, and messages whose origin is a Byzantine process.
 #[test]
 fn no_creation_exempts_byzantine_process() {
-    let mut harness = Harness::<Reliable>::of("no_creation");
-    assert!(!harness.cast(1, 0).fail(1, 2).refuses(2, 1, 0, 7));
-    assert!(!harness.refuses(2, 1, 2, 9), "in the name of node 2");
-    assert!(!harness.refuses(2, 2, 1, 9), "by node 2");
+    let mut harness = Harness::<Reliable>::for_property("no_creation");
     assert!(
-        harness.refuses(2, 1, 0, 9),
-        "in the name of a correct process"
+        !harness
+            .broadcast(1, 0)
+            .become_byzantine(1, 2)
+            .delivery_violates(2, 1, 0, 7)
+    );
+    assert!(
+        !harness.delivery_violates(2, 1, 2, 9),
+        "a message attributed to Byzantine node 2 is exempt"
+    );
+    assert!(
+        !harness.delivery_violates(2, 2, 1, 9),
+        "a delivery by Byzantine node 2 is exempt"
+    );
+    assert!(
+        harness.delivery_violates(2, 1, 0, 9),
+        "a fabricated message attributed to a correct process is a violation"
     );
 }
 
-/// BCB4 allows no more distinct payloads than broadcasts, across all processes.
+/// BCB4: the number of distinct payloads delivered from a sender, across all processes, must not exceed the number of
+/// broadcasts by that sender.
 #[test]
 fn consistency_counts_payloads_and_broadcasts() {
-    let harness = || Harness::<Reliable>::of("consistency");
-    let mut split = harness();
-    split.fail(1, 0).cast(1, 0);
-    assert!(!split.refuses(2, 1, 0, 7) && !split.refuses(2, 2, 0, 7));
-    assert!(split.refuses(3, 2, 0, 8), "another payload for one cast");
-    let mut two = harness();
-    two.cast(1, 0).cast(1, 0);
-    assert!(!two.refuses(2, 1, 0, 7) && !two.refuses(2, 2, 0, 8));
-    assert!(two.refuses(2, 1, 0, 9), "three payloads for two casts");
-    let mut origins = harness();
-    assert!(!origins.refuses(2, 1, 0, 7) && !origins.refuses(2, 1, 2, 8));
-    let mut own = harness();
-    assert!(!own.cast(1, 0).refuses(1, 0, 0, 7));
+    let harness = || Harness::<Reliable>::for_property("consistency");
+    let mut equivocation = harness();
+    equivocation.become_byzantine(1, 0).broadcast(1, 0);
     assert!(
-        !own.fail(2, 0).refuses(3, 1, 0, 8),
-        "what a Byzantine process delivered contradicts nobody"
+        !equivocation.delivery_violates(2, 1, 0, 7) && !equivocation.delivery_violates(2, 2, 0, 7)
+    );
+    assert!(
+        equivocation.delivery_violates(3, 2, 0, 8),
+        "one broadcast cannot have two payloads"
+    );
+    let mut two_broadcasts = harness();
+    two_broadcasts.broadcast(1, 0).broadcast(1, 0);
+    assert!(
+        !two_broadcasts.delivery_violates(2, 1, 0, 7)
+            && !two_broadcasts.delivery_violates(2, 2, 0, 8)
+    );
+    assert!(
+        two_broadcasts.delivery_violates(2, 1, 0, 9),
+        "two broadcasts cannot have three payloads"
+    );
+    let mut origins = harness();
+    assert!(!origins.delivery_violates(2, 1, 0, 7) && !origins.delivery_violates(2, 1, 2, 8));
+    let mut sender_delivery = harness();
+    assert!(
+        !sender_delivery
+            .broadcast(1, 0)
+            .delivery_violates(1, 0, 0, 7)
+    );
+    assert!(
+        !sender_delivery
+            .become_byzantine(2, 0)
+            .delivery_violates(3, 1, 0, 8),
+        "deliveries by a Byzantine process are ignored"
     );
     let mut crashed = harness();
-    assert!(!crashed.cast(1, 0).refuses(2, 1, 0, 7));
+    assert!(!crashed.broadcast(1, 0).delivery_violates(2, 1, 0, 7));
     assert!(
-        crashed.crash(3, 1).refuses(4, 2, 0, 8),
-        "who crashes later was correct until then"
+        crashed.crash(3, 1).delivery_violates(4, 2, 0, 8),
+        "a delivery counts even if the process crashes later"
     );
 }
 
 /// Identical messages are counted: each of two broadcasts is delivered once.
 #[test]
 fn identical_messages_are_counted() {
-    let mut harness = Harness::<Reliable>::of("agreement");
-    harness.cast(1, 0).cast(2, 0);
+    let mut harness = Harness::<Reliable>::for_property("agreement");
+    harness.broadcast(1, 0).broadcast(2, 0);
     for node in 0..3 {
         harness.deliver(3, node, 0);
     }
     harness.deliver(4, 0, 0).deliver(5, 1, 0);
     assert_eq!(
-        harness.end(50, true, true),
+        harness.result_at(50, true, true),
         "violated",
-        "node 2 lacks the second"
+        "node 2 has not delivered the second message"
     );
-    assert_eq!(harness.deliver(6, 2, 0).end(50, true, true), "held");
+    assert_eq!(harness.deliver(6, 2, 0).result_at(50, true, true), "held");
 }
 
 /// The system must be quiescent within the bound after the last request or crash.
 #[test]
 fn quiescence_counts_from_the_last_disturbance() {
-    let finding = |quiet: Option<u64>, end: u64| {
+    let result = |quiescent: Option<u64>, end: u64| {
         let mut property = Quiescence::default();
         let moment = Moment {
             at: ms(5),
@@ -348,19 +427,19 @@ fn quiescence_counts_from_the_last_disturbance() {
             moment,
             &Observation::Crashed(NodeId(0)),
         )
-        .expect("no safety");
+        .expect("quiescence is not a safety property, so observing should succeed");
         let within = SimDuration::from_millis(10);
         let end = RunEnd {
             at: ms(end),
             complete: true,
-            idle_since: quiet.map(ms),
+            idle_since: quiescent.map(ms),
             within,
             disruptions: Disruptions::new(),
         };
         Property::<Port<Reliable>>::finish(&mut property, &end)
     };
-    assert!(matches!(finding(Some(15), 15), CheckResult::Held(_)));
-    assert!(matches!(finding(Some(16), 16), CheckResult::Violated(_)));
-    assert!(matches!(finding(None, 14), CheckResult::Pending(_)));
-    assert!(matches!(finding(None, 15), CheckResult::Violated(_)));
+    assert!(matches!(result(Some(15), 15), CheckResult::Held(_)));
+    assert!(matches!(result(Some(16), 16), CheckResult::Violated(_)));
+    assert!(matches!(result(None, 14), CheckResult::Pending(_)));
+    assert!(matches!(result(None, 15), CheckResult::Violated(_)));
 }

@@ -1,8 +1,8 @@
-//! Ordered multicast: each mutant violates its property, each ordering holds for any delays, and each is violated at
-//! the expected rate without its ordering layer.
+//! Tests ordered multicast. Each mutant violates its property, and each ordering holds for any delays. If the ordering
+//! layer is removed, the ordering is violated at the expected rate.
 
 use protocols::link::{AssumedLink, IdentityLink};
-use protocols::multicast::property::{Promises, checker};
+use protocols::multicast::property::{Guarantees, checker};
 use protocols::multicast::{
     AnyMulticast, Basic, BestEffort, Broadcast, CausalOrder, Deliver, FifoOrder, Multicast,
     MulticastKind, Reliable, TotalOrder,
@@ -21,23 +21,24 @@ const ORDERS: [&str; 3] = ["fifo_order", "causal_order", "total_order"];
 
 const MS: SimDuration = SimDuration::from_millis(1);
 
-/// Returns the orderings that a run violates. `casts` lists the time, sender and payload of each multicast.
-fn violated<P, G>(
+/// Returns the orderings that a run violates. `broadcasts` lists the time, sender and payload of each broadcast.
+fn violated_orderings<P, G>(
     setup: Setup,
-    casts: &[(SimDuration, u32, u32)],
+    broadcasts: &[(SimDuration, u32, u32)],
     program: impl Fn(NodeId) -> P,
 ) -> Vec<&'static str>
 where
     P: Node<Offers = Multicast<u32, G>>,
-    G: Promises,
+    G: Guarantees,
 {
     let nodes = setup.network.overlay.nodes();
     let mut sim = Sim::new(setup, program);
-    for (at, node, payload) in casts {
+    for (at, node, payload) in broadcasts {
         sim.request(*at, NodeId(*node), Broadcast(*payload));
     }
     for name in ORDERS {
-        let property = checker::<u32, G>(name, nodes).expect("it is a property of the port");
+        let property =
+            checker::<u32, G>(name, nodes).expect("the ordering property should have a checker");
         sim.watch(property, SimDuration::ZERO);
     }
     let verdicts = sim.run().verdicts;
@@ -48,16 +49,16 @@ where
     violated.map(|(name, _)| name).collect()
 }
 
-/// A bug injected by a layer above a correct multicast.
+/// A bug injected by a layer that wraps a correct multicast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
     /// Node 2 swaps two concurrent messages from different senders.
-    SwapsCasters,
+    SwapsDifferentSenders,
     /// Every node swaps two messages from the same sender.
-    SwapsCasts,
+    SwapsSameSender,
     /// Node 2 delivers the reply but not the question.
-    LosesACause,
+    DropsCause,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -75,13 +76,15 @@ impl Protocol for Mutant {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(cast) => fx.request(cast),
-            Event::Indication(said) => match (self.bug, said.payload) {
-                (Bug::SwapsCasters, 1) if fx.me() == NodeId(2) => self.held = Some(said),
-                (Bug::SwapsCasts, 3) => self.held = Some(said),
-                (Bug::LosesACause, 5) if fx.me() == NodeId(2) => (),
+            Event::Request(broadcast) => fx.request(broadcast),
+            Event::Indication(delivery) => match (self.bug, delivery.payload) {
+                (Bug::SwapsDifferentSenders, 1) if fx.me() == NodeId(2) => {
+                    self.held = Some(delivery)
+                }
+                (Bug::SwapsSameSender, 3) => self.held = Some(delivery),
+                (Bug::DropsCause, 5) if fx.me() == NodeId(2) => (),
                 _ => {
-                    fx.indicate(said);
+                    fx.indicate(delivery);
                     self.held
                         .take()
                         .into_iter()
@@ -93,12 +96,14 @@ impl Protocol for Mutant {
     }
 }
 
-/// The workload has concurrent multicasts by nodes 0 and 1, two multicasts by node 0, and a question from node 0 that
-/// node 1 answers.
-fn caught(bug: Bug) -> Vec<&'static str> {
+/// Returns the orderings that a mutant violates. The workload has concurrent multicasts by nodes 0 and 1, two
+/// multicasts by node 0, and a question from node 0 that node 1 answers.
+fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     let mut setup = Setup::new(4, 1);
-    setup.network.default_channel.latency = Delay::Fixed(MS).sampler().expect("a law of delay");
-    let casts = [
+    setup.network.default_channel.latency = Delay::Fixed(MS)
+        .sampler()
+        .expect("the delay distribution should be valid");
+    let broadcasts = [
         (1, 0, 1),
         (1, 1, 2),
         (100, 0, 3),
@@ -106,77 +111,86 @@ fn caught(bug: Bug) -> Vec<&'static str> {
         (200, 0, 5),
         (300, 1, 6),
     ];
-    let casts = casts.map(|(at, node, payload)| (SimDuration::from_millis(at), node, payload));
-    violated(setup, &casts, |_| {
+    let broadcasts =
+        broadcasts.map(|(at, node, payload)| (SimDuration::from_millis(at), node, payload));
+    violated_orderings(setup, &broadcasts, |_| {
         Mutant { bug, held: None }.over(sequencer(SequencerVariant::Ub))
     })
 }
 
 #[test]
 fn each_mutant_is_caught_by_exactly_its_order() {
-    assert_eq!(caught(Bug::None), [""; 0]);
-    assert_eq!(caught(Bug::SwapsCasters), ["total_order"]);
-    assert_eq!(caught(Bug::LosesACause), ["causal_order"]);
+    assert_eq!(violations_for_bug(Bug::None), [""; 0]);
+    assert_eq!(
+        violations_for_bug(Bug::SwapsDifferentSenders),
+        ["total_order"]
+    );
+    assert_eq!(violations_for_bug(Bug::DropsCause), ["causal_order"]);
     // Multicasts by one process are causally related, so a FIFO violation is also a causal order violation.
-    assert_eq!(caught(Bug::SwapsCasts), ["fifo_order", "causal_order"]);
+    assert_eq!(
+        violations_for_bug(Bug::SwapsSameSender),
+        ["fifo_order", "causal_order"]
+    );
 }
 
 const NODES: u32 = 4;
 
-/// Every node multicasts ten times at random, and delays vary by a factor of ten.
-fn at_random<P, G>(seed: u64, fifo: bool, program: impl Fn() -> P) -> Vec<&'static str>
+/// Returns the orderings violated when every node multicasts ten times at random and delays vary by a factor of ten.
+fn run_random_workload<P, G>(seed: u64, fifo: bool, program: impl Fn() -> P) -> Vec<&'static str>
 where
     P: Node<Offers = Multicast<u32, G>>,
-    G: Promises,
+    G: Guarantees,
 {
     let latency = Delay::Uniform {
         min: MS,
         max: MS.saturating_mul(10),
     };
     let mut setup = Setup::new(NODES, seed);
-    setup.network.default_channel.latency = latency.sampler().expect("a law of delay");
+    setup.network.default_channel.latency = latency
+        .sampler()
+        .expect("the delay distribution should be valid");
     setup.network.default_channel.fifo = fifo;
-    let mut random = ChaCha8Rng::seed_from_u64(seed);
-    let mut casts = Vec::new();
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let mut broadcasts = Vec::new();
     for node in 0..NODES {
         for payload in 0..10 {
-            let at = SimDuration::from_micros(random.random_range(0..100_000));
-            casts.push((at, node, payload));
+            let at = SimDuration::from_micros(rng.random_range(0..100_000));
+            broadcasts.push((at, node, payload));
         }
     }
-    casts.sort();
+    broadcasts.sort();
     // Payloads are numbered in send order, which makes them unique.
-    for (payload, cast) in (0..).zip(&mut casts) {
-        cast.2 = payload;
+    for (payload, broadcast) in (0..).zip(&mut broadcasts) {
+        broadcast.2 = payload;
     }
-    violated(setup, &casts, |_| program())
+    violated_orderings(setup, &broadcasts, |_| program())
 }
 
 fn basic() -> impl Node<Offers = Multicast<u32, BestEffort>> {
     Basic::<u32, Perfect>::new().over(AssumedLink::new())
 }
 
-fn fifo(over: MulticastKind) -> impl Node<Offers = Multicast<u32, FifoOrder>> {
+fn fifo(underlying: MulticastKind) -> impl Node<Offers = Multicast<u32, FifoOrder>> {
     FifoBySequence::<u32, Reliable>::new()
-        .over(AnyMulticast::new(over))
+        .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
 
-fn waiting(over: MulticastKind) -> impl Node<Offers = Multicast<u32, CausalOrder>> {
+fn causal_waiting(underlying: MulticastKind) -> impl Node<Offers = Multicast<u32, CausalOrder>> {
     CausalWaiting::<u32, Reliable>::new()
-        .over(AnyMulticast::new(over))
+        .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
 
-fn past(over: MulticastKind) -> impl Node<Offers = Multicast<u32, CausalOrder>> {
+fn causal_past(underlying: MulticastKind) -> impl Node<Offers = Multicast<u32, CausalOrder>> {
     CausalPast::<u32, Reliable>::new()
-        .over(AnyMulticast::new(over))
+        .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
 
-fn sequencer(form: SequencerVariant) -> impl Node<Offers = Multicast<u32, TotalOrder>> {
+fn sequencer(variant: SequencerVariant) -> impl Node<Offers = Multicast<u32, TotalOrder>> {
     let below = IdentityLink::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
-    FixedSequencer::<u32, BestEffort>::new(form, NodeId(0))
+    FixedSequencer::<u32, BestEffort>::new(variant, NodeId(0))
         .over(below)
         .over(AssumedLink::new())
 }
@@ -194,8 +208,8 @@ fn lamport() -> impl Node<Offers = Multicast<u32, TotalOrder>> {
 
 const SEEDS: u64 = 200;
 
-/// Returns the number of runs that violate an ordering.
-fn times(order: &str, run: impl Fn(u64) -> Vec<&'static str>) -> usize {
+/// Returns how many runs violate the ordering named `order`.
+fn count_violations(order: &str, run: impl Fn(u64) -> Vec<&'static str>) -> usize {
     (0..SEEDS)
         .filter(|seed| run(*seed).contains(&order))
         .count()
@@ -204,36 +218,47 @@ fn times(order: &str, run: impl Fn(u64) -> Vec<&'static str>) -> usize {
 #[test]
 fn each_ordering_holds_for_any_delays() {
     use MulticastKind::{BestEffort, Eager, MajorityAck};
-    for over in [BestEffort, Eager, MajorityAck] {
+    for underlying in [BestEffort, Eager, MajorityAck] {
         assert_eq!(
-            times("fifo_order", |seed| at_random(seed, false, || fifo(over))),
+            count_violations("fifo_order", |seed| run_random_workload(
+                seed,
+                false,
+                || fifo(underlying)
+            )),
             0
         );
         for order in ["fifo_order", "causal_order"] {
             assert_eq!(
-                times(order, |seed| at_random(seed, false, || waiting(over))),
+                count_violations(order, |seed| run_random_workload(seed, false, || {
+                    causal_waiting(underlying)
+                })),
                 0
             );
             assert_eq!(
-                times(order, |seed| at_random(seed, false, || past(over))),
+                count_violations(order, |seed| run_random_workload(seed, false, || {
+                    causal_past(underlying)
+                })),
                 0
             );
         }
     }
-    for form in [
+    for variant in [
         SequencerVariant::Ub,
         SequencerVariant::Bb,
         SequencerVariant::Uub,
     ] {
-        let violated = times("total_order", |seed| {
-            at_random(seed, false, || sequencer(form))
+        let violation_count = count_violations("total_order", |seed| {
+            run_random_workload(seed, false, || sequencer(variant))
         });
-        assert_eq!(violated, 0, "{form:?}");
+        assert_eq!(violation_count, 0, "{variant:?}");
     }
-    assert_eq!(times("total_order", |seed| at_random(seed, false, isis)), 0);
+    assert_eq!(
+        count_violations("total_order", |seed| run_random_workload(seed, false, isis)),
+        0
+    );
     for order in ORDERS {
         assert_eq!(
-            times(order, |seed| at_random(seed, true, lamport)),
+            count_violations(order, |seed| run_random_workload(seed, true, lamport)),
             0,
             "{order}"
         );
@@ -244,32 +269,36 @@ fn each_ordering_holds_for_any_delays() {
 #[test]
 fn each_ordering_is_violated_without_its_layer() {
     let best_effort = MulticastKind::BestEffort;
-    let many = 100..=200;
-    assert!(many.contains(&times("fifo_order", |seed| at_random(seed, false, basic))));
-    assert!(many.contains(&times("causal_order", |seed| at_random(
-        seed,
-        false,
-        || fifo(best_effort)
-    ))));
+    let expected_range = 100..=200;
     assert!(
-        many.contains(&times("total_order", |seed| at_random(seed, false, || {
-            waiting(best_effort)
-        })))
+        expected_range.contains(&count_violations("fifo_order", |seed| run_random_workload(
+            seed, false, basic
+        )))
     );
-    assert!(many.contains(&times("total_order", |seed| at_random(
-        seed, false, lamport
-    ))));
+    assert!(
+        expected_range.contains(&count_violations("causal_order", |seed| {
+            run_random_workload(seed, false, || fifo(best_effort))
+        }))
+    );
+    assert!(expected_range.contains(&count_violations(
+        "total_order",
+        |seed| run_random_workload(seed, false, || { causal_waiting(best_effort) })
+    )));
+    assert!(expected_range.contains(&count_violations(
+        "total_order",
+        |seed| run_random_workload(seed, false, lamport)
+    )));
 }
 
 /// Every property of an ordered multicast has a checker.
 #[test]
 fn every_guaranteed_property_has_a_checker() {
-    fn all<G: Promises>() {
-        for about in G::PROMISED {
-            assert!(checker::<u32, G>(about.name, 3).is_some(), "{}", about.name);
+    fn assert_checkers_exist<G: Guarantees>() {
+        for info in G::GUARANTEED {
+            assert!(checker::<u32, G>(info.name, 3).is_some(), "{}", info.name);
         }
     }
-    all::<FifoOrder>();
-    all::<CausalOrder>();
-    all::<TotalOrder>();
+    assert_checkers_exist::<FifoOrder>();
+    assert_checkers_exist::<CausalOrder>();
+    assert_checkers_exist::<TotalOrder>();
 }

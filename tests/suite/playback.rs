@@ -2,12 +2,12 @@
 
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{AssertionStatus, Playback, RunOptions, playback, run};
-use shipped::shipped;
+use shipped::builtin_registry;
 use sim_core::kernel::id::NodeId;
 use sim_core::trace::TraceEventKind;
 
-/// The sender crashes after sending to node 1, which does not relay.
-fn shown() -> Playback {
+/// Returns the playback of a run in which the sender crashes after sending to node 1, and node 1 does not relay.
+fn example_playback() -> Playback {
     let text = r#"Scenario(
         name: "playback", nodes: 3, protocol: EagerMulticast(relay: false), links: Assumed(Reliable),
         network: (latency: Fixed("1ms")), workload: [(at: "1ms", node: 0, do: Multicast("hello"))],
@@ -16,9 +16,14 @@ fn shown() -> Playback {
     )"#;
     let mut sources = Sources::new();
     let file = sources.add("playback.ron", text);
-    let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let scenario = reading.scenario.expect("it is one");
-    let playback = playback(&scenario).expect("it is short");
+    let parsed = read(
+        &sources,
+        file,
+        &Overrides::default(),
+        builtin_registry().entries(),
+    );
+    let scenario = parsed.scenario.expect("the scenario should be valid");
+    let playback = playback(&scenario).expect("the run should be short enough for playback");
     let run = run(&scenario, RunOptions::default());
     assert_eq!(playback.fingerprint, run.fingerprint);
     playback
@@ -26,43 +31,50 @@ fn shown() -> Playback {
 
 #[test]
 fn obligation_is_pending_from_triggering_event() {
-    let playback = shown();
-    let of = |sentence: &str| {
-        let lights = playback
+    let playback = example_playback();
+    let changes_for = |assertion: &str| {
+        let changes = playback
             .statuses
             .iter()
-            .filter(|light| light.assertion == sentence);
-        let stood: Vec<_> = lights.map(|light| (light.event, light.status)).collect();
-        stood
+            .filter(|change| change.assertion == assertion);
+        let statuses: Vec<_> = changes
+            .map(|change| (change.event, change.status))
+            .collect();
+        statuses
     };
-    let delivered = playback.trace.records.iter().find(|record| {
-        record.node == NodeId(1) && matches!(record.what, TraceEventKind::Deliver(_))
-    });
+    let delivered =
+        playback.trace.events.iter().find(|event| {
+            event.node == NodeId(1) && matches!(event.kind, TraceEventKind::Deliver(_))
+        });
     // The node delivers on receipt, and an event's changes apply from the start of the event.
-    let heard = delivered.expect("node 1 delivers").cause;
+    let receive_event = delivered.expect("node 1 should deliver").cause;
     let agreement = [
         (0, AssertionStatus::NotExercised),
-        (heard, AssertionStatus::Pending),
+        (receive_event, AssertionStatus::Pending),
     ];
-    assert_eq!(of("eventually agreement within 1s"), agreement);
+    assert_eq!(changes_for("eventually agreement within 1s"), agreement);
     let creation = [
         (0, AssertionStatus::NotExercised),
         (1, AssertionStatus::Held),
     ];
-    assert_eq!(of("always no_creation"), creation);
+    assert_eq!(changes_for("always no_creation"), creation);
 }
 
 #[test]
 fn states_are_captured_after_each_event() {
-    let playback = shown();
-    let of = |node| {
+    let playback = example_playback();
+    let changes_for = |node| {
         playback
             .states
             .iter()
             .filter(move |change| change.node == NodeId(node))
     };
-    assert_eq!(of(2).count(), 1, "node 2 never hears anything");
-    let changes: Vec<_> = of(1).collect();
+    assert_eq!(
+        changes_for(2).count(),
+        1,
+        "node 2 receives nothing, so it should have only its initial state"
+    );
+    let changes: Vec<_> = changes_for(1).collect();
     assert_eq!(changes.len(), 2);
     assert!(changes.iter().all(|change| change.text.contains("Eager {")));
     assert_eq!(changes[0].event, 0);

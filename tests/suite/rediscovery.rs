@@ -4,27 +4,27 @@ use std::ops::ControlFlow;
 
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchSeeds};
-use shipped::shipped;
+use shipped::builtin_registry;
 
 use crate::golden::all_files;
 
-/// Number of runs before a search gives up. It doubles for faults beyond the protocol's fault model.
+/// Maximum number of runs per search. The limit doubles for faults beyond the protocol's fault model.
 const RUNS: u64 = 2_000;
 
 /// A scenario or variant, and its expected violations.
-pub struct Sought {
+pub struct SearchTarget {
     pub scenario: Scenario,
-    breaks: Vec<String>,
-    /// The assertions about those violations.
-    asked: Vec<String>,
+    expected_violations: Vec<String>,
+    /// The text of each assertion that mentions a property in `expected_violations`.
+    assertions: Vec<String>,
 }
 
-/// Returns all cases with expected violations in a file, each without its scripted faults.
-pub fn sought(sources: &mut Sources, path: &str, text: String) -> Vec<Sought> {
+/// Returns a target for each scenario or variant in the file that expects a violation. The scripted faults are removed.
+pub fn search_targets(sources: &mut Sources, path: &str, text: String) -> Vec<SearchTarget> {
     let file = sources.add(path, text);
-    let entries = shipped().entries();
-    let reading = read(sources, file, &Overrides::default(), entries);
-    let variants = reading
+    let entries = builtin_registry().entries();
+    let parsed = read(sources, file, &Overrides::default(), entries);
+    let variants = parsed
         .variants
         .iter()
         .map(|variant| Some(variant.name.clone()));
@@ -32,97 +32,111 @@ pub fn sought(sources: &mut Sources, path: &str, text: String) -> Vec<Sought> {
     let mut found = Vec::new();
     for variant in all {
         let variant = variant.map(|name| sources.add("variant", name));
-        let with = |sets, no_expect_violation| Overrides {
+        let overrides_with = |sets, no_expect_violation| Overrides {
             variant,
             sets,
             no_expect_violation,
             ..Overrides::default()
         };
-        let written = read(sources, file, &with(vec![], false), entries).scenario;
-        let Some(written) = written.filter(|written| !written.expect_violation.is_empty()) else {
+        let original = read(sources, file, &overrides_with(vec![], false), entries).scenario;
+        let Some(original) = original.filter(|original| !original.expect_violation.is_empty())
+        else {
             continue;
         };
         let mut sets = vec![sources.add("faults", "faults=[]")];
-        if written.network.deliver.is_some() {
+        if original.network.delivery_script.is_some() {
             sets.push(sources.add("network", "network=()"));
             sets.push(sources.add("timing", "timing=Asynchronous"));
         }
-        let calm = read(sources, file, &with(sets, true), entries);
-        let Some(scenario) = calm.scenario else {
-            panic!("{path}: {:?}", calm.diagnostics);
+        let fault_free = read(sources, file, &overrides_with(sets, true), entries);
+        let Some(scenario) = fault_free.scenario else {
+            panic!("{path}: {:?}", fault_free.diagnostics);
         };
-        let breaks = written.expect_violation;
-        let is_about = |text: &str| {
+        let expected_violations = original.expect_violation;
+        let mentions_violation = |text: &str| {
             let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
-            words.any(|word| breaks.iter().any(|promise| promise == word))
+            words.any(|word| expected_violations.iter().any(|property| property == word))
         };
-        let sentences = scenario.expect.iter().map(|sentence| sentence.text.clone());
-        let asked = sentences.filter(|text| is_about(text)).collect();
-        found.push(Sought {
+        let assertion_texts = scenario
+            .expect
+            .iter()
+            .map(|assertion| assertion.text.clone());
+        let assertions = assertion_texts
+            .filter(|text| mentions_violation(text))
+            .collect();
+        found.push(SearchTarget {
             scenario,
-            breaks,
-            asked,
+            expected_violations,
+            assertions,
         });
     }
     found
 }
 
-impl Sought {
-    /// Returns the search run that finds the violation, if any.
+impl SearchTarget {
+    /// Searches for an expected violation. Returns the seed of the first run that has one, or `None` if no run does.
     pub fn run(&self, loader: ScenarioLoader<'_>, faulty: Option<u32>, runs: u64) -> Option<u64> {
         let families = FaultFamily::ALL.map(|(_, family)| family);
-        let chaos = Chaos::of(&self.scenario, &families, faulty);
-        let hunt = Search {
+        let chaos = Chaos::for_families(&self.scenario, &families, faulty);
+        let search = Search {
             loader,
             scenario: &self.scenario,
             chaos: Some(&chaos),
-            requested: &self.asked,
+            requested: &self.assertions,
         };
         let mut found = None;
-        let go_on = || ControlFlow::Continue(());
-        hunt.run(SearchSeeds::all(1, runs), 2, &go_on, &mut |tried| {
-            let mut failures = tried.failures.iter();
-            if failures.any(|failure| self.breaks.contains(&failure.property)) {
-                found = Some(tried.seed);
-                return ControlFlow::Break(());
-            }
-            ControlFlow::Continue(())
-        });
+        let keep_going = || ControlFlow::Continue(());
+        search.run(
+            SearchSeeds::unsharded(1, runs),
+            2,
+            &keep_going,
+            &mut |attempt| {
+                let mut failures = attempt.failures.iter();
+                if failures.any(|failure| self.expected_violations.contains(&failure.property)) {
+                    found = Some(attempt.seed);
+                    return ControlFlow::Break(());
+                }
+                ControlFlow::Continue(())
+            },
+        );
         found
     }
 }
 
-/// Prints the run in which each violation is found. Retries the missing ones with faults beyond the protocol's fault
-/// model.
+/// Prints the run in which each violation is found. If a violation is not found, searches again with faults beyond the
+/// protocol's fault model.
 #[test]
-#[expect(clippy::print_stdout, reason = "the list is what the test is for")]
-#[ignore = "minutes: cargo test --release -p stormglass-tests --test suite -- --ignored --nocapture what_breaks_on_purpose"]
-fn what_breaks_on_purpose_is_found() {
+#[expect(
+    clippy::print_stdout,
+    reason = "the printed list is the result of this test"
+)]
+#[ignore = "takes minutes: cargo test --release -p stormglass-tests --test suite -- --ignored --nocapture search_rediscovers"]
+fn search_rediscovers_expected_violations() {
     let (mut all, mut found) = (0, 0);
     for file in all_files() {
         let path = file.display().to_string();
-        let text = std::fs::read_to_string(&file).expect("it can be read");
+        let text = std::fs::read_to_string(&file).expect("the scenario file should be readable");
         let mut sources = Sources::new();
-        for sought in sought(&mut sources, &path, text) {
-            let surroundings = ScenarioLoader {
+        for target in search_targets(&mut sources, &path, text) {
+            let loader = ScenarioLoader {
                 sources: &sources,
                 path: &path,
-                registry: shipped().entries(),
+                registry: builtin_registry().entries(),
             };
-            let nodes = sought.scenario.nodes;
-            let told = match sought.run(surroundings, None, RUNS) {
+            let nodes = target.scenario.nodes;
+            let result = match target.run(loader, None, RUNS) {
                 Some(run) => format!("run {run}"),
-                None => match sought.run(surroundings, Some(nodes), 2 * RUNS) {
+                None => match target.run(loader, Some(nodes), 2 * RUNS) {
                     Some(run) => format!("run {run} with --faulty {nodes}"),
                     None => "-".to_owned(),
                 },
             };
             all += 1;
-            found += u32::from(told != "-");
+            found += u32::from(result != "-");
             println!(
-                "{}  {}  {told}",
-                sought.scenario.name,
-                sought.breaks.join(", ")
+                "{}  {}  {result}",
+                target.scenario.name,
+                target.expected_violations.join(", ")
             );
         }
     }

@@ -4,64 +4,69 @@ use std::path::Path;
 
 use scenarios::format::{Overrides, Scenario, Sources, TraceLevel, read};
 use scenarios::run::{Replications, RunOptions, run};
-use shipped::shipped;
+use shipped::builtin_registry;
 
 use crate::golden::runs_by_file;
 
-/// Returns `None` if the scenario needs other files.
+/// Loads a scenario with tracing disabled. Returns `None` if the scenario needs other files.
 fn scenario(path: &Path, variant: Option<&str>) -> Option<Scenario> {
     let mut sources = Sources::default();
     let file = sources.add(
         "scenario",
-        std::fs::read_to_string(path).expect("it is there"),
+        std::fs::read_to_string(path).expect("the scenario file should be readable"),
     );
     let overrides = Overrides {
         variant: variant.map(|name| sources.add("variant", name)),
         ..Overrides::default()
     };
-    let mut scenario = read(&sources, file, &overrides, shipped().entries()).scenario?;
+    let mut scenario = read(&sources, file, &overrides, builtin_registry().entries()).scenario?;
     scenario.trace = TraceLevel::Off;
     Some(scenario)
 }
 
-/// Compares the library runs that have at most the given number of events.
-fn compare(events: u64) {
+/// Checks that a reused engine and a new engine produce the same run. Skips library runs with more than `max_events`
+/// events.
+fn check_engine_reuse(max_events: u64) {
     let mut compared = 0;
     for (path, runs) in runs_by_file() {
-        for tested in runs.iter().filter(|it| it.run().metrics.events <= events) {
-            let (_, variant) = tested.scenario().name_and_variant();
-            let before = scenario(path, variant).and_then(|it| Replications::of(it).with_seed(77));
-            let Some(mut before) = before else {
+        for library_run in runs
+            .iter()
+            .filter(|it| it.run().metrics.events <= max_events)
+        {
+            let (_, variant) = library_run.scenario().name_and_variant();
+            let warm_up =
+                scenario(path, variant).and_then(|it| Replications::new(it).with_seed(77));
+            let Some(mut warm_up) = warm_up else {
                 continue;
             };
-            before.run();
-            let mut used = before
-                .with_seed(tested.scenario().seed)
-                .expect("the graph is fixed");
+            warm_up.run();
+            let mut reused = warm_up
+                .with_seed(library_run.scenario().seed)
+                .expect("the topology should not depend on the seed");
             let options = RunOptions {
                 skip_explanations: true,
                 ..RunOptions::default()
             };
-            let new = run(used.scenario(), options);
+            let fresh_run = run(reused.scenario(), options);
             assert_eq!(
-                format!("{:?}", used.run()),
-                format!("{new:?}"),
+                format!("{:?}", reused.run()),
+                format!("{fresh_run:?}"),
                 "{}",
-                tested.title()
+                library_run.title()
             );
             compared += 1;
         }
     }
-    assert!(compared > 300, "only {compared} were compared");
+    assert!(compared > 300, "only {compared} runs were compared");
 }
 
 #[test]
 fn engine_reuse_leaks_no_state_in_short_runs() {
-    compare(2_000);
+    check_engine_reuse(2_000);
 }
 
 #[test]
 #[ignore = "runs the whole library three more times"]
 fn engine_reuse_leaks_no_state_in_any_run() {
-    compare(u64::MAX);
+    check_engine_reuse(u64::MAX);
 }

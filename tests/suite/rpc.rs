@@ -1,9 +1,9 @@
-//! RPC: one mutant per property, a crash after each server effect, swarm testing on unreliable networks, and bounded
-//! memory.
+//! RPC tests: one mutant per property, a crash after each server effect, swarm testing on unreliable networks, and
+//! bounded memory.
 
 use std::fmt::Write as _;
 
-use protocols::rpc::property::{ASKABLE, checker};
+use protocols::rpc::property::{ASSERTABLE, checker};
 use protocols::rpc::{
     Backoff, Call, CallEvent, CallOutcome, CallPolicy, Capacity, Client, Combined, Counter,
     CounterReply, CounterRequest, DedupRetention, EffectNumber, Executed, FencedRegister,
@@ -13,7 +13,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{Run, RunOptions, Verdict};
-use shipped::shipped;
+use shipped::builtin_registry;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
@@ -24,7 +24,7 @@ type Process = Either<Client<Services, FairLoss>, Server<Services, FairLoss>>;
 
 const SERVER: NodeId = NodeId(0);
 
-fn keys() -> DedupRetention {
+fn dedup_retention() -> DedupRetention {
     DedupRetention {
         ttl: SimDuration::from_secs(60),
         max_per_client: 64,
@@ -32,7 +32,7 @@ fn keys() -> DedupRetention {
     }
 }
 
-/// Process 0 is the server, and the others are clients.
+/// Builds the process for a node. Node 0 is the server, and the others are clients.
 fn process(node: NodeId, policy: &CallPolicy) -> Process {
     let capacity = Capacity {
         threads: None,
@@ -42,38 +42,42 @@ fn process(node: NodeId, policy: &CallPolicy) -> Process {
         io: None,
     };
     match node {
-        SERVER => Either::Right(Server::new(capacity, Some(keys()), Storage::Durable)),
+        SERVER => Either::Right(Server::new(
+            capacity,
+            Some(dedup_retention()),
+            Storage::Durable,
+        )),
         _ => Either::Left(Client::new(policy.clone(), vec![SERVER])),
     }
 }
 
-/// A bug injected by a layer above correct clients and servers.
+/// A bug injected by a layer that wraps correct clients and servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Bug {
     None,
     /// The server executes every call twice.
     AppliesTwice,
     /// The first call of each client is never started.
-    DoesNotBegin,
+    DropsFirstCall,
     /// Clients do not report the outcome of a call.
-    SaysNothing,
+    OmitsOutcome,
     /// The server skips calls that add 2, and clients report an unknown outcome.
-    LosesTwos,
+    SkipsAddTwo,
     /// Clients report successful calls as rejected.
-    Denies,
+    ReportsRejection,
     /// Clients report outcomes 50 ms late.
-    IsLate,
+    DelaysOutcome,
     /// Both server and client report a counter value that is too low by one.
-    IsBehind,
+    CounterOffByOne,
     /// Both server and client report a stale write as executed.
-    IsOvertaken,
+    AcceptsStaleWrite,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Mutant {
     bug: Bug,
-    asked: u32,
-    late: Vec<Ind<Rpc<Services>>>,
+    request_count: u32,
+    delayed_outcomes: Vec<Ind<Rpc<Services>>>,
 }
 
 #[derive(
@@ -83,36 +87,36 @@ struct Delayed(u32);
 
 impl std::fmt::Display for Delayed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "later {}", self.0)
+        write!(f, "delayed {}", self.0)
     }
 }
 
-fn is_two(request: &<Services as Service>::Request) -> bool {
+fn is_add_two(request: &<Services as Service>::Request) -> bool {
     *request == Either::Left(CounterRequest::Add(2))
 }
 
-fn behind(reply: <Services as Service>::Reply) -> <Services as Service>::Reply {
+fn decrement_value(reply: <Services as Service>::Reply) -> <Services as Service>::Reply {
     match reply {
-        Either::Left(CounterReply::Is(value)) => Either::Left(CounterReply::Is(value - 1)),
+        Either::Left(CounterReply::Value(value)) => Either::Left(CounterReply::Value(value - 1)),
         other => other,
     }
 }
 
-fn written(reply: <Services as Service>::Reply) -> <Services as Service>::Reply {
+fn accept_stale_write(reply: <Services as Service>::Reply) -> <Services as Service>::Reply {
     match reply {
-        Either::Right(FencedReply::Overtaken(_)) => Either::Right(FencedReply::Written),
+        Either::Right(FencedReply::StaleToken(_)) => Either::Right(FencedReply::Written),
         other => other,
     }
 }
 
 impl Mutant {
-    /// Returns the indications that the layer emits in place of this one.
-    fn said(&mut self, said: Ind<Rpc<Services>>, fx: &mut impl Effects<Self>) {
-        match (self.bug, said) {
+    /// Forwards an indication to the layer above, after applying the bug.
+    fn on_indication(&mut self, indication: Ind<Rpc<Services>>, fx: &mut impl Effects<Self>) {
+        match (self.bug, indication) {
             (Bug::AppliesTwice, Either::Right(executed)) => {
                 let number = executed.effect.map(u64::from);
-                let effect = number.map(|number| EffectNumber::Own(2 * number));
-                let first = number.map(|number| EffectNumber::Own(2 * number - 1));
+                let effect = number.map(|number| EffectNumber::Local(2 * number));
+                let first = number.map(|number| EffectNumber::Local(2 * number - 1));
                 let first = Executed {
                     effect: first,
                     ..executed.clone()
@@ -120,68 +124,69 @@ impl Mutant {
                 fx.indicate(Either::Right(first));
                 fx.indicate(Either::Right(Executed { effect, ..executed }));
             }
-            (Bug::SaysNothing, Either::Left(CallEvent::Ended { .. })) => (),
-            (Bug::LosesTwos, Either::Right(executed)) if is_two(&executed.request) => (),
-            (Bug::LosesTwos, Either::Left(CallEvent::Ended { key, attempts, .. })) => {
+            (Bug::OmitsOutcome, Either::Left(CallEvent::Finished { .. })) => (),
+            (Bug::SkipsAddTwo, Either::Right(executed)) if is_add_two(&executed.request) => (),
+            (Bug::SkipsAddTwo, Either::Left(CallEvent::Finished { key, attempts, .. })) => {
                 let outcome = CallOutcome::Unknown;
-                fx.indicate(Either::Left(CallEvent::Ended {
+                fx.indicate(Either::Left(CallEvent::Finished {
                     key,
                     outcome,
                     attempts,
                 }));
             }
-            (Bug::Denies, Either::Left(CallEvent::Ended { key, attempts, .. })) => {
-                let outcome = CallOutcome::Refused;
-                fx.indicate(Either::Left(CallEvent::Ended {
+            (Bug::ReportsRejection, Either::Left(CallEvent::Finished { key, attempts, .. })) => {
+                let outcome = CallOutcome::Rejected;
+                fx.indicate(Either::Left(CallEvent::Finished {
                     key,
                     outcome,
                     attempts,
                 }));
             }
-            (Bug::IsLate, said @ Either::Left(CallEvent::Ended { .. })) => {
-                let place = u32::try_from(self.late.len()).expect("few calls");
-                self.late.push(said);
-                fx.arm(Either::Left(Delayed(place)), SimDuration::from_millis(50));
+            (Bug::DelaysOutcome, indication @ Either::Left(CallEvent::Finished { .. })) => {
+                let index = u32::try_from(self.delayed_outcomes.len())
+                    .expect("the number of calls should fit in a u32");
+                self.delayed_outcomes.push(indication);
+                fx.arm(Either::Left(Delayed(index)), SimDuration::from_millis(50));
             }
             (
-                Bug::IsBehind,
-                Either::Left(CallEvent::Ended {
+                Bug::CounterOffByOne,
+                Either::Left(CallEvent::Finished {
                     key,
                     outcome: CallOutcome::Success(reply),
                     attempts,
                 }),
             ) => {
-                let outcome = CallOutcome::Success(behind(reply));
-                fx.indicate(Either::Left(CallEvent::Ended {
+                let outcome = CallOutcome::Success(decrement_value(reply));
+                fx.indicate(Either::Left(CallEvent::Finished {
                     key,
                     outcome,
                     attempts,
                 }));
             }
-            (Bug::IsBehind, Either::Right(executed)) => {
-                let reply = behind(executed.reply);
+            (Bug::CounterOffByOne, Either::Right(executed)) => {
+                let reply = decrement_value(executed.reply);
                 fx.indicate(Either::Right(Executed { reply, ..executed }));
             }
-            (Bug::IsOvertaken, Either::Right(executed)) => {
-                let reply = written(executed.reply);
+            (Bug::AcceptsStaleWrite, Either::Right(executed)) => {
+                let reply = accept_stale_write(executed.reply);
                 fx.indicate(Either::Right(Executed { reply, ..executed }));
             }
             (
-                Bug::IsOvertaken,
-                Either::Left(CallEvent::Ended {
+                Bug::AcceptsStaleWrite,
+                Either::Left(CallEvent::Finished {
                     key,
                     outcome: CallOutcome::Success(reply),
                     attempts,
                 }),
             ) => {
-                let outcome = CallOutcome::Success(written(reply));
-                fx.indicate(Either::Left(CallEvent::Ended {
+                let outcome = CallOutcome::Success(accept_stale_write(reply));
+                fx.indicate(Either::Left(CallEvent::Finished {
                     key,
                     outcome,
                     attempts,
                 }));
             }
-            (_, said) => fx.indicate(said),
+            (_, indication) => fx.indicate(indication),
         }
     }
 }
@@ -196,22 +201,22 @@ impl Protocol for Mutant {
         match event {
             Event::Boot(_) => (),
             Event::Request(request) => {
-                self.asked += 1;
-                if self.bug != Bug::DoesNotBegin || self.asked > 1 {
+                self.request_count += 1;
+                if self.bug != Bug::DropsFirstCall || self.request_count > 1 {
                     fx.request(request);
                 }
             }
-            Event::Indication(said) => self.said(said, fx),
-            Event::Timer(Either::Left(Delayed(place))) => {
-                fx.indicate(self.late[place as usize].clone());
+            Event::Indication(indication) => self.on_indication(indication, fx),
+            Event::Timer(Either::Left(Delayed(index))) => {
+                fx.indicate(self.delayed_outcomes[index as usize].clone());
             }
             Event::Timer(Either::Right(never)) => match never {},
         }
     }
 }
 
-/// Returns the violated properties of a run with two clients.
-fn violated(bug: Bug) -> Vec<&'static str> {
+/// Runs two clients with the bug and returns the violated properties.
+fn violated_properties(bug: Bug) -> Vec<&'static str> {
     let policy = CallPolicy {
         deadline: Some(SimDuration::from_millis(30)),
         ..CallPolicy::retrying(SimDuration::from_millis(20), 3)
@@ -219,18 +224,18 @@ fn violated(bug: Bug) -> Vec<&'static str> {
     let mut sim = Sim::new(Setup::new(3, 1), |node| {
         let mutant = Mutant {
             bug,
-            asked: 0,
-            late: Vec::new(),
+            request_count: 0,
+            delayed_outcomes: Vec::new(),
         };
         mutant.over(process(node, &policy))
     });
-    let add = |by| Either::Left(CounterRequest::Add(by));
+    let add = |amount| Either::Left(CounterRequest::Add(amount));
     let lease = FencedRequest::Guarded {
         value: "a".into(),
         term: SimDuration::from_millis(1),
         fenced: true,
     };
-    // The second process writes after the third has taken over its lease.
+    // Node 1 writes after node 2 has taken over the lease.
     let write = |token| {
         Either::Right(FencedRequest::Write {
             value: "b".into(),
@@ -254,48 +259,49 @@ fn violated(bug: Bug) -> Vec<&'static str> {
             Either::Left(Call(request)),
         );
     }
-    for about in ASKABLE {
-        let property = checker::<Services>(about.name, 3).expect("it is a property of the port");
+    for info in ASSERTABLE {
+        let property =
+            checker::<Services>(info.name, 3).expect("every RPC property should have a checker");
         sim.watch(property, SimDuration::from_secs(1));
     }
     let verdicts = sim.run().verdicts;
-    let violated = ASKABLE
+    let violations = ASSERTABLE
         .iter()
         .zip(verdicts)
         .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)));
-    violated.map(|(about, _)| about.name).collect()
+    violations.map(|(info, _)| info.name).collect()
 }
 
 #[test]
 fn every_property_has_a_mutant() {
-    for (bug, broken) in [
+    for (bug, violations) in [
         (Bug::None, &[][..]),
         // Exactly-once implies at-most-once.
         (
             Bug::AppliesTwice,
             &["at_most_once_effect", "exactly_once_effect"],
         ),
-        (Bug::DoesNotBegin, &["every_call_answered"]),
+        (Bug::DropsFirstCall, &["every_call_answered"]),
         // A call that never completes also misses its deadline.
         (
-            Bug::SaysNothing,
+            Bug::OmitsOutcome,
             &["every_call_answered", "deadline_respected"],
         ),
-        (Bug::LosesTwos, &["exactly_once_effect", "no_lost_call"]),
-        (Bug::Denies, &["honest_outcome"]),
-        (Bug::IsLate, &["deadline_respected"]),
-        (Bug::IsBehind, &["linearizability"]),
-        (Bug::IsOvertaken, &["single_writer"]),
+        (Bug::SkipsAddTwo, &["exactly_once_effect", "no_lost_call"]),
+        (Bug::ReportsRejection, &["honest_outcome"]),
+        (Bug::DelaysOutcome, &["deadline_respected"]),
+        (Bug::CounterOffByOne, &["linearizability"]),
+        (Bug::AcceptsStaleWrite, &["single_writer"]),
     ] {
-        assert_eq!(violated(bug), broken, "{bug:?}");
+        assert_eq!(violated_properties(bug), violations, "{bug:?}");
     }
 }
 
 /// Returns a scenario in which three clients make 12 calls each on a highly unreliable network.
-fn bad_network(seed: u64, protocol: &str, faults: &str) -> String {
-    let mut random = ChaCha8Rng::seed_from_u64(seed);
-    let (loss, duplicate) = (random.random_range(0..=40), random.random_range(0..=40));
-    let latency = match random.random_range(0..3) {
+fn unreliable_network_scenario(seed: u64, protocol: &str, faults: &str) -> String {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let (loss, duplicate) = (rng.random_range(0..=40), rng.random_range(0..=40));
+    let latency = match rng.random_range(0..3) {
         0 => "Fixed(\"10ms\")",
         1 => "Uniform(\"1ms\", \"60ms\")",
         _ => "Exponential(mean: \"15ms\", max: \"500ms\")",
@@ -323,66 +329,77 @@ fn bad_network(seed: u64, protocol: &str, faults: &str) -> String {
 fn scenario(text: &str) -> Scenario {
     let mut sources = Sources::new();
     let file = sources.add("rpc.ron", text);
-    let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let problems = &reading.diagnostics;
-    reading
+    let parsed = read(
+        &sources,
+        file,
+        &Overrides::default(),
+        builtin_registry().entries(),
+    );
+    let diagnostics = &parsed.diagnostics;
+    parsed
         .scenario
-        .unwrap_or_else(|| panic!("{problems:?}\n{text}"))
+        .unwrap_or_else(|| panic!("{diagnostics:?}\n{text}"))
 }
 
 fn run(text: &str) -> Run {
     scenarios::run::run(&scenario(text), RunOptions::default())
 }
 
-/// Returns partitions and server crashes, some of them triggered after a number of effects.
-fn faults(seed: u64) -> String {
-    let mut random = ChaCha8Rng::seed_from_u64(seed);
-    // The network uses the first random stream, so its loss rate is independent of the faults.
-    random.set_stream(1);
+/// Generates a random partition and random server crashes. Some crashes are triggered after a number of effects.
+fn random_faults(seed: u64) -> String {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    // The network settings are drawn from stream 0. Use another stream so that the faults are independent of the loss
+    // rate.
+    rng.set_stream(1);
     let mut text = String::new();
-    if random.random() {
-        let (at, long) = (random.random_range(0..400), random.random_range(1..=1_000));
+    if rng.random() {
+        let (start_ms, duration_ms) = (rng.random_range(0..400), rng.random_range(1..=1_000));
         write!(
             text,
-            "Partition(groups: [[0, 1], [2, 3]], at: \"{at}ms\", heal: \"{}ms\"), ",
-            at + long
+            "Partition(groups: [[0, 1], [2, 3]], at: \"{start_ms}ms\", heal: \"{}ms\"), ",
+            start_ms + duration_ms
         )
-        .expect("a string takes all");
+        .expect("writing to a String cannot fail");
     }
-    for crash in 0..random.random_range(0..4) {
-        let long = random.random_range(1..=400);
-        let when = match random.random() {
-            true => format!("at: \"{}ms\"", 600 * crash + random.random_range(0..600)),
-            false => format!("when: AfterEffects({})", random.random_range(1..=120)),
+    for crash in 0..rng.random_range(0..4) {
+        let duration_ms = rng.random_range(1..=400);
+        let trigger = match rng.random() {
+            true => format!("at: \"{}ms\"", 600 * crash + rng.random_range(0..600)),
+            false => format!("when: AfterEffects({})", rng.random_range(1..=120)),
         };
-        write!(text, "Crash(node: 0, {when}, for: \"{long}ms\"), ").expect("a string takes all");
+        write!(
+            text,
+            "Crash(node: 0, {trigger}, for: \"{duration_ms}ms\"), "
+        )
+        .expect("writing to a String cannot fail");
     }
     text
 }
 
 #[test]
-fn effects_are_exactly_once_on_a_thousand_bad_networks() {
+fn effects_are_exactly_once_on_unreliable_networks() {
     let mut crashed = 0;
     for seed in 0..1_000 {
-        let text = bad_network(seed, "", &faults(seed));
+        let text = unreliable_network_scenario(seed, "", &random_faults(seed));
         let run = run(&text);
-        let broken: Vec<_> = run
+        let violations: Vec<_> = run
             .assertions
             .iter()
-            .filter(|finding| !finding.is_as_expected())
+            .filter(|result| !result.is_as_expected())
             .collect();
-        assert_eq!(run.verdict, Verdict::Pass, "{broken:?}\n{text}");
+        assert_eq!(run.verdict, Verdict::Pass, "{violations:?}\n{text}");
         crashed += u32::from(!run.crashed.is_empty() || run.metrics.counters.recoveries > 0);
     }
-    assert!(crashed > 500, "the server crashed in {crashed} runs");
+    assert!(crashed > 500, "the server crashed in only {crashed} runs");
 }
 
-/// The write, the indication and the reply are three effects, and a crash may occur between any two.
+/// The write, the indication and the reply are three separate effects, and the server may crash between any two of
+/// them.
 #[test]
 fn effects_are_exactly_once_wherever_the_server_crashes() {
     for effect in 1..=150 {
         let crash = format!("Crash(node: 0, when: AfterEffects({effect}), for: \"100ms\")");
-        let text = bad_network(7, "", &crash);
+        let text = unreliable_network_scenario(7, "", &crash);
         let run = run(&text);
         assert_eq!(run.verdict, Verdict::Pass, "after {effect} effects\n{text}");
         let recovered = run.metrics.counters.recoveries;
@@ -390,10 +407,10 @@ fn effects_are_exactly_once_wherever_the_server_crashes() {
     }
 }
 
-/// Returns a variant of a library scenario with the given seed.
-fn shipped_run(path: &str, variant: &str, seed: u64) -> Run {
-    let text =
-        std::fs::read_to_string(format!("../scenarios/rpc/{path}.ron")).expect("it is there");
+/// Runs a variant of a library scenario with the given seed.
+fn run_library_scenario(path: &str, variant: &str, seed: u64) -> Run {
+    let text = std::fs::read_to_string(format!("../scenarios/rpc/{path}.ron"))
+        .expect("the scenario file should be readable");
     let mut sources = Sources::new();
     let file = sources.add(path, text);
     let overrides = Overrides {
@@ -401,65 +418,77 @@ fn shipped_run(path: &str, variant: &str, seed: u64) -> Run {
         sets: vec![sources.add("--seed", format!("seed={seed}"))],
         ..Overrides::default()
     };
-    let reading = read(&sources, file, &overrides, shipped().entries());
-    let problems = &reading.diagnostics;
-    let scenario = reading.scenario.unwrap_or_else(|| panic!("{problems:?}"));
+    let parsed = read(&sources, file, &overrides, builtin_registry().entries());
+    let diagnostics = &parsed.diagnostics;
+    let scenario = parsed.scenario.unwrap_or_else(|| panic!("{diagnostics:?}"));
     scenarios::run::run(&scenario, RunOptions::default())
 }
 
-/// Without idempotency keys, persistence or sufficient retention, some seed applies a call twice, both in the library
-/// scenarios and on unreliable networks.
+/// Exactly-once execution needs idempotency keys, a persistent deduplication table and a long enough retention time. If
+/// any of these is missing, some seed applies a call twice. This is checked both in the library scenarios and on
+/// unreliable networks.
 #[test]
 fn exactly_once_requires_keys_persistence_and_retention() {
-    let twice = |run: &Run| {
-        let mut findings = run.assertions.iter();
-        findings.any(|it| it.subject == "at_most_once_effect" && it.is_violation())
+    let applies_twice = |run: &Run| {
+        let mut results = run.assertions.iter();
+        results.any(|it| it.subject == "at_most_once_effect" && it.is_violation())
     };
     for (path, variant) in [
         ("counter", "no-keys"),
         ("counter", "volatile-table"),
         ("late-retry", "forgets"),
     ] {
-        let first = (0..200).find(|seed| twice(&shipped_run(path, variant, *seed)));
+        let first =
+            (0..200).find(|seed| applies_twice(&run_library_scenario(path, variant, *seed)));
         assert!(
             first.is_some(),
-            "{path}/{variant} broke nothing in 200 seeds"
+            "{path}/{variant} applied no call twice in 200 seeds"
         );
     }
-    for without in [
+    for setting in [
         ", idempotency: Off",
         ", storage: VolatileTable",
-        ", idempotency: Keys(ttl: \"1ms\", then: Forget)",
+        ", idempotency: Keys(ttl: \"1ms\", on_expiry: Forget)",
     ] {
-        let breaks = |seed: &u64| twice(&run(&bad_network(*seed, without, &faults(*seed))));
-        let first = (0..200).find(breaks);
-        assert!(first.is_some(), "{without} broke nothing in 200 seeds");
+        let is_violating_seed = |seed: &u64| {
+            applies_twice(&run(&unreliable_network_scenario(
+                *seed,
+                setting,
+                &random_faults(*seed),
+            )))
+        };
+        let first = (0..200).find(is_violating_seed);
+        assert!(
+            first.is_some(),
+            "no call was applied twice in 200 seeds with `{setting}`"
+        );
     }
 }
 
 #[test]
 fn memory_is_bounded_in_many_calls() {
-    memory_is_bounded(200_000);
+    check_bounded_memory(200_000);
 }
 
 #[test]
 #[ignore = "release suite: a million calls"]
 fn memory_is_bounded_in_a_million_calls() {
-    memory_is_bounded(1_000_000);
+    check_bounded_memory(1_000_000);
 }
 
-/// Client and server state does not grow with the number of calls, even if some replies are lost.
-fn memory_is_bounded(calls: u64) {
+/// Checks that client and server state does not grow with the number of calls, even if some replies are lost.
+fn check_bounded_memory(calls: u64) {
     let mut setup = Setup::new(5, 1);
     setup.network.default_channel.latency = Delay::Fixed(SimDuration::from_micros(100))
         .sampler()
-        .expect("a law");
+        .expect("the delay distribution should be valid");
     setup.network.default_channel.loss =
-        Loss::Bernoulli(Probability::ratio(1, 100).expect("a probability"));
+        Loss::Bernoulli(Probability::ratio(1, 100).expect("the loss probability should be valid"));
     setup.limits.max_events = u64::MAX;
     setup.limits.max_time = SimDuration::MAX;
     setup.limits.max_memory = 1 << 20;
-    // While a call backs off, replies to later calls are retained, so a long backoff would fill the table.
+    // While a call backs off, the server retains the replies to that client's later calls. A long backoff would
+    // therefore fill the deduplication table.
     let millisecond = SimDuration::from_millis(1);
     let policy = CallPolicy {
         backoff: Backoff::exponential(millisecond, millisecond),
@@ -469,7 +498,7 @@ fn memory_is_bounded(calls: u64) {
     sim.add_job(Job {
         at: SimDuration::ZERO,
         repeat: Some(Repeat {
-            every: Interarrival::Period(SimDuration::from_micros(500)),
+            interarrival: Interarrival::Period(SimDuration::from_micros(500)),
             ramp: None,
             until: SimDuration::MAX,
             count: calls / 4,
@@ -478,7 +507,8 @@ fn memory_is_bounded(calls: u64) {
         request: Either::Left(Call(Either::Left(CounterRequest::Add(1)))),
         nth_request: |request, _| request.clone(),
     });
-    let exactly_once = checker::<Services>("exactly_once_effect", 5).expect("a property");
+    let exactly_once = checker::<Services>("exactly_once_effect", 5)
+        .expect("exactly_once_effect should have a checker");
     sim.watch(exactly_once, SimDuration::from_secs(60));
     let outcome = sim.run();
     assert!(
@@ -491,17 +521,22 @@ fn memory_is_bounded(calls: u64) {
         match sim.node(node) {
             Either::Left(client) => assert_eq!(client.in_flight(), 0),
             Either::Right(server) => {
-                let (under_way, remembered) = (server.in_flight(), server.completion_records());
-                assert_eq!(under_way, 0);
-                // Per client, the last reply and those that its next call has not yet acknowledged.
-                assert!(remembered <= 4 * 4, "{remembered} replies are remembered");
+                let (in_flight, retained_replies) =
+                    (server.in_flight(), server.completion_record_count());
+                assert_eq!(in_flight, 0);
+                // For each client, the server retains the last reply and any replies that the client has not yet
+                // acknowledged.
+                assert!(
+                    retained_replies <= 4 * 4,
+                    "the server retains {retained_replies} replies"
+                );
             }
         }
     }
     // In-flight messages and armed timers never exceeded a few hundred entries.
     assert!(
-        outcome.counters.pending_max < 1_000,
+        outcome.counters.peak_pending < 1_000,
         "{}",
-        outcome.counters.pending_max
+        outcome.counters.peak_pending
     );
 }

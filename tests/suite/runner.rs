@@ -1,4 +1,4 @@
-//! The runner: verdicts other than pass and fail, and how they are reported.
+//! Runner tests: the verdicts other than pass and fail, and their reports.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -18,14 +18,14 @@ enum Bug {
     /// Panics on an internal invariant when node 1 receives a message.
     Panics,
     /// Keeps global state, so a second run differs from the first.
-    Remembers,
-    /// It delivers the value of a global counter, so every run violates `no_creation` differently.
-    Counts,
+    UsesGlobalState,
+    /// Delivers the value of a global counter, so every run violates `no_creation` differently.
+    DeliversCounter,
     /// Sends messages to itself forever.
-    NeverRests,
+    NeverQuiescent,
 }
 
-static OUTSIDE: AtomicU32 = AtomicU32::new(0);
+static GLOBAL_STATE: AtomicU32 = AtomicU32::new(0);
 static COUNTER: AtomicU32 = AtomicU32::new(0);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -43,11 +43,15 @@ impl Protocol for Buggy {
             Event::Request(Broadcast(text)) => fx.send(Group::Others, text),
             Event::Indication(Arrival { from, msg }) => {
                 match self.0 {
-                    Bug::Panics => assert!(fx.me() != NodeId(1), "node 1 hears nothing"),
-                    Bug::Remembers if OUTSIDE.fetch_add(1, Ordering::Relaxed) % 4 == 3 => {
+                    Bug::Panics => {
+                        assert!(fx.me() != NodeId(1), "node 1 must not receive messages")
+                    }
+                    Bug::UsesGlobalState
+                        if GLOBAL_STATE.fetch_add(1, Ordering::Relaxed) % 4 == 3 =>
+                    {
                         return;
                     }
-                    Bug::Counts => {
+                    Bug::DeliversCounter => {
                         let count = COUNTER.fetch_add(1, Ordering::Relaxed).to_string();
                         let payload = Text::from(count.as_str());
                         fx.indicate(Deliver {
@@ -55,8 +59,8 @@ impl Protocol for Buggy {
                             payload,
                         });
                     }
-                    Bug::NeverRests => fx.send(from, msg.clone()),
-                    Bug::Remembers => (),
+                    Bug::NeverQuiescent => fx.send(from, msg.clone()),
+                    Bug::UsesGlobalState => (),
                 }
                 fx.indicate(Deliver {
                     origin: from,
@@ -74,9 +78,9 @@ macro_rules! buggy {
         struct $name;
 
         impl ProtocolSpec for $name {
-            const ABOUT: ProtocolInfo = ProtocolInfo {
+            const INFO: ProtocolInfo = ProtocolInfo {
                 name: stringify!($name),
-                description: "made to fail",
+                description: "a deliberately buggy protocol",
                 messages: MessageComplexity::Approximate("?"),
                 source: "",
                 layers: &["Buggy"],
@@ -97,25 +101,30 @@ macro_rules! buggy {
     )+};
 }
 
-buggy!(Panics Remembers Counts NeverRests);
+buggy!(Panics UsesGlobalState DeliversCounter NeverQuiescent);
 
-fn buggy() -> Registry {
-    let buggy = Registry::new().with::<Panics>().with::<Counts>();
-    buggy.with::<Remembers>().with::<NeverRests>()
+fn buggy_registry() -> Registry {
+    let registry = Registry::new().with::<Panics>().with::<DeliversCounter>();
+    registry.with::<UsesGlobalState>().with::<NeverQuiescent>()
 }
 
-fn run_it(protocol: &str, rest: &str, options: RunOptions) -> Run {
+fn run_buggy(protocol: &str, extra_fields: &str, options: RunOptions) -> Run {
     let text = format!(
-        "Scenario(name: \"sick\", nodes: 3, protocol: {protocol}, \
-         workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))], {rest})"
+        "Scenario(name: \"buggy\", nodes: 3, protocol: {protocol}, \
+         workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))], {extra_fields})"
     );
     let mut sources = Sources::new();
-    let file = sources.add("sick.ron", text);
-    let reading = read(&sources, file, &Overrides::default(), buggy().entries());
+    let file = sources.add("buggy.ron", text);
+    let parsed = read(
+        &sources,
+        file,
+        &Overrides::default(),
+        buggy_registry().entries(),
+    );
     run(
-        &reading
+        &parsed
             .scenario
-            .unwrap_or_else(|| panic!("{:?}", reading.diagnostics)),
+            .unwrap_or_else(|| panic!("{:?}", parsed.diagnostics)),
         options,
     )
 }
@@ -123,18 +132,18 @@ fn run_it(protocol: &str, rest: &str, options: RunOptions) -> Run {
 /// A panic is reported as a protocol failure, with its location and message.
 #[test]
 fn a_panic_is_reported_with_its_event() {
-    let run = run_it(
+    let run = run_buggy(
         "Panics",
         "expect: [\"always no_duplication\"]",
         RunOptions::default(),
     );
     assert_eq!(run.verdict, Verdict::Panicked);
-    let panicked = run.panicked.expect("it panicked");
+    let panicked = run.panicked.expect("the protocol should panic");
     assert_eq!(
         (panicked.message.as_str(), panicked.at.at.as_nanos()),
-        ("node 1 hears nothing", 2_000_000)
+        ("node 1 must not receive messages", 2_000_000)
     );
-    let why: Vec<&str> = panicked
+    let explanation: Vec<&str> = panicked
         .explanation
         .iter()
         .map(|it| it.text.as_str())
@@ -144,14 +153,17 @@ fn a_panic_is_reported_with_its_event() {
         "node 0 sent",
         "node 1 received",
     ] {
-        assert!(why.iter().any(|text| text.contains(step)), "{why:?}");
+        assert!(
+            explanation.iter().any(|text| text.contains(step)),
+            "{explanation:?}"
+        );
     }
 }
 
 #[test]
-fn a_violation_that_does_not_repeat_is_not_explained() {
-    let run = run_it(
-        "Counts",
+fn nonreproducible_violation_is_not_explained() {
+    let run = run_buggy(
+        "DeliversCounter",
         r#"expect: ["always no_creation"]"#,
         RunOptions::default(),
     );
@@ -161,9 +173,9 @@ fn a_violation_that_does_not_repeat_is_not_explained() {
 
 /// Global state makes a second run diverge, and the report shows the first differing event.
 #[test]
-fn nondeterminism_is_found_and_shown() {
-    let run = run_it(
-        "Remembers",
+fn nondeterminism_is_detected_and_reported() {
+    let run = run_buggy(
+        "UsesGlobalState",
         "trace: Full",
         RunOptions {
             check_determinism: true,
@@ -171,37 +183,35 @@ fn nondeterminism_is_found_and_shown() {
         },
     );
     assert_eq!(run.verdict, Verdict::Nondeterministic);
-    let difference = run.divergence.expect("the runs differ");
-    assert_ne!(difference.fingerprints[0], difference.fingerprints[1]);
+    let divergence = run.divergence.expect("the two runs should diverge");
+    assert_ne!(divergence.fingerprints[0], divergence.fingerprints[1]);
     assert!(
-        difference
+        divergence
             .lines
             .iter()
             .flatten()
             .any(|line| line.contains("deliver")),
-        "{difference:?}"
+        "{divergence:?}"
     );
 }
 
-/// When a budget ends a run, pending obligations are inconclusive, and earlier violations remain violations.
+/// If a run exhausts its time, event or memory budget, pending obligations are inconclusive. Violations that have
+/// already occurred still fail the run.
 #[test]
 fn budgets_make_liveness_inconclusive() {
     for stop in ["(at: \"20ms\")", "(events: 40)", "(memory: \"200B\")"] {
-        let rest = format!("stop: {stop}, expect: [\"eventually quiescent within 1min\"]");
-        let run = run_it("NeverRests", &rest, RunOptions::default());
+        let extra_fields = format!("stop: {stop}, expect: [\"eventually quiescent within 1min\"]");
+        let run = run_buggy("NeverQuiescent", &extra_fields, RunOptions::default());
         assert!(
             run.verdict == Verdict::Inconclusive,
             "{stop}: {:?}",
             run.assertions
         );
     }
-    let rest = "stop: (at: \"20ms\"), expect: [\"eventually quiescent within 1min\", \"always no_duplication\"]";
-    let run = run_it("NeverRests", rest, RunOptions::default());
-    let statuses: Vec<AssertionStatus> = run
-        .assertions
-        .iter()
-        .map(|finding| finding.status)
-        .collect();
+    let extra_fields = "stop: (at: \"20ms\"), expect: [\"eventually quiescent within 1min\", \"always no_duplication\"]";
+    let run = run_buggy("NeverQuiescent", extra_fields, RunOptions::default());
+    let statuses: Vec<AssertionStatus> =
+        run.assertions.iter().map(|result| result.status).collect();
     assert_eq!(
         (run.verdict, statuses),
         (
@@ -214,52 +224,55 @@ fn budgets_make_liveness_inconclusive() {
 /// A liveness bound that expires during the run is reported as a violation.
 #[test]
 fn expired_bound_is_a_violation() {
-    let rest = "stop: (at: \"2s\", when: Never), expect: [\"eventually quiescent within 1s\"]";
+    let extra_fields =
+        "stop: (at: \"2s\", when: Never), expect: [\"eventually quiescent within 1s\"]";
     assert_eq!(
-        run_it("NeverRests", rest, RunOptions::default()).verdict,
+        run_buggy("NeverQuiescent", extra_fields, RunOptions::default()).verdict,
         Verdict::Fail
     );
 }
 
 /// Runs a scenario that uses built-in protocols.
-fn run_shipped(text: &str) -> Run {
+fn run_builtin(text: &str) -> Run {
     let mut sources = Sources::new();
     let file = sources.add("shipped.ron", text);
-    let reading = read(
+    let parsed = read(
         &sources,
         file,
         &Overrides::default(),
-        shipped::shipped().entries(),
+        shipped::builtin_registry().entries(),
     );
-    let scenario = reading
+    let scenario = parsed
         .scenario
-        .unwrap_or_else(|| panic!("{:?}", reading.diagnostics));
+        .unwrap_or_else(|| panic!("{:?}", parsed.diagnostics));
     scenarios::run::run(&scenario, RunOptions::default())
 }
 
-fn shipped(rest: &str) -> Run {
-    run_shipped(&format!(
+fn run_eager_multicast(extra_fields: &str) -> Run {
+    run_builtin(&format!(
         "Scenario(name: \"one\", nodes: 20, protocol: EagerMulticast, \
-         network: (latency: Uniform(\"1ms\", \"5ms\")), {rest})"
+         network: (latency: Uniform(\"1ms\", \"5ms\")), {extra_fields})"
     ))
 }
 
-const CAST: &str = "workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))]";
+const ONE_MULTICAST: &str = "workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))]";
 
-/// If a budget ends a run, properties that held so far and expected violations are inconclusive. If the run ends at the
-/// scenario's own time limit, properties that held so far pass.
+/// If a run exhausts its event budget, properties that have held so far are inconclusive, and so are expected
+/// violations that have not occurred yet. If the run reaches the scenario's time limit instead, properties that have
+/// held so far pass.
 #[test]
 fn budget_makes_properties_inconclusive() {
-    let rest = "expect: [\"always no_duplication\"]";
+    let extra_fields = "expect: [\"always no_duplication\"]";
     for (stop, verdict) in [
         ("events: 100", Verdict::Inconclusive),
         ("at: \"4ms\"", Verdict::Pass),
     ] {
-        let run = shipped(&format!("{CAST}, stop: ({stop}), {rest}"));
+        let run = run_eager_multicast(&format!("{ONE_MULTICAST}, stop: ({stop}), {extra_fields}"));
         assert_eq!(run.verdict, verdict, "{stop}: {:?}", run.assertions);
     }
-    // These metrics only grow: one that exceeds its bound stays above it, and one below its bound may still reach it.
-    for (sentence, verdict) in [
+    // The message count can only grow. An assertion therefore fails if the count has already exceeded its limit, and
+    // is inconclusive if more messages could change the result.
+    for (assertion, verdict) in [
         ("messages >= 300", Verdict::Inconclusive),
         ("messages == 380", Verdict::Inconclusive),
         ("messages != 380", Verdict::Inconclusive),
@@ -267,32 +280,35 @@ fn budget_makes_properties_inconclusive() {
         ("messages <= 5", Verdict::Fail),
         ("messages == 5", Verdict::Fail),
     ] {
-        let run = shipped(&format!(
-            "{CAST}, stop: (events: 100), expect: [\"{sentence}\"]"
+        let run = run_eager_multicast(&format!(
+            "{ONE_MULTICAST}, stop: (events: 100), expect: [\"{assertion}\"]"
         ));
         assert_eq!(
             run.verdict, verdict,
-            "{sentence}: {}",
+            "{assertion}: {}",
             run.assertions[0].detail
         );
     }
-    let meant = "expect: [\"always no_duplication\"], expect_violation: [\"no_duplication\"]";
-    let run = shipped(&format!("{CAST}, stop: (events: 100), {meant}"));
+    let expected_violation =
+        "expect: [\"always no_duplication\"], expect_violation: [\"no_duplication\"]";
+    let run = run_eager_multicast(&format!(
+        "{ONE_MULTICAST}, stop: (events: 100), {expected_violation}"
+    ));
     assert_eq!(run.verdict, Verdict::Inconclusive);
 }
 
-/// One multicast that reaches node 1 after 70 ms and all other nodes after 10 ms.
-fn latencies(rest: &str) -> Run {
-    run_shipped(&format!(
+/// Runs best-effort multicast on 20 nodes. The latency is 70 ms to node 1 and 10 ms to all other nodes.
+fn run_with_slow_node(extra_fields: &str) -> Run {
+    run_builtin(&format!(
         "Scenario(name: \"late\", nodes: 20, protocol: BestEffortMulticast, links: Assumed(Reliable), \
-         network: (latency: Fixed(\"10ms\"), between: [(from: All, to: 1, latency: Fixed(\"70ms\"))]), {rest})"
+         network: (latency: Fixed(\"10ms\"), between: [(from: All, to: 1, latency: Fixed(\"70ms\"))]), {extra_fields})"
     ))
 }
 
 /// With nineteen latencies, the largest is the nearest-rank 95th percentile, but not the 90th.
 #[test]
-fn latencies_are_measured_if_asked_for() {
-    let sentences = [
+fn latencies_are_measured_only_if_used() {
+    let cases = [
         ("min(delivery_latency) == 10ms", "10ms == 10ms"),
         ("p50(delivery_latency) == 10ms", "10ms == 10ms"),
         ("p90(delivery_latency) == 10ms", "10ms == 10ms"),
@@ -301,41 +317,48 @@ fn latencies_are_measured_if_asked_for() {
         ("mean(delivery_latency) < 14ms", "13.2ms < 14ms"),
         ("p999(delivery_latency) <= 50ms", "70ms is not <= 50ms"),
     ];
-    let asked: Vec<String> = sentences
-        .iter()
-        .map(|(text, _)| format!("{text:?}"))
-        .collect();
-    let run = latencies(&format!("{CAST}, expect: [{}]", asked.join(", ")));
-    let said: Vec<&str> = run
+    let assertions: Vec<String> = cases.iter().map(|(text, _)| format!("{text:?}")).collect();
+    let run = run_with_slow_node(&format!(
+        "{ONE_MULTICAST}, expect: [{}]",
+        assertions.join(", ")
+    ));
+    let details: Vec<&str> = run
         .assertions
         .iter()
-        .map(|finding| finding.detail.as_str())
+        .map(|result| result.detail.as_str())
         .collect();
-    assert_eq!(said, sentences.map(|(_, said)| said));
+    assert_eq!(details, cases.map(|(_, details)| details));
     assert_eq!(run.verdict, Verdict::Fail);
-    let sampled = |run: &Run| -> Vec<(String, u64)> {
-        let sampled = run.metrics.sampled();
-        sampled.map(|(name, times)| (name, times.count())).collect()
+    let sample_counts = |run: &Run| -> Vec<(String, u64)> {
+        let sample_counts = run.metrics.histograms();
+        sample_counts
+            .map(|(name, times)| (name, times.count()))
+            .collect()
     };
-    assert_eq!(sampled(&run), [("delivery_latency_ns".to_owned(), 19)]);
     assert_eq!(
-        sampled(&latencies(&format!("{CAST}, expect: [\"residue == 0\"]"))),
+        sample_counts(&run),
+        [("delivery_latency_ns".to_owned(), 19)]
+    );
+    assert_eq!(
+        sample_counts(&run_with_slow_node(&format!(
+            "{ONE_MULTICAST}, expect: [\"residue == 0\"]"
+        ))),
         []
     );
-    let run = latencies("expect: [\"p99(delivery_latency) <= 1s\"]");
+    let run = run_with_slow_node("expect: [\"p99(delivery_latency) <= 1s\"]");
     assert_eq!(
         run.assertions[0].status,
         AssertionStatus::NotExercised,
-        "nothing was cast"
+        "a run without multicasts has no latency samples"
     );
-    assert_eq!(sampled(&run), [("delivery_latency_ns".to_owned(), 0)]);
+    assert_eq!(sample_counts(&run), [("delivery_latency_ns".to_owned(), 0)]);
 }
 
-/// In a truncated run, the maximum could only have grown and the minimum only shrunk. Other statistics could change in
-/// either direction.
+/// Had a truncated run continued, its maximum could only have grown and its minimum could only have shrunk. Other
+/// statistics could have changed in either direction.
 #[test]
 fn budget_makes_statistics_inconclusive() {
-    for (sentence, verdict) in [
+    for (assertion, verdict) in [
         ("max(delivery_latency) <= 5ms", Verdict::Fail),
         ("max(delivery_latency) == 5ms", Verdict::Fail),
         ("max(delivery_latency) <= 50ms", Verdict::Inconclusive),
@@ -345,26 +368,26 @@ fn budget_makes_statistics_inconclusive() {
         ("p50(delivery_latency) <= 1ms", Verdict::Inconclusive),
         ("mean(delivery_latency) <= 1ms", Verdict::Inconclusive),
     ] {
-        let run = latencies(&format!(
-            "{CAST}, stop: (at: \"20ms\"), expect: [\"{sentence}\"]"
+        let run = run_with_slow_node(&format!(
+            "{ONE_MULTICAST}, stop: (at: \"20ms\"), expect: [\"{assertion}\"]"
         ));
         assert_eq!(
             run.verdict, verdict,
-            "{sentence}: {}",
+            "{assertion}: {}",
             run.assertions[0].detail
         );
     }
 }
 
-/// A partitioned node may meet its obligations after the partition heals, so they are inconclusive if a budget ends the
-/// run first. This does not apply to a permanent partition.
+/// A partitioned node may meet its obligations after the partition heals. If the run exhausts its budget before then,
+/// the obligations are inconclusive. If the partition is permanent, they are violated.
 #[test]
 fn budget_during_fault_makes_properties_inconclusive() {
     for (heal, verdict) in [
         (", heal: \"60s\"", Verdict::Inconclusive),
         ("", Verdict::Fail),
     ] {
-        let run = run_shipped(&format!(
+        let run = run_builtin(&format!(
             "Scenario(name: \"one\", nodes: 3, protocol: HeartbeatDetector(every: \"1s\", timeout: \"3s\"), \
              faults: [Isolate(node: 1, at: \"10s\"{heal})], stop: (at: \"5min\", events: 600), \
              expect: [\"eventually eventual_strong_accuracy within 10s\"])"
@@ -373,26 +396,29 @@ fn budget_during_fault_makes_properties_inconclusive() {
     }
 }
 
-/// An expected violation must be checked: a false `where` condition cannot hide it.
+/// A run does not pass if a false `where` condition prevents an expected violation from being checked.
 #[test]
 fn unchecked_expected_violation_does_not_pass() {
-    let rest = "expect: [\"eventually agreement within 1s where n > 99\", \"sometimes relay_saved_a_node\"], \
+    let extra_fields = "expect: [\"eventually agreement within 1s where n > 99\", \"sometimes delivered_via_relay\"], \
                 params: { \"n\": 1 }, expect_violation: [\"agreement\"]";
     assert_eq!(
-        shipped(&format!("{CAST}, {rest}")).verdict,
+        run_eager_multicast(&format!("{ONE_MULTICAST}, {extra_fields}")).verdict,
         Verdict::Inconclusive
     );
 }
 
 /// A property can be the goal of `sometimes`. It must then hold non-vacuously.
 #[test]
-fn sometimes_takes_properties_too() {
-    let asked = "expect: [\"sometimes agreement\"]";
-    assert_eq!(shipped(&format!("{CAST}, {asked}")).verdict, Verdict::Pass);
+fn sometimes_accepts_a_property() {
+    let assertions = "expect: [\"sometimes agreement\"]";
     assert_eq!(
-        shipped(asked).verdict,
+        run_eager_multicast(&format!("{ONE_MULTICAST}, {assertions}")).verdict,
+        Verdict::Pass
+    );
+    assert_eq!(
+        run_eager_multicast(assertions).verdict,
         Verdict::Inconclusive,
-        "nobody cast anything"
+        "a run without multicasts does not exercise agreement"
     );
 }
 
@@ -401,8 +427,9 @@ fn sometimes_takes_properties_too() {
 fn fault_draws_do_not_depend_on_list_position() {
     let crash = "Crash(node: Random(count: 3), between: (\"1ms\", \"9ms\"))";
     let first = "Crash(node: 19, at: \"20ms\")";
-    let alone = shipped(&format!("{CAST}, faults: [{crash}]")).crashed;
-    let second = shipped(&format!("{CAST}, faults: [{first}, {crash}]")).crashed;
+    let single_fault = run_eager_multicast(&format!("{ONE_MULTICAST}, faults: [{crash}]")).crashed;
+    let second =
+        run_eager_multicast(&format!("{ONE_MULTICAST}, faults: [{first}, {crash}]")).crashed;
     let times = |crashed: &std::collections::BTreeMap<
         NodeId,
         sim_core::kernel::property::Moment,
@@ -414,17 +441,19 @@ fn fault_draws_do_not_depend_on_list_position() {
             .map(|(node, moment)| (*node, moment.at))
             .collect()
     };
-    assert_eq!(times(&alone), times(&second));
-    assert_eq!((alone.len(), second.len()), (3, 4));
+    assert_eq!(times(&single_fault), times(&second));
+    assert_eq!((single_fault.len(), second.len()), (3, 4));
     // A fault that is listed twice fires twice, with independent draws.
-    let twice = shipped(&format!("{CAST}, faults: [{crash}, {crash}]")).crashed;
-    assert!(twice.len() > 3, "{twice:?}");
+    let duplicated_fault =
+        run_eager_multicast(&format!("{ONE_MULTICAST}, faults: [{crash}, {crash}]")).crashed;
+    assert!(duplicated_fault.len() > 3, "{duplicated_fault:?}");
 }
 
-/// A bounded history must not merge the repeated messages of a periodic job.
+/// A periodic job broadcasts the same payload repeatedly. The checkers must count each broadcast as a separate message,
+/// although they keep only a bounded history.
 #[test]
 fn repeated_broadcasts_are_distinct_messages() {
-    let run = shipped(
+    let run = run_eager_multicast(
         "workload: [(every: \"10ms\", from: \"0s\", until: \"50ms\", node: 0, do: Multicast(\"tick\"))], \
          expect: [\"eventually agreement within 1s\", \"always no_duplication\"]",
     );
@@ -436,47 +465,69 @@ fn repeated_broadcasts_are_distinct_messages() {
     );
 }
 
-/// Returns the warning for a run of `nodes` with more faults than `protocol` tolerates.
-fn too_many_faulty(protocol: &str, nodes: u32, faults: &str, more: &str) -> Option<(u32, u32)> {
+/// Runs a scenario. If it warns about too many faulty nodes, returns how many nodes were faulty and how many the
+/// protocol tolerates.
+fn fault_tolerance_warning(
+    protocol: &str,
+    nodes: u32,
+    faults: &str,
+    extra_fields: &str,
+) -> Option<(u32, u32)> {
     let links = match protocol {
         "UniformMajorityAck" => "Reliable",
         _ => "Authenticated",
     };
-    let run = run_shipped(&format!(
+    let run = run_builtin(&format!(
         "Scenario(name: \"some\", nodes: {nodes}, protocol: {protocol}, links: Assumed({links}), \
-         {CAST}, faults: [{faults}], stop: (at: \"5s\"), {more})"
+         {ONE_MULTICAST}, faults: [{faults}], stop: (at: \"5s\"), {extra_fields})"
     ));
-    let found = run.too_many_faulty?;
-    Some((found.faulty, found.tolerance.max_faulty))
+    let warning = run.too_many_faulty?;
+    Some((warning.faulty, warning.tolerance.max_faulty))
 }
 
-/// A protocol that tolerates f faulty nodes guarantees nothing with more. The runner warns if that looks unintended.
+/// A protocol guarantees nothing if more nodes fail than it tolerates. The runner warns about this unless the scenario
+/// expects a violation.
 #[test]
 fn exceeding_fault_tolerance_is_reported() {
-    let traitors = "Byzantine(node: [2, 3], behaviour: [Silent()])";
+    let byzantine = "Byzantine(node: [2, 3], behavior: [Silent()])";
     for protocol in ["Bracha", "AuthenticatedEcho", "SignedEcho"] {
-        assert_eq!(too_many_faulty(protocol, 4, traitors, ""), Some((2, 1)));
-        assert_eq!(too_many_faulty(protocol, 7, traitors, ""), None);
+        assert_eq!(
+            fault_tolerance_warning(protocol, 4, byzantine, ""),
+            Some((2, 1))
+        );
+        assert_eq!(fault_tolerance_warning(protocol, 7, byzantine, ""), None);
     }
     assert_eq!(
-        too_many_faulty("Bracha(f: 1)", 7, traitors, ""),
+        fault_tolerance_warning("Bracha(f: 1)", 7, byzantine, ""),
         Some((2, 1))
     );
-    let mixed = "Byzantine(node: 2, behaviour: [Silent()]), Omission(node: 2, send: 1), Crash(node: 3, at: \"1ms\")";
-    assert_eq!(too_many_faulty("Bracha", 4, mixed, ""), Some((2, 1)));
-    let meant = "expect: [\"eventually totality within 1s\", \"eventually validity within 1s\"], expect_violation: [\"validity\"]";
-    assert_eq!(too_many_faulty("Bracha", 4, traitors, meant), None);
+    let mixed = "Byzantine(node: 2, behavior: [Silent()]), Omission(node: 2, send: 1), Crash(node: 3, at: \"1ms\")";
+    assert_eq!(
+        fault_tolerance_warning("Bracha", 4, mixed, ""),
+        Some((2, 1))
+    );
+    let expected_violation = "expect: [\"eventually totality within 1s\", \"eventually validity within 1s\"], expect_violation: [\"validity\"]";
+    assert_eq!(
+        fault_tolerance_warning("Bracha", 4, byzantine, expected_violation),
+        None
+    );
     let crashes = "Crash(node: [2, 3], at: \"2ms\")";
     assert_eq!(
-        too_many_faulty("UniformMajorityAck", 4, crashes, ""),
+        fault_tolerance_warning("UniformMajorityAck", 4, crashes, ""),
         Some((2, 1))
     );
-    assert_eq!(too_many_faulty("UniformMajorityAck", 5, crashes, ""), None);
-    let recovers = "Crash(node: [2, 3], at: \"2ms\", for: \"5ms\")";
-    assert_eq!(too_many_faulty("UniformMajorityAck", 4, recovers, ""), None);
     assert_eq!(
-        too_many_faulty("EagerMulticast", 4, crashes, ""),
+        fault_tolerance_warning("UniformMajorityAck", 5, crashes, ""),
+        None
+    );
+    let recovers = "Crash(node: [2, 3], at: \"2ms\", for: \"5ms\")";
+    assert_eq!(
+        fault_tolerance_warning("UniformMajorityAck", 4, recovers, ""),
+        None
+    );
+    assert_eq!(
+        fault_tolerance_warning("EagerMulticast", 4, crashes, ""),
         None,
-        "it bears any number"
+        "eager multicast tolerates any number of crashes"
     );
 }

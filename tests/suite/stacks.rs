@@ -1,5 +1,5 @@
-//! Layer composition: requests go down immediately, indications are queued, timers and disk writes are routed to their
-//! layer, and roles are isolated.
+//! Layer composition: requests are passed down immediately, indications are queued, timers and disk writes are routed
+//! to their layer, and roles are isolated.
 
 use std::fmt;
 
@@ -10,43 +10,43 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::test_harness::TestHarness;
 use sim_core::sim::{Setup, Sim};
 
-/// A port that carries numbers. Its index gives each level of the stack a distinct port type.
+/// A port that carries numbers. `HEIGHT` gives each level of the stack a distinct port type.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Numbers<const HEIGHT: u8>;
+struct NumberPort<const HEIGHT: u8>;
 
-impl<const HEIGHT: u8> Port for Numbers<HEIGHT> {
+impl<const HEIGHT: u8> Port for NumberPort<HEIGHT> {
     type Request = u32;
     type Indication = u32;
 }
 
 /// A pass-through layer that logs the order of its calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Diary<const ABOVE: u8, const BELOW: u8>(Vec<String>);
+struct LoggingLayer<const ABOVE: u8, const BELOW: u8>(Vec<String>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Alarm(u8);
+struct LayerTimer(u8);
 
-impl fmt::Display for Alarm {
+impl fmt::Display for LayerTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "alarm {}", self.0)
+        write!(f, "timer {}", self.0)
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Notes(Vec<u32>);
+struct WriteLog(Vec<u32>);
 
-impl Disk for Notes {
+impl Disk for WriteLog {
     type Write = u32;
     fn apply(&mut self, write: u32) {
         self.0.push(write);
     }
 }
 
-impl<const ABOVE: u8, const BELOW: u8> Protocol for Diary<ABOVE, BELOW> {
-    type Offers = Numbers<ABOVE>;
-    type Needs = Numbers<BELOW>;
-    type Timer = Alarm;
-    type Disk = Notes;
+impl<const ABOVE: u8, const BELOW: u8> Protocol for LoggingLayer<ABOVE, BELOW> {
+    type Offers = NumberPort<ABOVE>;
+    type Needs = NumberPort<BELOW>;
+    type Timer = LayerTimer;
+    type Disk = WriteLog;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
@@ -57,73 +57,78 @@ impl<const ABOVE: u8, const BELOW: u8> Protocol for Diary<ABOVE, BELOW> {
             Event::Request(n) => {
                 self.0.push(format!("request {n}"));
                 fx.request(n);
-                self.0.push(format!("asked {n}"));
+                self.0.push(format!("forwarded {n}"));
                 fx.indicate(n);
-                fx.arm(Alarm(ABOVE), SimDuration::from_millis(1));
+                fx.arm(LayerTimer(ABOVE), SimDuration::from_millis(1));
                 fx.persist(n);
             }
-            Event::Indication(n) => self.0.push(format!("told {n}")),
-            Event::Timer(Alarm(n)) => self.0.push(format!("alarm {n}")),
+            Event::Indication(n) => self.0.push(format!("indication {n}")),
+            Event::Timer(LayerTimer(n)) => self.0.push(format!("timer {n}")),
         }
     }
 }
 
-type Two = Stack<Diary<2, 1>, Diary<1, 0>>;
+type TwoLayers = Stack<LoggingLayer<2, 1>, LoggingLayer<1, 0>>;
 
-fn two() -> Two {
-    Diary::default().over(Diary::default())
+fn two_layers() -> TwoLayers {
+    LoggingLayer::default().over(LoggingLayer::default())
 }
 
 /// Indications from the lower layer are queued until the upper handler returns, so no handler is reentered.
 #[test]
-fn requests_go_down_at_once_and_indications_wait() {
-    let mut rig = TestHarness::new(two());
-    rig.request(7);
-    assert_eq!(rig.layer.upper.0, ["request 7", "asked 7", "told 7"]);
-    assert_eq!(rig.layer.lower.0, ["request 7", "asked 7"]);
+fn requests_are_immediate_and_indications_are_queued() {
+    let mut harness = TestHarness::new(two_layers());
+    harness.request(7);
+    assert_eq!(
+        harness.layer.upper.0,
+        ["request 7", "forwarded 7", "indication 7"]
+    );
+    assert_eq!(harness.layer.lower.0, ["request 7", "forwarded 7"]);
     let (millisecond, upper, lower) = (SimDuration::from_millis(1), Either::Left, Either::Right);
-    // Both layers share one effect list. The lower layer's effects appear at the point where it was called.
-    let effects: [Effect<Two>; 6] = [
+    // Both layers share one effect list. The lower layer's effects appear at the point where the upper layer made its
+    // request.
+    let effects: [Effect<TwoLayers>; 6] = [
         Effect::Request(7),
-        Effect::Arm(lower(Alarm(1)), millisecond),
+        Effect::Arm(lower(LayerTimer(1)), millisecond),
         Effect::Persist(Either::Right(7)),
         Effect::Indicate(7),
-        Effect::Arm(upper(Alarm(2)), millisecond),
+        Effect::Arm(upper(LayerTimer(2)), millisecond),
         Effect::Persist(Either::Left(7)),
     ];
-    assert_eq!(rig.effects(), effects);
+    assert_eq!(harness.effects(), effects);
 }
 
 #[test]
 fn timers_are_routed_to_their_layer() {
-    let mut rig = TestHarness::new(two());
-    rig.timer(Either::Right(Alarm(1)))
-        .timer(Either::Left(Alarm(2)));
+    let mut harness = TestHarness::new(two_layers());
+    harness
+        .timer(Either::Right(LayerTimer(1)))
+        .timer(Either::Left(LayerTimer(2)));
     assert_eq!(
-        (&rig.layer.upper.0[..], &rig.layer.lower.0[..]),
-        (&["alarm 2".to_owned()][..], &["alarm 1".to_owned()][..])
+        (&harness.layer.upper.0[..], &harness.layer.lower.0[..]),
+        (&["timer 2".to_owned()][..], &["timer 1".to_owned()][..])
     );
 }
 
 /// Layers boot bottom-up, each with its part of the disk. Indications during boot are queued for the upper layer.
 #[test]
 fn layers_boot_bottom_up_with_own_disk_state() {
-    let mut rig = TestHarness::new(two());
+    let mut harness = TestHarness::new(two_layers());
     let disk = DiskPair {
-        upper: Notes(vec![2]),
-        lower: Notes(vec![1]),
+        upper: WriteLog(vec![2]),
+        lower: WriteLog(vec![1]),
     };
-    rig.boot_with(Boot {
+    harness.boot_with(Boot {
         disk,
         incarnation: 1,
     });
-    assert_eq!(rig.layer.upper.0, ["boot [2]", "told 1001"]);
-    assert_eq!(rig.layer.lower.0, ["boot [1]"]);
+    assert_eq!(harness.layer.upper.0, ["boot [2]", "indication 1001"]);
+    assert_eq!(harness.layer.lower.0, ["boot [1]"]);
 }
 
 #[test]
 fn writes_are_routed_to_layer_disk_state() {
-    let mut disk = DiskPair::<Notes, Notes>::default();
+    let mut disk = DiskPair::<WriteLog, WriteLog>::default();
     disk.apply(Either::Left(1));
     disk.apply(Either::Right(2));
     assert_eq!((disk.upper.0, disk.lower.0), (vec![1], vec![2]));
@@ -154,7 +159,7 @@ impl fmt::Display for Call {
 }
 
 impl Protocol for Client {
-    type Offers = Numbers<1>;
+    type Offers = NumberPort<1>;
     type Needs = Net<Call>;
     type Timer = Never;
     type Disk = ();
@@ -209,16 +214,22 @@ fn two_roles_share_a_network() {
 #[test]
 fn role_drops_messages_for_other_role() {
     type Process = Either<Server, Client>;
-    let mut rig = TestHarness::<Process>::new(Either::Left(Server { sum: 0 }));
-    assert_eq!(rig.request(Either::Right(5)).marks(), ["roles.not_mine"]);
-    assert_eq!(rig.effects(), []);
-    let said: Ind<<Process as Protocol>::Needs> = Arrival {
+    let mut harness = TestHarness::<Process>::new(Either::Left(Server { sum: 0 }));
+    assert_eq!(
+        harness.request(Either::Right(5)).marks(),
+        ["roles.not_mine"]
+    );
+    assert_eq!(harness.effects(), []);
+    let arrival: Ind<<Process as Protocol>::Needs> = Arrival {
         from: NodeId(1),
         msg: Call::Add(2),
     };
-    let answer = Transmit {
+    let response = Transmit {
         to: Group::One(NodeId(1)),
         msg: Call::Sum(2),
     };
-    assert_eq!(rig.indication(said).effects(), [Effect::Request(answer)]);
+    assert_eq!(
+        harness.indication(arrival).effects(),
+        [Effect::Request(response)]
+    );
 }

@@ -1,4 +1,5 @@
-//! Sweeps: merged shards equal the unsharded sweep byte for byte, for any shard count, merge order and interruption.
+//! Sweep tests. Merged shards equal the unsharded sweep byte for byte, regardless of shard count, merge order and
+//! interruptions.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,8 +8,10 @@ use std::path::Path;
 
 use proptest::prelude::*;
 use scenarios::format::{Overrides, Sources};
-use scenarios::sweep::{self, Builds, MergedSweep, Plan, RunRow, Shard, ShardError, ShardFile};
-use shipped::shipped;
+use scenarios::sweep::{
+    self, BuildSelection, MergedSweep, Plan, RunRow, Shard, ShardError, ShardFile,
+};
+use shipped::builtin_registry;
 use tempfile::TempDir;
 
 /// A cheap sweep that uses every feature: two axes, a condition, randomness, a requested metric and a goal.
@@ -40,7 +43,7 @@ struct PlannedSweep {
 }
 
 impl PlannedSweep {
-    fn of(text: &str, axes: &[&str], variants: &[Option<String>]) -> PlannedSweep {
+    fn new(text: &str, axes: &[&str], variants: &[Option<String>]) -> PlannedSweep {
         let mut sources = Sources::new();
         let file = sources.add("cheap.ron", text);
         let axes = axes.iter().map(|axis| sources.add("-s", *axis)).collect();
@@ -53,178 +56,219 @@ impl PlannedSweep {
             file,
             &overrides,
             variants,
-            shipped().entries(),
+            builtin_registry().entries(),
         );
-        let plan = plan.unwrap_or_else(|problems| panic!("{problems:?}"));
+        let plan = plan.unwrap_or_else(|diagnostics| panic!("{diagnostics:?}"));
         PlannedSweep { sources, plan }
     }
 
-    fn both() -> PlannedSweep {
-        PlannedSweep::of(SCENARIO, &[], &[None, Some("slow".to_owned())])
+    fn with_two_variants() -> PlannedSweep {
+        PlannedSweep::new(SCENARIO, &[], &[None, Some("slow".to_owned())])
     }
 
-    /// Resumes a shard and stops after the given number of runs.
-    fn run(&self, path: &Path, shard: Shard, jobs: usize, most: usize) {
-        let (mut part, done) =
-            ShardFile::open(path, &self.plan, BUILD).expect("a part of this sweep");
+    /// Starts or resumes a shard, and stops after `max_runs` runs.
+    fn run(&self, path: &Path, shard: Shard, jobs: usize, max_runs: usize) {
+        let (mut shard_file, completed) = ShardFile::open(path, &self.plan, BUILD)
+            .expect("the shard file should belong to this sweep");
         let runs = self.plan.runs.iter().enumerate();
-        let todo: Vec<usize> = runs
-            .filter(|(place, run)| shard.contains(*place) && !done.current_build.contains(&run.id))
-            .map(|(place, _)| place)
+        let pending_runs: Vec<usize> = runs
+            .filter(|(index, run)| {
+                shard.contains(*index) && !completed.current_build.contains(&run.id)
+            })
+            .map(|(index, _)| index)
             .collect();
-        let mut left = most;
-        let mut take = |row: RunRow| {
-            if left == 0 {
+        let mut remaining = max_runs;
+        let mut append_row = |row: RunRow| {
+            if remaining == 0 {
                 return ControlFlow::Break(());
             }
-            left -= 1;
-            part.append(&row).expect("written");
+            remaining -= 1;
+            shard_file.append(&row).expect("the write should succeed");
             ControlFlow::Continue(())
         };
         sweep::execute(
             &self.sources,
             &self.plan,
-            shipped().entries(),
-            &todo,
+            builtin_registry().entries(),
+            &pending_runs,
             jobs,
-            &mut take,
+            &mut append_row,
         )
-        .expect("all can be read");
+        .expect("every run's scenario should load");
     }
 
-    fn merged(&self, paths: &[impl AsRef<Path>]) -> Result<MergedSweep, ShardError> {
-        let parts: Vec<(String, Vec<u8>)> = paths
+    fn merge(&self, paths: &[impl AsRef<Path>]) -> Result<MergedSweep, ShardError> {
+        let shard_files: Vec<(String, Vec<u8>)> = paths
             .iter()
             .map(|path| {
                 (
                     path.as_ref().display().to_string(),
-                    fs::read(path).expect("there"),
+                    fs::read(path).expect("the file should be readable"),
                 )
             })
             .collect();
-        sweep::merge(&parts, Builds::Same)
-            .map(|merged| merged.expect("there is at least one shard file"))
+        sweep::merge(&shard_files, BuildSelection::Same)
+            .map(|merged| merged.expect("there should be at least one shard file"))
     }
 }
 
 /// Returns the contents of the output files of a finished sweep.
-fn files(folder: &Path, merged: &MergedSweep) -> Vec<Vec<u8>> {
+fn output_files(directory: &Path, merged: &MergedSweep) -> Vec<Vec<u8>> {
     assert_eq!(merged.missing, Vec::<String>::new());
-    sweep::finish(folder, merged).expect("written");
-    let read = |name: &&str| fs::read(folder.join(name)).expect("there");
+    sweep::write_results(directory, merged).expect("the write should succeed");
+    let read = |name: &&str| fs::read(directory.join(name)).expect("the file should be readable");
     ["runs.jsonl", "runs.csv", "points.csv", "sweep.json"]
         .iter()
         .map(read)
         .collect()
 }
 
-fn unsharded(planned: &PlannedSweep) -> Vec<Vec<u8>> {
-    let folder = TempDir::new().expect("a folder");
-    let part = folder.path().join("part-1-of-1.jsonl");
-    planned.run(&part, Shard::default(), 2, usize::MAX);
-    files(folder.path(), &planned.merged(&[part]).expect("sound"))
+fn run_unsharded(planned: &PlannedSweep) -> Vec<Vec<u8>> {
+    let directory = TempDir::new().expect("the temporary directory should be creatable");
+    let shard_file = directory.path().join("part-1-of-1.jsonl");
+    planned.run(&shard_file, Shard::default(), 2, usize::MAX);
+    output_files(
+        directory.path(),
+        &planned
+            .merge(&[shard_file])
+            .expect("the shards should merge"),
+    )
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn merged_shards_are_the_unsharded_sweep(
+    fn merged_shards_equal_unsharded_sweep(
         count in 1_u32..8,
-        deaths in prop::collection::vec(death(), 8),
+        interruptions in prop::collection::vec(any_interruption(), 8),
         order in Just((1..=8_u32).collect::<Vec<_>>()).prop_shuffle(),
     ) {
-        let planned = PlannedSweep::both();
-        let expected = unsharded(&planned);
-        let folder = TempDir::new().expect("a folder");
+        let planned = PlannedSweep::with_two_variants();
+        let expected = run_unsharded(&planned);
+        let directory = TempDir::new().expect("the temporary directory should be creatable");
         let mut paths = Vec::new();
-        for (index, death) in order.into_iter().zip(deaths).filter(|(index, _)| *index <= count) {
-            let shard = Shard::new(index, count).expect("one of them");
-            let path = folder.path().join(format!("part-{index}-of-{count}.jsonl"));
-            die_and_go_on(&planned, &path, shard, death);
+        for (index, interruption) in order.into_iter().zip(interruptions).filter(|(index, _)| *index <= count) {
+            let shard = Shard::new(index, count).expect("the shard index should be in range");
+            let path = directory.path().join(format!("part-{index}-of-{count}.jsonl"));
+            interrupt_and_resume(&planned, &path, shard, interruption);
             paths.push(path);
         }
-        let merged = planned.merged(&paths).expect("sound");
+        let merged = planned.merge(&paths).expect("the shards should merge");
         let names = ["runs.jsonl", "runs.csv", "points.csv", "sweep.json"];
-        let found = files(folder.path(), &merged);
+        let found = output_files(directory.path(), &merged);
         for ((name, found), expected) in names.iter().zip(&found).zip(&expected) {
             prop_assert!(found == expected, "{} differs", name);
         }
     }
 }
 
-/// An interruption of a shard: the number of completed runs, the number of jobs, and the surviving fraction of its file
-/// in thousandths.
+/// An interruption of a shard after `runs` runs on `jobs` threads. Only a prefix of the shard file survives.
 #[derive(Clone, Copy, Debug)]
-struct Death {
+struct Interruption {
     runs: usize,
     jobs: usize,
-    left: usize,
+    /// Fraction of the file that survives, in thousandths.
+    surviving_permille: usize,
 }
 
-fn death() -> impl Strategy<Value = Death> {
-    let parts = (0_usize..6, 1_usize..4, 0_usize..=1000);
-    parts.prop_map(|(runs, jobs, left)| Death { runs, jobs, left })
+fn any_interruption() -> impl Strategy<Value = Interruption> {
+    let ranges = (0_usize..6, 1_usize..4, 0_usize..=1000);
+    ranges.prop_map(|(runs, jobs, surviving_permille)| Interruption {
+        runs,
+        jobs,
+        surviving_permille,
+    })
 }
 
-/// A resumed shard equals an uninterrupted one.
-fn die_and_go_on(planned: &PlannedSweep, path: &Path, shard: Shard, death: Death) {
-    planned.run(path, shard, death.jobs, death.runs);
-    let whole = fs::read(path).expect("there");
-    fs::write(path, &whole[..whole.len() * death.left / 1000]).expect("written");
+/// Interrupts and resumes a shard, and checks that the resumed shard rewrites the lost bytes identically.
+fn interrupt_and_resume(
+    planned: &PlannedSweep,
+    path: &Path,
+    shard: Shard,
+    interruption: Interruption,
+) {
+    planned.run(path, shard, interruption.jobs, interruption.runs);
+    let original = fs::read(path).expect("the file should be readable");
+    fs::write(
+        path,
+        &original[..original.len() * interruption.surviving_permille / 1000],
+    )
+    .expect("the write should succeed");
     planned.run(path, shard, 1, usize::MAX);
-    let resumed = fs::read(path).expect("there");
+    let resumed = fs::read(path).expect("the file should be readable");
     assert!(
-        resumed.starts_with(&whole),
-        "{shard} has other bytes: {death:?}"
+        resumed.starts_with(&original),
+        "shard {shard} has different contents after resuming: {interruption:?}"
     );
 }
 
 /// A shard file keeps the results of each build, and its header does not change.
 #[test]
 fn different_build_resumes_shard_and_repeats_all_runs() {
-    let planned = PlannedSweep::of(SCENARIO, &[], &[None]);
-    let folder = TempDir::new().expect("a folder");
-    let path = folder.path().join("part.jsonl");
+    let planned = PlannedSweep::new(SCENARIO, &[], &[None]);
+    let directory = TempDir::new().expect("the temporary directory should be creatable");
+    let path = directory.path().join("part.jsonl");
     planned.run(&path, Shard::default(), 1, 4);
-    let before = fs::read(&path).expect("there");
+    let before = fs::read(&path).expect("the file should be readable");
     let open = |build: &str| {
-        let (_, done) = ShardFile::open(&path, &planned.plan, build).expect("a part");
-        (done.current_build.len(), done.other_builds.len())
+        let (_, completed) =
+            ShardFile::open(&path, &planned.plan, build).expect("the shard file should open");
+        (completed.current_build.len(), completed.other_builds.len())
     };
     assert_eq!(open(BUILD), (4, 0));
-    assert!(fs::read(&path).expect("there") == before);
+    assert!(fs::read(&path).expect("the file should be readable") == before);
     assert_eq!(open("another"), (0, 4));
-    assert!(fs::read(&path).expect("there").starts_with(&before));
-    assert_eq!(planned.merged(&[&path]).expect("sound").rows, []);
+    assert!(
+        fs::read(&path)
+            .expect("the file should be readable")
+            .starts_with(&before)
+    );
+    assert_eq!(
+        planned
+            .merge(&[&path])
+            .expect("the shards should merge")
+            .rows,
+        []
+    );
     assert_eq!(open(BUILD), (4, 0));
-    assert_eq!(planned.merged(&[&path]).expect("sound").rows.len(), 4);
+    assert_eq!(
+        planned
+            .merge(&[&path])
+            .expect("the shards should merge")
+            .rows
+            .len(),
+        4
+    );
 }
 
 #[test]
-fn sweep_matches_its_definition() {
-    let planned = PlannedSweep::both();
-    let about = &planned.plan.description;
+fn sweep_matches_its_specification() {
+    let planned = PlannedSweep::with_two_variants();
+    let description = &planned.plan.description;
     // The condition excludes n = 5 without loss.
-    assert_eq!((about.points, about.runs), (5, 5 * 2 * 3));
-    assert_eq!(about.variants, ["", "slow"]);
-    let theory = &about.theory["messages"];
+    assert_eq!((description.points, description.runs), (5, 5 * 2 * 3));
+    assert_eq!(description.variants, ["", "slow"]);
+    let theory = &description.theory["messages"];
     assert_eq!(
         (theory.formula.as_str(), theory.source.as_str()),
         ("n-1", "")
     );
-    let folder = TempDir::new().expect("a folder");
-    let part = folder.path().join("part.jsonl");
-    planned.run(&part, Shard::default(), 1, usize::MAX);
-    let merged = planned.merged(&[part]).expect("sound");
-    let finished = sweep::finish(folder.path(), &merged).expect("written");
-    let said: Vec<(&str, &str)> = finished
+    let directory = TempDir::new().expect("the temporary directory should be creatable");
+    let shard_file = directory.path().join("part.jsonl");
+    planned.run(&shard_file, Shard::default(), 1, usize::MAX);
+    let merged = planned
+        .merge(&[shard_file])
+        .expect("the shards should merge");
+    let finished =
+        sweep::write_results(directory.path(), &merged).expect("the write should succeed");
+    let verdicts: Vec<(&str, &str)> = finished
         .assertions
         .iter()
         .map(|one| (one.verdict.as_str(), one.text.as_str()))
         .collect();
     assert_eq!(
-        said,
+        verdicts,
         [
             ("held", "exponent(messages, n) in 1 .. 2"),
             ("held", "p05(messages) <= n - 1"),
@@ -233,56 +277,65 @@ fn sweep_matches_its_definition() {
         "{:?}",
         finished.assertions
     );
-    let csv = fs::read_to_string(folder.path().join("runs.csv")).expect("there");
+    let csv =
+        fs::read_to_string(directory.path().join("runs.csv")).expect("the file should be readable");
     assert_eq!(csv.lines().count(), 31);
     assert!(
         csv.starts_with(
-            "run,point,replicate,seed,variant,protocol,n,loss,verdict,unreached,violated,undecided,messages,"
+            "run,point,replicate,seed,variant,protocol,n,loss,verdict,unreached,violated,inconclusive,messages,"
         ),
         "{csv}"
     );
     assert!(
         csv.lines()
             .next()
-            .expect("a head")
+            .expect("runs.csv should have a header")
             .contains(",delivery_latency_ns_p99,")
     );
 }
 
-/// Published values, given as a formula or table, appear in the rows and are part of the sweep's identity.
+/// Theoretical values, given as a formula or table, appear in the rows and affect the scenario hash.
 #[test]
 fn theoretical_values_appear_beside_measurements() {
-    let with = |theory: &str| {
-        let more =
+    let plan_with_theory = |theory: &str| {
+        let theory_fields =
             format!(r#"seeds: 1, measure: ["residue"], source: "A 1987", theory: {theory},"#);
-        PlannedSweep::of(
-            &SCENARIO.replace("seeds: 3,", &more),
+        PlannedSweep::new(
+            &SCENARIO.replace("seeds: 3,", &theory_fields),
             &["loss=0.0,0.001"],
             &[None],
         )
     };
-    let planned = with(r#"{ "bytes": "10*n", "residue": [(3, 0.5), (5, 0.25)] }"#);
-    let folder = TempDir::new().expect("a folder");
-    let part = folder.path().join("part.jsonl");
-    planned.run(&part, Shard::default(), 1, usize::MAX);
-    let merged = planned.merged(&[part]).expect("sound");
+    let planned = plan_with_theory(r#"{ "bytes": "10*n", "residue": [(3, 0.5), (5, 0.25)] }"#);
+    let directory = TempDir::new().expect("the temporary directory should be creatable");
+    let shard_file = directory.path().join("part.jsonl");
+    planned.run(&shard_file, Shard::default(), 1, usize::MAX);
+    let merged = planned
+        .merge(&[shard_file])
+        .expect("the shards should merge");
     let column = |name: &str| -> Vec<Option<f64>> {
         merged.rows.iter().map(|row| row.number(name)).collect()
     };
     // n = 3, 3, 4, 4, 5, because the condition excludes n = 5 without loss.
-    let five = |numbers: [f64; 5]| numbers.map(Some).to_vec();
-    assert_eq!(column("theory_bytes"), five([30.0, 30.0, 40.0, 40.0, 50.0]));
+    let all_present = |numbers: [f64; 5]| numbers.map(Some).to_vec();
+    assert_eq!(
+        column("theory_bytes"),
+        all_present([30.0, 30.0, 40.0, 40.0, 50.0])
+    );
     let (half, quarter) = (Some(0.5), Some(0.25));
     assert_eq!(column("theory_residue"), [half, half, None, None, quarter]);
-    assert_eq!(column("theory_messages"), five([2.0, 2.0, 3.0, 3.0, 4.0]));
-    // The metric is measured although no assertion uses it.
-    assert_eq!(column("residue"), five([0.0; 5]));
-    let about = &merged.description.theory["residue"];
     assert_eq!(
-        (about.formula.as_str(), about.source.as_str()),
+        column("theory_messages"),
+        all_present([2.0, 2.0, 3.0, 3.0, 4.0])
+    );
+    // The metric is measured although no assertion uses it.
+    assert_eq!(column("residue"), all_present([0.0; 5]));
+    let description = &merged.description.theory["residue"];
+    assert_eq!(
+        (description.formula.as_str(), description.source.as_str()),
         ("", "A 1987")
     );
-    let other = with(r#"{ "bytes": "11*n", "residue": [(3, 0.5), (5, 0.25)] }"#);
+    let other = plan_with_theory(r#"{ "bytes": "11*n", "residue": [(3, 0.5), (5, 0.25)] }"#);
     assert_ne!(
         other.plan.description.scenario_hash,
         planned.plan.description.scenario_hash
@@ -290,9 +343,9 @@ fn theoretical_values_appear_beside_measurements() {
 }
 
 #[test]
-fn the_seed_of_a_run_follows_from_its_point_and_repetition_alone() {
-    type Seeded = (Vec<(String, String)>, u32, u64);
-    let seeds = |planned: &PlannedSweep, variant: usize| -> Vec<Seeded> {
+fn seed_depends_only_on_point_and_replicate() {
+    type SeededRun = (Vec<(String, String)>, u32, u64);
+    let seeds = |planned: &PlannedSweep, variant: usize| -> Vec<SeededRun> {
         let runs = planned
             .plan
             .runs
@@ -307,41 +360,47 @@ fn the_seed_of_a_run_follows_from_its_point_and_repetition_alone() {
         })
         .collect()
     };
-    let both = PlannedSweep::both();
+    let two_variants = PlannedSweep::with_two_variants();
     assert_eq!(
-        seeds(&both, 0),
-        seeds(&both, 1),
-        "variants are compared on the same draws"
+        seeds(&two_variants, 0),
+        seeds(&two_variants, 1),
+        "all variants should use the same seeds"
     );
-    let distinct: BTreeSet<u64> = seeds(&both, 0).iter().map(|(.., seed)| *seed).collect();
+    let distinct: BTreeSet<u64> = seeds(&two_variants, 0)
+        .iter()
+        .map(|(.., seed)| *seed)
+        .collect();
     assert_eq!(distinct.len(), 15);
     assert!(
         distinct.iter().all(|seed| *seed < 1 << 53),
-        "every reader can hold them"
+        "seeds should be exactly representable as JSON numbers"
     );
 
     // Changing the axis values does not change the seeds or IDs of the remaining points.
-    let other = PlannedSweep::of(SCENARIO, &["n=9,5,3,7"], &[None]);
+    let other = PlannedSweep::new(SCENARIO, &["n=9,5,3,7"], &[None]);
     let ids =
         |planned: &PlannedSweep| -> BTreeSet<String> { planned.plan.ids().into_iter().collect() };
-    let stay = seeds(&both, 0)
+    let shared_runs = seeds(&two_variants, 0)
         .into_iter()
         .filter(|(point, ..)| point[0].1 != "4")
         .count();
     let common: Vec<_> = seeds(&other, 0)
         .into_iter()
-        .filter(|one| seeds(&both, 0).contains(one))
+        .filter(|one| seeds(&two_variants, 0).contains(one))
         .collect();
-    assert_eq!(common.len(), stay);
-    assert_eq!(ids(&both).intersection(&ids(&other)).count(), stay);
+    assert_eq!(common.len(), shared_runs);
+    assert_eq!(
+        ids(&two_variants).intersection(&ids(&other)).count(),
+        shared_runs
+    );
 
-    let given = PlannedSweep::of(
+    let fixed_seeds = PlannedSweep::new(
         &SCENARIO.replace("seeds: 3", "seeds: 100..=102"),
         &[],
         &[None],
     );
     assert!(
-        given
+        fixed_seeds
             .plan
             .runs
             .iter()
@@ -362,21 +421,27 @@ fn overridden_parameter_is_not_varied() {
                 .collect(),
             ..Overrides::default()
         };
-        let plan = sweep::plan(&mut sources, file, &overrides, &[None], shipped().entries());
+        let plan = sweep::plan(
+            &mut sources,
+            file,
+            &overrides,
+            &[None],
+            builtin_registry().entries(),
+        );
         plan.map(|plan| plan.points)
-            .map_err(|problems| problems[0].title.clone())
+            .map_err(|diagnostics| diagnostics[0].title.clone())
     };
     let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     let one = |value: &str| vec![pair("loss", value)];
     assert_eq!(points(&["n=4"], &[]), Ok(vec![one("0"), one("0.5")]));
-    let refused = Err("`n` is both a sweep axis and set to a single value".to_owned());
-    assert_eq!(points(&[], &["params.n=4"]), refused);
+    let expected_error = Err("`n` is both a sweep axis and set to a single value".to_owned());
+    assert_eq!(points(&[], &["params.n=4"]), expected_error);
 }
 
 #[test]
 fn zipped_axes_vary_together() {
     let text = SCENARIO.replace("where: \"n < 5 or loss > 0\"", "zip: [\"n\", \"loss\"]");
-    let planned = PlannedSweep::of(&text, &["loss=Lin(0.0, 0.5, 3)"], &[None]);
+    let planned = PlannedSweep::new(&text, &["loss=Lin(0.0, 0.5, 3)"], &[None]);
     let points: Vec<Vec<&str>> = planned
         .plan
         .points
@@ -388,26 +453,29 @@ fn zipped_axes_vary_together() {
 
 #[test]
 fn incompatible_shards_are_rejected() {
-    let planned = PlannedSweep::of(SCENARIO, &[], &[None]);
-    let folder = TempDir::new().expect("a folder");
-    let path = |name: &str| folder.path().join(name);
+    let planned = PlannedSweep::new(SCENARIO, &[], &[None]);
+    let directory = TempDir::new().expect("the temporary directory should be creatable");
+    let path = |name: &str| directory.path().join(name);
     planned.run(
         &path("a"),
-        Shard::new(1, 2).expect("a shard"),
+        Shard::new(1, 2).expect("the shard index should be in range"),
         1,
         usize::MAX,
     );
     planned.run(&path("b"), Shard::default(), 1, 4);
-    let text = fs::read_to_string(path("a")).expect("there");
+    let text = fs::read_to_string(path("a")).expect("the file should be readable");
 
-    // Duplicate runs are identical, and missing runs are reported in order.
-    let merged = planned.merged(&[path("a"), path("b")]).expect("sound");
+    // Runs that appear in both shard files have identical results, so the files merge. Missing runs are reported in
+    // order.
+    let merged = planned
+        .merge(&[path("a"), path("b")])
+        .expect("the shards should merge");
     let missing: Vec<String> = planned
         .plan
         .ids()
         .into_iter()
         .enumerate()
-        .filter(|(place, _)| place % 2 == 1 && *place >= 4)
+        .filter(|(index, _)| index % 2 == 1 && *index >= 4)
         .map(|(_, id)| id)
         .collect();
     assert_eq!(merged.missing, missing);
@@ -416,12 +484,12 @@ fn incompatible_shards_are_rejected() {
         path("c"),
         text.replacen("\"messages\":2", "\"messages\":1", 1),
     )
-    .expect("written");
+    .expect("the write should succeed");
     let conflict = planned
-        .merged(&[path("a"), path("c")])
-        .expect_err("they differ");
+        .merge(&[path("a"), path("c")])
+        .expect_err("conflicting results should be rejected");
     assert!(
-        matches!(&conflict, ShardError::Contradiction(text) if text.contains("different results")),
+        matches!(&conflict, ShardError::ConflictingResults(text) if text.contains("different results")),
         "{conflict:?}"
     );
 
@@ -429,53 +497,56 @@ fn incompatible_shards_are_rejected() {
         path("d"),
         text.replacen("\"model_version\":", "\"model_version\":9", 1),
     )
-    .expect("written");
+    .expect("the write should succeed");
     let conflict = planned
-        .merged(&[path("a"), path("d")])
-        .expect_err("they differ");
+        .merge(&[path("a"), path("d")])
+        .expect_err("different model versions should be rejected");
     assert!(
         matches!(&conflict, ShardError::Incompatible(text) if text.contains("model versions")),
         "{conflict:?}"
     );
 
-    let other = PlannedSweep::of(&SCENARIO.replace("seed: 7", "seed: 8"), &[], &[None]);
+    let other = PlannedSweep::new(&SCENARIO.replace("seed: 7", "seed: 8"), &[], &[None]);
     other.run(&path("e"), Shard::default(), 1, 1);
     let conflict = planned
-        .merged(&[path("a"), path("e")])
-        .expect_err("they differ");
+        .merge(&[path("a"), path("e")])
+        .expect_err("shards of different sweeps should be rejected");
     assert!(
         matches!(&conflict, ShardError::Incompatible(text) if text.contains("cannot be merged")),
         "{conflict:?}"
     );
-    let opened = ShardFile::open(&path("e"), &planned.plan, BUILD).expect_err("of another sweep");
+    let opened = ShardFile::open(&path("e"), &planned.plan, BUILD)
+        .expect_err("a shard of another sweep should be rejected");
     assert!(matches!(opened, ShardError::Incompatible(_)), "{opened:?}");
 
-    fs::write(path("f"), "{\"a\": 1}\n").expect("written");
+    fs::write(path("f"), "{\"a\": 1}\n").expect("the write should succeed");
     assert!(matches!(
-        planned.merged(&[path("f")]),
+        planned.merge(&[path("f")]),
         Err(ShardError::Incompatible(_))
     ));
-    fs::write(path("g"), format!("{text}{{\"run\":\"0\"}}\n")).expect("written");
+    fs::write(path("g"), format!("{text}{{\"run\":\"0\"}}\n")).expect("the write should succeed");
     assert!(matches!(
-        planned.merged(&[path("g")]),
+        planned.merge(&[path("g")]),
         Err(ShardError::Incompatible(_))
     ));
 }
 
 /// `sometimes` and expected violations are evaluated per point, not per run.
 #[test]
-fn a_point_needs_its_goals_in_one_of_its_runs() {
+fn goals_are_evaluated_per_point() {
     let text = SCENARIO
         .replace(
             "expect: [\"always no_duplication\"]",
             "expect: [\"eventually validity within 1s\"], expect_violation: [\"validity\"]",
         )
         .replace("p05(messages) <= n - 1", "mean(messages) <= n - 1");
-    let planned = PlannedSweep::of(&text, &["loss=0.3,0.0"], &[None]);
-    let folder = TempDir::new().expect("a folder");
-    let part = folder.path().join("part.jsonl");
-    planned.run(&part, Shard::default(), 1, usize::MAX);
-    let merged = planned.merged(&[part]).expect("sound");
+    let planned = PlannedSweep::new(&text, &["loss=0.3,0.0"], &[None]);
+    let directory = TempDir::new().expect("the temporary directory should be creatable");
+    let shard_file = directory.path().join("part.jsonl");
+    planned.run(&shard_file, Shard::default(), 1, usize::MAX);
+    let merged = planned
+        .merge(&[shard_file])
+        .expect("the shards should merge");
     assert!(
         merged
             .rows
@@ -484,33 +555,35 @@ fn a_point_needs_its_goals_in_one_of_its_runs() {
         "{:?}",
         merged.rows
     );
-    let judged = sweep::evaluate_assertions(&merged.description, &merged.rows);
-    let first = (judged[0].text.as_str(), judged[0].verdict.as_str());
+    let results = sweep::evaluate_assertions(&merged.description, &merged.rows);
+    let first = (results[0].text.as_str(), results[0].verdict.as_str());
     assert_eq!(
         first,
         ("expected violation of validity", "violated"),
-        "{judged:?}"
+        "{results:?}"
     );
-    assert!(judged[0].detail.contains("n=3 loss=0"), "{judged:?}");
+    assert!(results[0].detail.contains("n=3 loss=0"), "{results:?}");
 }
 
-/// A field that is not a parameter is varied by its path, and appears in the tables like a parameter.
+/// A sweep can vary any scenario field, identified by its path. The field then appears in the tables like a parameter.
 #[test]
-fn fields_vary_as_parameters_do() {
-    let planned = PlannedSweep::of(
+fn fields_can_be_sweep_axes() {
+    let planned = PlannedSweep::new(
         SCENARIO,
         &["n=3", "loss=0", "network.latency=1ms,5ms"],
         &[None],
     );
-    let folder = TempDir::new().expect("a folder");
-    let part = folder.path().join("part.jsonl");
-    planned.run(&part, Shard::default(), 1, usize::MAX);
-    let merged = planned.merged(&[part]).expect("sound");
-    let facts = |row: &RunRow| {
+    let directory = TempDir::new().expect("the temporary directory should be creatable");
+    let shard_file = directory.path().join("part.jsonl");
+    planned.run(&shard_file, Shard::default(), 1, usize::MAX);
+    let merged = planned
+        .merge(&[shard_file])
+        .expect("the shards should merge");
+    let latency_and_duration = |row: &RunRow| {
         let get = |name| row.get(name).unwrap_or_default();
         [get("network.latency"), get("virtual_time_ns")]
     };
-    let mut found: Vec<_> = merged.rows.iter().map(facts).collect();
+    let mut found: Vec<_> = merged.rows.iter().map(latency_and_duration).collect();
     found.dedup();
     assert_eq!(found, [["1ms", "2000000"], ["5ms", "6000000"]]);
 }

@@ -1,4 +1,5 @@
-//! Tests the guide's custom protocol, both in a scenario and hosted by a program.
+//! Tests the custom protocols from the guide. One runs in a scenario, and the other runs over UDP inside a user's
+//! program.
 
 use std::fs;
 use std::path::Path;
@@ -10,7 +11,7 @@ mod hello;
 #[path = "../tour/tickets.rs"]
 mod tickets;
 
-/// A user's crate snapshots its own scenario in three lines.
+/// Shows how a user's crate can write a snapshot test for its own scenario.
 #[test]
 fn custom_protocol_runs_in_a_scenario() {
     for run in runs(
@@ -25,14 +26,16 @@ fn custom_protocol_runs_in_a_scenario() {
 
 /// The code in the guide matches the code tested here.
 #[test]
-fn the_guide_shows_this_protocol() {
+fn guide_matches_tickets_source() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let page = fs::read_to_string(root.join("../docs/own-port.md")).expect("it is there");
+    let page = fs::read_to_string(root.join("../docs/custom-ports.md"))
+        .expect("docs/custom-ports.md should be readable");
     for file in ["tickets.rs", "tickets.ron"] {
-        let text = fs::read_to_string(root.join("tour").join(file)).expect("it is there");
+        let text = fs::read_to_string(root.join("tour").join(file))
+            .expect("the tutorial source should be readable");
         assert!(
             page.contains(text.trim_end()),
-            "docs/own-port.md shows another {file}"
+            "docs/custom-ports.md does not match {file}"
         );
     }
 }
@@ -40,29 +43,30 @@ fn the_guide_shows_this_protocol() {
 /// The hosted protocol example works as documented.
 #[test]
 fn custom_protocol_can_be_hosted() {
-    hello::main().expect("two processes of this host can talk");
+    hello::main().expect("the two hosted nodes should exchange a message");
 }
 
 /// The hosting example matches the code in the guide.
 #[test]
-fn the_guide_shows_how_to_host() {
+fn guide_matches_hosting_example() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let read = |file: &str| fs::read_to_string(root.join(file)).expect("it is there");
-    let (page, example) = (read("docs/real-sockets.md"), read("udp/examples/hello.rs"));
-    let flat = |text: &str| -> String {
+    let read =
+        |file: &str| fs::read_to_string(root.join(file)).expect("the file should be readable");
+    let (page, example) = (read("docs/udp.md"), read("udp/examples/hello.rs"));
+    let strip_indentation = |text: &str| -> String {
         text.lines()
             .map(|line| line.trim().to_owned() + "\n")
             .collect()
     };
     let page = page.replace("\r\n", "\n");
-    let shown = page
+    let excerpt = page
         .split("## Host a protocol in your program")
         .nth(1)
         .and_then(|rest| rest.split("```rust\n").nth(1))
         .and_then(|rest| rest.split("```").next())
-        .expect("the page shows how to host a protocol");
+        .expect("the guide should have a hosting example");
     assert!(
-        flat(&example).contains(&flat(shown)),
-        "docs/real-sockets.md shows another example"
+        strip_indentation(&example).contains(&strip_indentation(excerpt)),
+        "docs/udp.md does not match udp/examples/hello.rs"
     );
 }

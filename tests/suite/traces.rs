@@ -5,83 +5,95 @@ use std::io::{self, Write};
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{Run, RunOptions};
 use scenarios::trace::{TraceHeader, TraceReader, TraceWriter};
-use shipped::shipped;
+use shipped::builtin_registry;
 use sim_core::kernel::canonical::StableHasher;
 use sim_core::trace::text;
 
 use crate::golden::library_runs;
 
-fn scenario(rest: &str) -> Scenario {
+fn scenario(extra_fields: &str) -> Scenario {
     let text = format!(
         "Scenario(name: \"traced\", nodes: 9, protocol: EagerMulticast, links: Reliable, \
          network: (latency: Uniform(\"1ms\", \"5ms\"), loss: 0.1), \
-         trace: Full, workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))], {rest})"
+         trace: Full, workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))], {extra_fields})"
     );
     let mut sources = Sources::new();
     let file = sources.add("traced.ron", text);
-    let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let problems = reading.diagnostics;
-    reading.scenario.unwrap_or_else(|| panic!("{problems:?}"))
+    let parsed = read(
+        &sources,
+        file,
+        &Overrides::default(),
+        builtin_registry().entries(),
+    );
+    let diagnostics = parsed.diagnostics;
+    parsed.scenario.unwrap_or_else(|| panic!("{diagnostics:?}"))
 }
 
 /// Runs a scenario and also returns its trace file.
-fn streamed(scenario: &Scenario) -> (Run, Vec<u8>) {
-    let header = TraceHeader::of(scenario, String::new());
-    let mut writer = TraceWriter::new(Vec::new(), &header).expect("a vector takes all");
+fn run_streaming(scenario: &Scenario) -> (Run, Vec<u8>) {
+    let header = TraceHeader::new(scenario, String::new());
+    let mut writer = TraceWriter::new(Vec::new(), &header).expect("writing to a Vec cannot fail");
     let run = scenarios::run::run_into(scenario, RunOptions::default(), &mut writer);
-    let bytes = writer.finish(run.fingerprint).expect("a vector takes all");
+    let bytes = writer
+        .finish(run.fingerprint)
+        .expect("writing to a Vec cannot fail");
     (run, bytes)
 }
 
 #[test]
 fn disk_trace_matches_in_memory_trace() {
-    let short = |run: &&scenarios::testing::Tested| run.run().metrics.counters.messages <= 5_000;
-    for run in library_runs().filter(short) {
+    let is_short =
+        |run: &&scenarios::testing::TestRun| run.run().metrics.counters.messages <= 5_000;
+    for run in library_runs().filter(is_short) {
         let title = run.title();
-        let (streamed, bytes) = streamed(run.scenario());
-        assert_eq!(streamed.fingerprint, run.run().fingerprint, "{title}");
-        assert_eq!(streamed.verdict, run.run().verdict, "{title}");
-        assert!(streamed.trace.is_none(), "{title}");
-        let whole = TraceReader::new(&bytes[..]).and_then(TraceReader::read_all);
-        let whole = whole.expect("it is whole");
-        assert!(whole.truncation.is_none(), "{title}");
+        let (streamed_run, bytes) = run_streaming(run.scenario());
+        assert_eq!(streamed_run.fingerprint, run.run().fingerprint, "{title}");
+        assert_eq!(streamed_run.verdict, run.run().verdict, "{title}");
+        assert!(streamed_run.trace.is_none(), "{title}");
+        let complete = TraceReader::new(&bytes[..]).and_then(TraceReader::read_all);
+        let complete = complete.expect("the trace file should be valid");
+        assert!(complete.truncation.is_none(), "{title}");
         let Some(trace) = &run.run().trace else {
-            assert!(whole.trace.records.is_empty(), "{title}");
+            assert!(complete.trace.events.is_empty(), "{title}");
             continue;
         };
-        assert_eq!(text::render(&whole.trace), text::render(trace), "{title}");
+        assert_eq!(
+            text::render(&complete.trace),
+            text::render(trace),
+            "{title}"
+        );
         let causes = |trace: &sim_core::trace::Trace| -> Vec<(u64, u64)> {
             trace
-                .records
+                .events
                 .iter()
-                .map(|one| (one.id, one.cause))
+                .map(|event| (event.id, event.cause))
                 .collect()
         };
-        assert_eq!(causes(&whole.trace), causes(trace), "{title}");
-        assert_eq!(whole.trace.faults, trace.faults, "{title}");
+        assert_eq!(causes(&complete.trace), causes(trace), "{title}");
+        assert_eq!(complete.trace.faults, trace.faults, "{title}");
     }
 }
 
-/// The bytes are the same on every machine, in debug and release builds. A different value means that the format or the
-/// run semantics changed.
+/// A trace file has the same bytes on every machine, in both debug and release builds. If the expected values below no
+/// longer match, the file format or the behavior of the simulator has changed.
 #[test]
-fn the_bytes_of_a_trace_are_the_same_everywhere() {
-    let (run, bytes) = streamed(&scenario("faults: [Crash(node: 2, at: \"3ms\")]"));
-    let mut fold = StableHasher::default();
-    fold.write_bytes(&bytes);
+fn trace_bytes_are_platform_independent() {
+    let (run, bytes) = run_streaming(&scenario("faults: [Crash(node: 2, at: \"3ms\")]"));
+    let mut hasher = StableHasher::default();
+    hasher.write_bytes(&bytes);
     assert_eq!(
-        (run.fingerprint, bytes.len(), fold.finish()),
-        (0x31f5_ac8f_b7cc_d679, 16_786, 0x0001_199f_128a_afa0),
+        (run.fingerprint, bytes.len(), hasher.finish()),
+        (0xc8f9_ce17_1681_7f73, 16_788, 0x45e6_6002_e8e3_0832),
     );
 }
 
-/// A writer that has room only for the header.
-struct Full(usize);
+/// A writer that fails once it has accepted the given number of bytes.
+struct LimitedWriter(usize);
 
-impl Write for Full {
+impl Write for LimitedWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let left = self.0.checked_sub(bytes.len());
-        self.0 = left.ok_or(io::ErrorKind::StorageFull)?;
+        let remaining = self.0.checked_sub(bytes.len());
+        self.0 = remaining.ok_or(io::ErrorKind::StorageFull)?;
         Ok(bytes.len())
     }
 
@@ -93,14 +105,17 @@ impl Write for Full {
 #[test]
 fn run_continues_after_trace_write_error() {
     let scenario = scenario("");
-    let header = TraceHeader::of(&scenario, String::new());
-    let mut writer = TraceWriter::new(Full(1_000), &header).expect("the header has room");
+    let header = TraceHeader::new(&scenario, String::new());
+    let mut writer =
+        TraceWriter::new(LimitedWriter(1_000), &header).expect("the header should fit");
     let run = scenarios::run::run_into(&scenario, RunOptions::default(), &mut writer);
     let error = writer.finish(run.fingerprint).map(|_| ());
     assert_eq!(
-        error.expect_err("there is no room").kind(),
+        error
+            .expect_err("the write should fail when the disk is full")
+            .kind(),
         io::ErrorKind::StorageFull
     );
-    let whole = scenarios::run::run(&scenario, RunOptions::default());
-    assert_eq!(run.fingerprint, whole.fingerprint);
+    let complete = scenarios::run::run(&scenario, RunOptions::default());
+    assert_eq!(run.fingerprint, complete.fingerprint);
 }

@@ -2,21 +2,26 @@
 
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{Run, RunOptions, Verdict};
-use shipped::shipped;
+use shipped::builtin_registry;
 
 fn run(text: &str) -> Run {
     let mut sources = Sources::new();
     let file = sources.add("windows.ron", text);
-    let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let problems = &reading.diagnostics;
-    let scenario = reading
+    let parsed = read(
+        &sources,
+        file,
+        &Overrides::default(),
+        builtin_registry().entries(),
+    );
+    let diagnostics = &parsed.diagnostics;
+    let scenario = parsed
         .scenario
-        .unwrap_or_else(|| panic!("{problems:?}\n{text}"));
+        .unwrap_or_else(|| panic!("{diagnostics:?}\n{text}"));
     scenarios::run::run(&scenario, RunOptions::default())
 }
 
-/// Gossip among 10 nodes, with one broadcast every 100 ms.
-fn gossip(faults: &str, expect: &str) -> Run {
+/// Runs gossip among 10 nodes, with one broadcast every 100 ms.
+fn run_gossip(faults: &str, expect: &str) -> Run {
     run(&format!(
         "Scenario(name: \"windows\", seed: 1, nodes: 10,
     network: (latency: Uniform(\"1ms\", \"5ms\")),
@@ -28,14 +33,14 @@ fn gossip(faults: &str, expect: &str) -> Run {
 
 #[test]
 fn delivery_ratio_is_computed_per_window() {
-    let isolated = gossip(
+    let isolated = run_gossip(
         "Isolate(node: 1..=9, at: \"2s\", heal: \"4s\")",
         "\"delivery_ratio before 2s > 0.95\", \"delivery_ratio between 2s and 4s < 0.15\",
         \"residue between 2s and 4s > 0.85\", \"delivery_ratio after 4s > 0.95\", \"recovery(delivery_ratio > 0.95) <= 1s\"",
     );
     assert_eq!(isolated.verdict, Verdict::Pass, "{:?}", isolated.assertions);
     // A crashed node does not lower the delivery ratio of the others.
-    let crashed = gossip(
+    let crashed = run_gossip(
         "Crash(node: 9, at: \"3s\")",
         "\"delivery_ratio after 2500ms > 0.95\", \"delivery_ratio > 0.95\"",
     );
@@ -51,18 +56,19 @@ fn stale_read_report_names_missed_write() {
     faults: [Partition(groups: [[0, 1], [2, 3, 4]], at: \"100ms\", heal: \"2s\")],
     expect: [\"always linearizability\"])",
     );
-    let why: Vec<&str> = stale.assertions[0]
+    let explanation: Vec<&str> = stale.assertions[0]
         .explanation
         .iter()
         .map(|it| &*it.text)
         .collect();
-    let told = |words: &[&str]| {
-        why.iter()
-            .any(|line| words.iter().all(|word| line.contains(word)))
+    let mentions = |phrases: &[&str]| {
+        explanation
+            .iter()
+            .any(|line| phrases.iter().all(|phrase| line.contains(phrase)))
     };
-    assert!(told(&["node 0 delivered", "new"]), "{why:#?}");
+    assert!(mentions(&["node 0 delivered", "new"]), "{explanation:#?}");
     assert!(
-        told(&["from node 0 to node 3", "not received until", "new"]),
-        "{why:#?}"
+        mentions(&["from node 0 to node 3", "not received until", "new"]),
+        "{explanation:#?}"
     );
 }

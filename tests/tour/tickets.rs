@@ -1,16 +1,16 @@
-//! Tickets with numbers, as at a counter: node 0 hands them out.
+//! A ticket dispenser: node 0 issues numbered tickets to the other nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass::prelude::*;
 use stormglass::property::*;
 
-/// The protocols of this crate.
+/// Returns the protocols that this crate defines.
 pub fn registry() -> Registry {
     Registry::new().with::<TicketDispenser>()
 }
 
-/// The port: one asks for a ticket, and gets its number.
+/// The port: a node requests a ticket and receives its number.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Tickets;
 
@@ -25,12 +25,12 @@ pub struct Take;
 #[payload]
 pub struct Ticket(u32);
 
-const WAITS: &[Metric] = &[Metric::durations(
+const METRICS: &[Metric] = &[Metric::durations(
     "wait",
-    "time from asking for a ticket to getting it",
+    "time from a ticket request to the response",
 )];
 
-/// What scenarios know of the port.
+/// The port's workload operations, properties and metrics.
 impl PortSpec for Tickets {
     const OPERATIONS: &'static [&'static str] = &["Take"];
 
@@ -43,16 +43,18 @@ impl PortSpec for Tickets {
             PropertySpec::safety("distinct", "No two tickets have the same number.", |_| {
                 Distinct::default()
             }),
-            PropertySpec::liveness("served", "Whoever asks for a ticket gets one.", |_| {
-                Served::default()
-            }),
+            PropertySpec::liveness(
+                "served",
+                "Every ticket request eventually receives a ticket.",
+                |_| Served::default(),
+            ),
         ]
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {
         vec![MetricSpec {
-            metrics: WAITS,
-            observer: |_, _| Box::new(Waits::default()),
+            metrics: METRICS,
+            observer: |_, _| Box::new(WaitTimes::default()),
         }]
     }
 }
@@ -64,12 +66,12 @@ impl Property<Tickets> for Distinct {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Tickets>,
+        observation: &Observation<'_, Tickets>,
     ) -> Result<(), Violation> {
-        match fact {
+        match observation {
             Observation::Indicated(node, Ticket(n)) if !self.0.insert(*n) => {
-                let what = format!("node {} got ticket {n}, which another had", node.0);
-                Err(Violation::new(moment, &[*node], what))
+                let message = format!("node {} received duplicate ticket {n}", node.0);
+                Err(Violation::new(moment, &[*node], message))
             }
             _ => Ok(()),
         }
@@ -82,7 +84,7 @@ impl Property<Tickets> for Distinct {
 
 #[derive(Clone, Default, Hash)]
 struct Served {
-    customers: Obligations<NodeId>,
+    pending: Obligations<NodeId>,
     tickets: u64,
 }
 
@@ -90,57 +92,57 @@ impl Property<Tickets> for Served {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Tickets>,
+        observation: &Observation<'_, Tickets>,
     ) -> Result<(), Violation> {
-        match *fact {
-            Observation::Requested(node, _) => self.customers.add(node, moment, node, ()),
+        match *observation {
+            Observation::Requested(node, _) => self.pending.add(node, moment, node, ()),
             Observation::Indicated(node, _) => {
-                self.customers.discharge(&node, moment);
+                self.pending.discharge(&node, moment);
                 self.tickets += 1;
             }
-            // Who crashes has forgotten that it asked.
+            // A node that fails or leaves no longer waits for its ticket.
             Observation::Crashed(node)
             | Observation::Byzantine(node)
-            | Observation::Excluded(node) => self.customers.cancel_for_node(node),
-            Observation::Omitted(node) => self.customers.exempt(node),
-            Observation::Disrupted(until) => self.customers.suspend(moment, until),
-            Observation::Recovered(_) | Observation::Healed | Observation::Away(_) => (),
+            | Observation::Excluded(node) => self.pending.cancel_for_node(node),
+            Observation::Omitted(node) => self.pending.exempt(node),
+            Observation::Disrupted(until) => self.pending.suspend(moment, until),
+            Observation::Recovered(_) | Observation::Healed | Observation::Absent(_) => (),
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.tickets, "ticket");
-        self.customers
-            .finish(end, "customer", held, |node, _, fate| {
+        self.pending
+            .finish(end, "request", held, |node, _, status| {
                 format!(
                     "node {} {}",
                     node.0,
-                    fate.describe("got a ticket", "got no ticket")
+                    status.describe("received a ticket", "received no ticket")
                 )
             })
     }
 }
 
 #[derive(Clone, Default, Hash)]
-struct Waits {
-    asked: BTreeMap<NodeId, SimTime>,
+struct WaitTimes {
+    requested_at: BTreeMap<NodeId, SimTime>,
     times: Histogram,
 }
 
-impl Property<Tickets> for Waits {
+impl Property<Tickets> for WaitTimes {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Tickets>,
+        observation: &Observation<'_, Tickets>,
     ) -> Result<(), Violation> {
-        match fact {
+        match observation {
             Observation::Requested(node, _) => {
-                self.asked.insert(*node, moment.at);
+                self.requested_at.insert(*node, moment.at);
             }
             Observation::Indicated(node, _) => {
-                if let Some(asked) = self.asked.remove(node) {
-                    self.times.add(asked, moment);
+                if let Some(start) = self.requested_at.remove(node) {
+                    self.times.add(start, moment);
                 }
             }
             _ => (),
@@ -156,53 +158,53 @@ impl Property<Tickets> for Waits {
     }
 }
 
-/// One process. Node 0 is the dispenser.
+/// A node's protocol state. Node 0 is the dispenser, and the other nodes are its clients.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Customer {
-    stores: bool,
-    /// The last number that the dispenser has given, or that this process has got.
-    last: u32,
+struct TicketNode {
+    persistent: bool,
+    /// The last ticket number that this node issued or received.
+    last_ticket: u32,
 }
 
 #[payload]
 pub enum Message {
-    Ask,
-    Give(u32),
+    Request,
+    Grant(u32),
 }
 
-/// What the dispenser must not forget.
+/// The dispenser's persistent state: the last ticket number that it issued.
 #[payload]
 #[derive(Default)]
-pub struct Last(u32);
+pub struct LastTicket(u32);
 
-impl Disk for Last {
-    type Write = Last;
+impl Disk for LastTicket {
+    type Write = LastTicket;
 
-    fn apply(&mut self, last: Last) {
-        *self = last;
+    fn apply(&mut self, write: LastTicket) {
+        *self = write;
     }
 }
 
-impl Protocol for Customer {
+impl Protocol for TicketNode {
     type Offers = Tickets;
     type Needs = Link<Message, Perfect>;
     type Timer = Never;
-    type Disk = Last;
+    type Disk = LastTicket;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(boot) => self.last = boot.disk.0,
-            Event::Request(Take) => fx.send(NodeId(0), Message::Ask),
+            Event::Boot(boot) => self.last_ticket = boot.disk.0,
+            Event::Request(Take) => fx.send(NodeId(0), Message::Request),
             Event::Indication(Arrival { from, msg }) => match msg {
-                Message::Ask => {
-                    self.last += 1;
-                    if self.stores {
-                        fx.persist(Last(self.last));
+                Message::Request => {
+                    self.last_ticket += 1;
+                    if self.persistent {
+                        fx.persist(LastTicket(self.last_ticket));
                     }
-                    fx.send(from, Message::Give(self.last));
+                    fx.send(from, Message::Grant(self.last_ticket));
                 }
-                Message::Give(n) => {
-                    self.last = n;
+                Message::Grant(n) => {
+                    self.last_ticket = n;
                     fx.indicate(Ticket(n));
                 }
             },
@@ -213,16 +215,16 @@ impl Protocol for Customer {
     fn invariants() -> Vec<Invariant> {
         vec![Invariant::global::<Self>(
             "up_to_date",
-            "The dispenser knows of every ticket that somebody has.",
+            "No node holds a ticket with a higher number than the dispenser's counter.",
             |processes| {
-                let last = processes
+                let tickets = processes
                     .iter()
                     .filter_map(NodeView::state)
-                    .map(|it| it.last);
-                match (processes[0].state(), last.max()) {
-                    (Some(dispenser), Some(n)) if dispenser.last < n => Err(format!(
-                        "the dispenser goes on after {}, and somebody has ticket {n}",
-                        dispenser.last
+                    .map(|node| node.last_ticket);
+                match (processes[0].state(), tickets.max()) {
+                    (Some(dispenser), Some(n)) if dispenser.last_ticket < n => Err(format!(
+                        "the dispenser's counter is {}, but a node holds ticket {n}",
+                        dispenser.last_ticket
                     )),
                     _ => Ok(()),
                 }
@@ -231,35 +233,35 @@ impl Protocol for Customer {
     }
 }
 
-/// What a scenario says of it: `TicketDispenser(stores: false)`.
+/// The protocol's scenario settings, such as `TicketDispenser(persistent: false)`.
 #[derive(Clone, Debug)]
 pub struct TicketDispenser {
-    stores: bool,
+    persistent: bool,
 }
 
 impl ProtocolSpec for TicketDispenser {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "TicketDispenser",
-        description: "node 0 hands out numbers",
-        messages: MessageComplexity::Approximate("2 a ticket"),
+        description: "node 0 issues numbered tickets",
+        messages: MessageComplexity::Approximate("2 per ticket"),
         source: "",
-        layers: &["Customer"],
+        layers: &["TicketNode"],
     };
     type Port = Tickets;
     type Message = Message;
     type Links = Perfect;
 
     fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "the dispenser keeps the last number on its disk";
+        let doc = "Whether the dispenser persists its counter";
         TicketDispenser {
-            stores: args.field("stores", flag().or(true), doc),
+            persistent: args.field("persistent", flag().or(true), doc),
         }
     }
 
     fn layers(self, _: NodeId) -> impl Protocol<Offers = Tickets, Needs = Link<Message, Perfect>> {
-        Customer {
-            stores: self.stores,
-            last: 0,
+        TicketNode {
+            persistent: self.persistent,
+            last_ticket: 0,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A protocol of one's own on real sockets: two processes in one program greet each other.
+//! Runs a custom protocol over UDP. The program hosts two nodes, and one sends a message to the other.
 //!
 //! `cargo run -p stormglass-udp --example hello`
 
@@ -11,21 +11,22 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 use udp::peers::{Peer, Peers};
 
-/// Tells all others what it is asked to, and says what it hears. A link below loses nothing.
+/// A protocol that broadcasts each request to the other nodes and delivers every message that it receives. It runs over
+/// a perfect link.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Chat;
 
 /// The port: a request sends a string, and an indication delivers one.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Talk;
+struct ChatPort;
 
-impl Port for Talk {
+impl Port for ChatPort {
     type Request = Text;
     type Indication = Arrival<Text>;
 }
 
 impl Protocol for Chat {
-    type Offers = Talk;
+    type Offers = ChatPort;
     type Needs = Link<Text, Perfect>;
     type Timer = Never;
     type Disk = ();
@@ -34,42 +35,43 @@ impl Protocol for Chat {
         match event {
             Event::Boot(_) => (),
             Event::Request(text) => fx.send(Group::Others, text),
-            Event::Indication(heard) => fx.indicate(heard),
+            Event::Indication(arrival) => fx.indicate(arrival),
             Event::Timer(never) => match never {},
         }
     }
 }
 
-/// One process: the protocol and the link that it stands on.
-fn chat() -> impl Node<Offers = Talk> {
+/// Builds a node's protocol stack: the chat protocol over a perfect link.
+fn chat() -> impl Node<Offers = ChatPort> {
     Chat.over(PerfectLink::new(RetransmissionConfig::default()))
 }
 
-/// The whole demonstration.
+/// Starts two nodes, sends one message, and prints the message counts.
 pub fn main() -> Result<(), Box<dyn Error>> {
-    // Two free ports of this host. In real life: `Peers::read(Path::new("peers.ron"))?`.
-    let peers = peers_here()?;
+    // Use two free ports on this host. A real deployment would call `Peers::read(Path::new("peers.ron"))?`.
+    let peers = local_peers()?;
 
-    let zero = udp::host(NodeId(0), &peers, |_| chat())?;
-    let mut one = udp::host(NodeId(1), &peers, |_| chat())?;
+    let node0 = udp::host(NodeId(0), &peers, |_| chat())?;
+    let mut node1 = udp::host(NodeId(1), &peers, |_| chat())?;
 
-    zero.request(&Text::from("hello"))?;
+    node0.request(&Text::from("hello"))?;
     let mut out = std::io::stdout();
-    if let Some(heard) = one.indications().next() {
-        writeln!(out, "process 1 heard {heard}")?;
+    if let Some(arrival) = node1.indications().next() {
+        writeln!(out, "node 1 received {arrival}")?;
     }
 
-    // Both go on until their last messages are acknowledged.
-    let (zero, one) = (zero.stop()?.counts, one.stop()?.counts);
+    // Each node keeps running until its last messages are acknowledged.
+    let (node0, node1) = (node0.stop()?.stats, node1.stop()?.stats);
     writeln!(
         out,
-        "process 0 sent {}, process 1 sent {}",
-        zero.messages.sent, one.messages.sent
+        "node 0 sent {} messages, node 1 sent {}",
+        node0.messages.sent, node1.messages.sent
     )?;
     Ok(())
 }
 
-fn peers_here() -> Result<Peers, Box<dyn Error>> {
+/// Returns a peer list with two free ports on the loopback interface.
+fn local_peers() -> Result<Peers, Box<dyn Error>> {
     let sockets = [
         UdpSocket::bind("127.0.0.1:0")?,
         UdpSocket::bind("127.0.0.1:0")?,

@@ -1,5 +1,5 @@
-//! The clock of a real run: the host's monotonic clock, measured from a time zero that all participants share. This
-//! module also derives incarnation numbers from the wall clock.
+//! The clock of a real run. It reads the host's monotonic clock, relative to a time zero that all participants share.
+//! This module also derives incarnation numbers from the wall clock.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant, UNIX_EPOCH};
@@ -23,7 +23,7 @@ impl Clock {
         }
     }
 
-    /// Returns the clock of a run that another process on this host started; see [`Clock::epoch`].
+    /// Returns the clock of a run that was started by another process on this host. See [`Clock::epoch`].
     #[must_use]
     pub fn from_epoch(epoch: i64) -> Clock {
         Clock {
@@ -31,18 +31,18 @@ impl Clock {
         }
     }
 
-    /// Returns a clock whose current time is `at`.
+    /// Returns a clock whose current time is `time`.
     #[must_use]
-    pub fn with_current_time(&self, at: SimTime) -> Clock {
+    pub fn with_current_time(&self, time: SimTime) -> Clock {
         Clock {
-            epoch: monotonic_time().saturating_sub_unsigned(at.as_nanos()),
+            epoch: monotonic_time().saturating_sub_unsigned(time.as_nanos()),
         }
     }
 
     /// Returns time zero in nanoseconds since the Unix epoch.
     ///
-    /// The wall clock is the only portable clock that processes share. Pass the result to
-    /// [`Clock::from_epoch`] promptly, because a step of the wall clock in between offsets the two clocks.
+    /// The wall clock is the only portable clock that processes share. Pass the result to [`Clock::from_epoch`]
+    /// promptly. If the wall clock is adjusted between the two calls, the two `Clock` values will disagree.
     #[must_use]
     pub fn epoch(&self) -> i64 {
         self.epoch.saturating_add(unix_offset())
@@ -58,23 +58,23 @@ impl Clock {
     /// Returns the time remaining until time zero, or `None` if time zero has passed.
     #[must_use]
     pub fn until_start(&self) -> Option<Duration> {
-        let ahead = u64::try_from(self.epoch.saturating_sub(monotonic_time())).ok()?;
-        (ahead > 0).then(|| Duration::from_nanos(ahead))
+        let delay = u64::try_from(self.epoch.saturating_sub(monotonic_time())).ok()?;
+        (delay > 0).then(|| Duration::from_nanos(delay))
     }
 
     /// Returns a clock that reaches time zero after the given delay.
     #[must_use]
-    pub fn starting_in(ahead: Duration) -> Clock {
-        let ahead = u64::try_from(ahead.as_nanos()).unwrap_or(u64::MAX);
+    pub fn starting_in(delay: Duration) -> Clock {
+        let delay = u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX);
         Clock {
-            epoch: monotonic_time().saturating_add_unsigned(ahead),
+            epoch: monotonic_time().saturating_add_unsigned(delay),
         }
     }
 
-    /// Returns the time remaining until `at`.
+    /// Returns the time remaining until `time`.
     #[must_use]
-    pub fn until(&self, at: SimTime) -> Duration {
-        Duration::from_nanos(at.as_nanos().saturating_sub(self.now().as_nanos()))
+    pub fn time_until(&self, time: SimTime) -> Duration {
+        Duration::from_nanos(time.as_nanos().saturating_sub(self.now().as_nanos()))
     }
 }
 
@@ -92,7 +92,8 @@ fn unix_time() -> i64 {
 
 /// Returns the wall clock minus the monotonic clock, in nanoseconds.
 fn unix_offset() -> i64 {
-    // The thread can be preempted between two readings, so use the tightest of several samples.
+    // The thread can be preempted between two readings, so take several samples and use the one that took the least
+    // time.
     let sample = |_| {
         let (before, unix, after) = (monotonic_time(), unix_time(), monotonic_time());
         (after - before, unix - before.midpoint(after))
@@ -100,9 +101,9 @@ fn unix_offset() -> i64 {
     (0..8).map(sample).min().map_or(0, |(_, offset)| offset)
 }
 
-/// Returns the minimum number for an incarnation that starts now: the wall-clock time in quarter seconds since the
-/// start of 2026. An incarnation that started more than a quarter second ago therefore has a different number, even if
-/// the node lost its storage. Returns 0 before 2026 and after 2059.
+/// Returns the lowest incarnation number that a node may use if it starts now. The number is the wall-clock time in
+/// quarter seconds since the start of 2026. A node therefore gets a new number even if it lost its storage, provided
+/// that its previous incarnation started more than a quarter second ago. Returns 0 before 2026 and after 2059.
 pub(crate) fn min_incarnation() -> u32 {
     const START_OF_2026: i64 = 1_767_225_600;
     let quarters = unix_time() / 250_000_000 - START_OF_2026 * 4;
@@ -114,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_epoch_transfers_a_clock() {
+    fn clock_round_trips_through_epoch() {
         let clock = Clock::start().with_current_time(SimTime::from_nanos(7_000_000_000));
         let copy = Clock::from_epoch(clock.epoch());
         assert!(

@@ -1,13 +1,14 @@
 //! The event loop: feeds time and inbound messages to an engine and dispatches the engine's outputs.
 //!
-//! A loop that was suspended must not mistake its own pause for a failure of its peers. After a pause it drains its
-//! sockets first and subtracts the time that messages spent there from their simulated delay. The engine fires overdue
-//! timers after those messages. If the whole cluster runs in this loop, the clock does not count the pause.
+//! A loop that was suspended must not mistake its own pause for a failure of its peers. After a pause, the loop first
+//! drains its sockets. It shortens each message's simulated delay by the time that the message waited in the socket.
+//! The engine then delivers those messages before it fires overdue timers. If the whole cluster runs in this loop, the
+//! clock skips the pause.
 //!
 //! Outputs are first persisted, then recorded, then sent.
 //!
-//! `Pacer` owns the clock, `Transport` the sockets, and `Journal` the database and the recording. `Termination` decides
-//! when the run ends.
+//! `Pacer` owns the clock, `Transport` owns the sockets, and `Journal` owns the database and the recording.
+//! `Termination` decides when the run ends.
 
 mod config;
 mod error;
@@ -26,10 +27,10 @@ use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::{AnyEngine, BootState, InputError, Output};
 
 use crate::clock::Clock;
-use crate::counts::{LoopStats, ReceiveOutcome};
 use crate::platform;
 use crate::recording::{Entry, RecordingWriter};
 use crate::sockets::Sockets;
+use crate::stats::{LoopStats, ReceiveOutcome};
 use crate::store::Store;
 
 pub use config::{BoundSockets, TransportConfig};
@@ -42,10 +43,10 @@ use pacer::Pacer;
 use termination::Termination;
 use transport::Transport;
 
-/// Maximum number of datagrams that a late iteration reads.
+/// Maximum number of datagrams to read in an iteration that started late.
 const MAX_LATE_READS: usize = 16_384;
-/// Limit on the accounted bytes of in-flight messages and pending timers. Above it, inbound messages are dropped, which
-/// bounds the memory that a flood of delayed messages can consume.
+/// Memory limit for in-flight messages and pending timers, in bytes. Above the limit, inbound messages are dropped, so
+/// a flood of delayed messages cannot exhaust memory.
 const INBOX_MAX: u64 = 1 << 30;
 /// Interval between metrics reports.
 const METRICS_INTERVAL: SimDuration = SimDuration::from_secs(1);
@@ -65,17 +66,17 @@ pub struct EventLoop<'a> {
 
 impl<'a> EventLoop<'a> {
     fn new(
-        site: TransportConfig,
+        config: TransportConfig,
         sockets: Sockets,
         engine: &'a mut AnyEngine<'static>,
         clock: Clock,
     ) -> EventLoop<'a> {
-        let is_whole_cluster = site.local_nodes.len() == site.addresses.len();
+        let is_whole_cluster = config.local_nodes.len() == config.addresses.len();
         EventLoop {
             termination: Termination::new(engine.limits(), is_whole_cluster),
             engine,
             pacer: Pacer::new(clock),
-            transport: Transport::new(site, sockets),
+            transport: Transport::new(config, sockets),
             journal: Journal::default(),
             last_activity: SimTime::ZERO,
             last_report: SimTime::ZERO,
@@ -113,7 +114,7 @@ impl<'a> EventLoop<'a> {
             self.submit_requests(now, listener)?;
             self.advance(now)?;
             self.dispatch_outputs(listener)?;
-            self.report(now, listener);
+            self.report_metrics(now, listener);
             self.check_termination(now, listener)?;
             self.wait(now, listener)?;
         }
@@ -121,8 +122,8 @@ impl<'a> EventLoop<'a> {
     }
 
     fn start(&mut self, boot_states: &[BootState]) -> Result<(), LoopError> {
-        while let Some(ahead) = self.pacer.until_start() {
-            self.transport.wait(ahead)?;
+        while let Some(remaining) = self.pacer.until_start() {
+            self.transport.wait(remaining)?;
         }
         self.last_activity = self.pacer.now();
         platform::reduce_timer_slack();
@@ -142,17 +143,18 @@ impl<'a> EventLoop<'a> {
 
     /// Makes an engine call that runs protocol code. If the protocol panics, ends the run and returns `None`.
     fn call_engine<T>(&mut self, call: impl FnOnce(&mut AnyEngine<'static>) -> T) -> Option<T> {
-        let called = catch_unwind(AssertUnwindSafe(|| call(self.engine)));
-        called
-            .map_err(|cause| self.termination.panicked(cause))
+        let result = catch_unwind(AssertUnwindSafe(|| call(self.engine)));
+        result
+            .map_err(|payload| self.termination.record_panic(payload))
             .ok()
     }
 
-    /// Passes inbound messages to the engine. A late iteration drains the sockets.
+    /// Passes inbound messages to the engine. Reads one batch of datagrams, or drains the sockets if this iteration
+    /// started late.
     fn receive_messages(&mut self, now: SimTime) -> io::Result<()> {
-        let mut read = 0;
+        let mut total_read = 0;
         loop {
-            let more = self.transport.receive(now, |mut packet| {
+            let batch_size = self.transport.receive(now, |mut packet| {
                 if self.engine.pending_bytes() > INBOX_MAX {
                     return Ok(ReceiveOutcome::InboxFull);
                 }
@@ -161,11 +163,11 @@ impl<'a> EventLoop<'a> {
                     return Ok(ReceiveOutcome::Rejected(reason));
                 }
                 self.last_activity = now;
-                self.journal.record(|| Entry::Came(now, packet))?;
+                self.journal.record(|| Entry::Received(now, packet))?;
                 Ok(ReceiveOutcome::Accepted)
             })?;
-            read += more;
-            if more == 0 || !self.pacer.is_late() || read > MAX_LATE_READS {
+            total_read += batch_size;
+            if batch_size == 0 || !self.pacer.is_late() || total_read > MAX_LATE_READS {
                 return Ok(());
             }
         }
@@ -179,9 +181,9 @@ impl<'a> EventLoop<'a> {
     ) -> Result<(), LoopError> {
         for (node, request) in listener.requests() {
             self.journal
-                .record(|| Entry::Asked(now, node, request.clone()))?;
+                .record(|| Entry::Requested(now, node, request.clone()))?;
             match self.call_engine(|engine| engine.submit_request(now, node, &request)) {
-                Some(Err(InputError::Unreadable)) => {
+                Some(Err(InputError::Malformed)) => {
                     let reason = "the protocol cannot decode a request";
                     return Err(LoopError::Decode(reason));
                 }
@@ -195,33 +197,34 @@ impl<'a> EventLoop<'a> {
     /// Executes all events that are due.
     fn advance(&mut self, now: SimTime) -> io::Result<()> {
         let next = self.engine.next_at();
-        let is_due = now >= self.termination.deadline() || next.is_some_and(|at| at <= now);
+        let is_due = now >= self.termination.deadline() || next.is_some_and(|time| time <= now);
         if !is_due || self.termination.is_reached() {
             return Ok(());
         }
         self.journal.record(|| Entry::Advanced(now))?;
-        if let Some(Some(ended)) = self.call_engine(|engine| engine.advance(now)) {
-            self.termination.stop(ended);
+        if let Some(Some(stop_reason)) = self.call_engine(|engine| engine.advance(now)) {
+            self.termination.stop(stop_reason);
         }
         self.last_activity = now;
         Ok(())
     }
 
-    /// Dispatches the engine's outputs to the disk, the recording and the network. A write becomes durable after all
-    /// earlier outputs are released and before any later one is, so a crash at any point preserves a prefix of the
-    /// outputs.
+    /// Dispatches the engine's outputs to the disk, the recording and the network. Outputs take effect in order: a disk
+    /// write is committed only after all earlier outputs have been released, and later outputs are released only after
+    /// the write is durable. A crash at any point therefore preserves a prefix of the outputs.
     fn dispatch_outputs(&mut self, listener: &mut dyn Listener) -> Result<(), LoopError> {
-        // After receiving and before sending, so that a response never goes to an outdated address.
+        // Update the addresses after receiving and before sending, so that a response never goes to an outdated
+        // address.
         if let Some(addresses) = listener.new_addresses() {
             self.transport.set_addresses(addresses);
         }
         let mut outputs = std::mem::take(self.engine.outputs());
         while !outputs.is_empty() {
-            let rest = outputs.split_off(first_batch_len(&outputs));
+            let remaining = outputs.split_off(first_batch_len(&outputs));
             self.journal.persist_batch(&mut outputs)?;
             self.forward_outputs(&mut outputs, listener)?;
-            if !rest.is_empty() {
-                outputs = rest;
+            if !remaining.is_empty() {
+                outputs = remaining;
             }
         }
         // Reuse the allocation.
@@ -234,28 +237,28 @@ impl<'a> EventLoop<'a> {
     /// Forwards outputs to the network and the listener. The caller must have persisted and recorded them.
     fn forward_outputs(
         &mut self,
-        run: &mut Vec<Output>,
+        outputs: &mut Vec<Output>,
         listener: &mut dyn Listener,
     ) -> io::Result<()> {
         let mut crashed = Vec::new();
-        for output in run.drain(..) {
+        for output in outputs.drain(..) {
             match output {
                 Output::Sent(packet) => self.transport.enqueue(packet),
-                Output::Said(node, bytes) => listener.on_indication(node, &bytes),
-                Output::Life(node, incarnation) => {
+                Output::Indicated(node, bytes) => listener.on_indication(node, &bytes),
+                Output::Restarted(node, incarnation) => {
                     self.transport.set_incarnation(node, incarnation)
                 }
                 Output::Crashed(node, fault) => crashed.push((node, fault, None)),
-                Output::Returns {
+                Output::RestartScheduled {
                     node,
-                    at,
+                    at: time,
                     disk_lost,
                 } => {
                     if let Some(last) = crashed
                         .last_mut()
                         .filter(|(crashed_node, ..)| *crashed_node == node)
                     {
-                        last.2 = Some((at, disk_lost));
+                        last.2 = Some((time, disk_lost));
                     }
                 }
                 Output::Wrote(..) | Output::DiskLost(_) => (),
@@ -263,8 +266,8 @@ impl<'a> EventLoop<'a> {
         }
         self.transport.send()?;
         // The listener may kill this process in response to a crash, so send all earlier outputs first.
-        for (node, fault, returns) in crashed {
-            listener.on_crash(node, fault, returns);
+        for (node, fault, restart) in crashed {
+            listener.on_crash(node, fault, restart);
         }
         Ok(())
     }
@@ -284,7 +287,7 @@ impl<'a> EventLoop<'a> {
             .termination
             .decide(command, &status, listener.is_open())
         {
-            self.journal.record(|| Entry::Closed)?;
+            self.journal.record(|| Entry::WorkloadStopped)?;
             self.engine.stop_workload();
         }
         Ok(())
@@ -296,9 +299,9 @@ impl<'a> EventLoop<'a> {
             return Ok(());
         }
         let end = self.termination.deadline();
-        let next = self.engine.next_at().map_or(end, |at| at.min(end));
-        let rest = self.pacer.next_timeout(now, next);
-        self.transport.wait(rest)?;
+        let next = self.engine.next_at().map_or(end, |time| time.min(end));
+        let remaining = self.pacer.next_timeout(now, next);
+        self.transport.wait(remaining)?;
         self.pacer
             .resume(self.termination.is_isolated(listener.is_open()));
         Ok(())
@@ -311,32 +314,33 @@ impl<'a> EventLoop<'a> {
             self.engine.advance(end);
             self.dispatch_outputs(listener)?;
         }
-        let (ended, quiet_since) = self.termination.reason();
-        self.journal.record(|| Entry::Ended(ended, quiet_since))?;
+        let (stop_reason, quiescent_since) = self.termination.reason();
+        self.journal
+            .record(|| Entry::Ended(stop_reason, quiescent_since))?;
         self.journal.flush()?;
-        let counts = self.counts();
-        listener.on_metrics(self.pacer.now(), &counts, self.engine.counters());
-        Ok(self.termination.into_outcome(counts))
+        let stats = self.stats();
+        listener.on_metrics(self.pacer.now(), &stats, self.engine.counters());
+        Ok(self.termination.into_outcome(stats))
     }
 
     /// Reports metrics to the listener once per second.
-    fn report(&mut self, now: SimTime, listener: &mut dyn Listener) {
+    fn report_metrics(&mut self, now: SimTime, listener: &mut dyn Listener) {
         if now >= self.last_report.after(METRICS_INTERVAL) {
             self.last_report = now;
-            listener.on_metrics(now, &self.counts(), self.engine.counters());
+            listener.on_metrics(now, &self.stats(), self.engine.counters());
         }
     }
 
     /// Returns a snapshot of the counters.
-    fn counts(&self) -> LoopStats {
-        let mut counts = LoopStats::default();
-        self.pacer.fill_stats(&mut counts);
-        self.transport.fill_stats(&mut counts);
-        let broken = counts.violated_invariant();
+    fn stats(&self) -> LoopStats {
+        let mut stats = LoopStats::default();
+        self.pacer.fill_stats(&mut stats);
+        self.transport.fill_stats(&mut stats);
+        let violation = stats.violated_invariant();
         assert!(
-            broken.is_none(),
-            "every datagram is accounted for: {broken:?}"
+            violation.is_none(),
+            "accounting invariant violated: {violation:?}"
         );
-        counts
+        stats
     }
 }

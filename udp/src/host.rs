@@ -53,12 +53,12 @@ use crate::keys::SecretKey;
 use crate::peers::Peers;
 use crate::recording::{self, Header, RecordingWriter, ReplayResult};
 use crate::store::{Identity, OpenMode, Store, StoreError};
-use crate::wire::Bounds;
+use crate::wire::WireLimits;
 
 pub use crate::outbox::MAX_SEND_QUEUE_BYTES;
 pub use error::HostError;
 pub use event_numbers::first_event_number;
-pub use handle::{NodeHandle, RequestSender, Stopped};
+pub use handle::{NodeHandle, RequestSender, StoppedNode};
 
 use runner::{NodeRunner, setup};
 
@@ -110,9 +110,9 @@ pub struct NodeContext {
 ///     .key(SecretKey::read(Path::new("keys/node-0.key"))?)
 ///     .state("n0.redb", OpenMode::Fresh)
 ///     .recording("n0.recording")
-///     .start(move |seat| {
-///         let ring = seat.keys.clone().expect("a key was given");
-///         PerfectLink::<Text, AuthenticFairLoss>::new(link).over(Authenticator::new(ring))
+///     .start(move |context| {
+///         let keyring = context.keys.clone().expect("the host should have a key");
+///         PerfectLink::<Text, AuthenticFairLoss>::new(link).over(Authenticator::new(keyring))
 ///     })?;
 /// # Ok(())
 /// # }
@@ -126,7 +126,7 @@ pub struct Host<'a> {
     name: Option<String>,
     recording: Option<PathBuf>,
     indications_max: usize,
-    drain: SimDuration,
+    drain_timeout: SimDuration,
 }
 
 impl<'a> Host<'a> {
@@ -141,30 +141,32 @@ impl<'a> Host<'a> {
             name: None,
             recording: None,
             indications_max: INDICATIONS_MAX,
-            drain: DEFAULT_DRAIN_TIMEOUT,
+            drain_timeout: DEFAULT_DRAIN_TIMEOUT,
         }
     }
 
-    /// Derives a key for each peer from `secret` and the peer's public key, and authenticates every datagram with it.
-    /// The protocol gets the keys in [`NodeContext::keys`].
+    /// Sets the node's secret key. A shared key for each peer is derived from `secret` and the peer's public key, and
+    /// authenticates every datagram exchanged with that peer. The protocol gets the shared keys in
+    /// [`NodeContext::keys`].
     #[must_use]
     pub fn key(mut self, secret: SecretKey) -> Self {
         self.key = Some(secret);
         self
     }
 
-    /// Persists the node's incarnation number and disk writes in this file. Without a state file the node must not
-    /// restart: its peers would mistake it for the previous incarnation and drop its messages as duplicates.
+    /// Persists the node's incarnation number and disk writes in the file at `path`. A node without a state file must
+    /// not restart, because its peers would mistake it for the previous incarnation and drop its messages as
+    /// duplicates.
     #[must_use]
-    pub fn state(mut self, path: impl Into<PathBuf>, opening: OpenMode) -> Self {
-        self.state = Some((path.into(), opening));
+    pub fn state(mut self, path: impl Into<PathBuf>, mode: OpenMode) -> Self {
+        self.state = Some((path.into(), mode));
         self
     }
 
     /// Sets the protocol name stored in the state file. Opening the file under another name fails. Default: the name of
     /// the protocol's type.
     #[must_use]
-    pub fn named(mut self, name: impl Into<String>) -> Self {
+    pub fn protocol_name(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());
         self
     }
@@ -185,8 +187,8 @@ impl<'a> Host<'a> {
 
     /// Sets how long [`NodeHandle::stop`] waits for the node to become quiescent.
     #[must_use]
-    pub fn drain(mut self, timeout: SimDuration) -> Self {
-        self.drain = timeout;
+    pub fn drain_timeout(mut self, timeout: SimDuration) -> Self {
+        self.drain_timeout = timeout;
         self
     }
 
@@ -206,18 +208,18 @@ impl<'a> Host<'a> {
         let sockets = BoundSockets::new(self.transport_config(&context))?;
         let (store, boot_state) = self.next_incarnation(std::any::type_name::<P>())?;
         let instance = InstanceConfig {
-            own_network: true,
-            here: BTreeSet::from([self.me]),
-            since: SimTime::ZERO,
-            choices: crate::entropy()?,
-            base: first_event_number(self.me, boot_state.incarnation)?,
-            spent: BTreeSet::new(),
+            disable_network_model: true,
+            local_nodes: BTreeSet::from([self.me]),
+            start_time: SimTime::ZERO,
+            choice_seed: crate::entropy()?,
+            number_offset: first_event_number(self.me, boot_state.incarnation)?,
+            injected_faults: BTreeSet::new(),
         };
         let header = self.header(context.nodes, instance.clone());
         let recording = self.recording.as_ref();
         let recording = recording.map(|path| RecordingWriter::create(path, header));
-        let (mut hosted, listener) = NodeHandle::connect(&self, &sockets);
-        let process = NodeRunner {
+        let (mut handle, listener) = NodeHandle::connect(&self, &sockets);
+        let runner = NodeRunner {
             context,
             boot_state,
             instance,
@@ -226,8 +228,8 @@ impl<'a> Host<'a> {
             recording: recording.transpose()?,
             listener,
         };
-        hosted.spawn(self.me, move || process.run(program))?;
-        Ok(hosted)
+        handle.spawn(self.me, move || runner.run(program))?;
+        Ok(handle)
     }
 
     /// Replays a node's recording against the same protocol and compares all outputs byte for byte.
@@ -241,9 +243,9 @@ impl<'a> Host<'a> {
     ) -> Result<ReplayResult, HostError> {
         let context = self.node_context()?;
         let recorded = recording::read(path)?;
-        let instance = recorded.header.part.clone();
+        let instance = recorded.header.instance.clone();
         let expected = self.header(context.nodes, instance.clone());
-        if recorded.header != expected || instance.here != BTreeSet::from([self.me]) {
+        if recorded.header != expected || instance.local_nodes != BTreeSet::from([self.me]) {
             return Err(HostError::RecordingMismatch(path.to_owned()));
         }
         let mut engine = Sim::real_time(setup(context.nodes), instance, move |_| program(&context));
@@ -254,14 +256,14 @@ impl<'a> Host<'a> {
         let nodes = u32::try_from(self.peers.peers().len()).unwrap_or(u32::MAX);
         if self.me.0 >= nodes {
             let me = self.me;
-            return Err(HostError::NoSuchProcess { me, nodes });
+            return Err(HostError::NoSuchNode { me, nodes });
         }
         let keys = match (&self.key, self.peers.keys()) {
             (None, None) => None,
-            (None, Some(_)) => return Err(HostError::KeyMissing),
-            (Some(_), None) => return Err(HostError::NoKeys),
-            (Some(secret), Some(public)) => {
-                Some(secret.derive_keyring(self.peers.cluster(), self.me, &public)?)
+            (None, Some(_)) => return Err(HostError::MissingSecretKey),
+            (Some(_), None) => return Err(HostError::MissingPublicKeys),
+            (Some(secret), Some(public_keys)) => {
+                Some(secret.derive_keyring(self.peers.cluster(), self.me, &public_keys)?)
             }
         };
         Ok(NodeContext {
@@ -279,21 +281,21 @@ impl<'a> Host<'a> {
             addresses: self.peers.addresses(),
             group: self.peers.multicast(),
             local_nodes: BTreeSet::from([self.me]),
-            bounds: Bounds::STANDARD,
+            limits: WireLimits::DEFAULT,
         }
     }
 
     /// Opens the node's stable storage, if it has any, and persists its next incarnation number. Returns the store and
     /// the boot state.
     fn next_incarnation(&self, program: &str) -> Result<(Option<Store>, BootState), StoreError> {
-        let Some((path, opening)) = &self.state else {
+        let Some((path, mode)) = &self.state else {
             return Ok((None, BootState::initial(self.me)));
         };
         let identity = Identity {
             cluster: self.peers.cluster().to_owned(),
             program: self.name.as_deref().unwrap_or(program).to_owned(),
         };
-        let mut store = Store::open(path, &identity, &[self.me], *opening)?;
+        let mut store = Store::open(path, &identity, &[self.me], *mode)?;
         let boot_state = store.begin_incarnation(self.me)?;
         Ok((Some(store), boot_state))
     }
@@ -305,7 +307,7 @@ impl<'a> Host<'a> {
             model_version: MODEL_VERSION,
             scenario: format!("hosted, {nodes} processes"),
             file: String::new(),
-            part: instance,
+            instance,
             keys: key.into_iter().collect(),
         }
     }

@@ -6,7 +6,6 @@
 #![forbid(unsafe_code)]
 
 pub mod clock;
-pub mod counts;
 pub mod event_loop;
 pub mod host;
 pub mod keys;
@@ -15,6 +14,7 @@ pub mod peers;
 pub mod platform;
 pub mod recording;
 pub mod sockets;
+pub mod stats;
 pub mod store;
 mod text;
 pub mod wire;

@@ -8,9 +8,9 @@ use std::net::SocketAddr;
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::Packet;
 
-use crate::counts::MessageStats;
 use crate::sockets::{SendOutcome, Sockets};
-use crate::wire::{Bounds, Cluster, DATAGRAM_MAX, Encoder, Message, Recipients};
+use crate::stats::MessageStats;
+use crate::wire::{Cluster, DATAGRAM_MAX, Encoder, Message, Recipients, WireLimits};
 
 /// Maximum size of the send queue, in bytes. Datagrams that do not fit are dropped and counted.
 pub const MAX_SEND_QUEUE_BYTES: usize = 4 << 20;
@@ -51,13 +51,13 @@ pub(crate) struct Outbox {
 impl Outbox {
     pub(crate) fn new(
         cluster: &Cluster,
-        bounds: &Bounds,
+        limits: &WireLimits,
         addresses: Vec<SocketAddr>,
         has_group: bool,
         local_nodes: Vec<NodeId>,
     ) -> Outbox {
         Outbox {
-            encoder: Encoder::new(cluster, bounds),
+            encoder: Encoder::new(cluster, limits),
             addresses,
             has_group,
             local_nodes,
@@ -84,13 +84,13 @@ impl Outbox {
     }
 
     /// Queues an outbound packet. Packets must be added in the order in which they were sent.
-    pub(crate) fn enqueue(&mut self, packet: Packet, counts: &mut MessageStats) {
-        counts.sent += 1;
+    pub(crate) fn enqueue(&mut self, packet: Packet, stats: &mut MessageStats) {
+        stats.sent += 1;
         if self.has_group && self.try_merge_into_last(&packet) {
             return;
         }
         let Some(address) = self.addresses.get(packet.to.index()) else {
-            counts.no_address += 1;
+            stats.no_address += 1;
             return;
         };
         let Packet {
@@ -99,11 +99,11 @@ impl Outbox {
             number,
             event,
             depth,
-            sent,
+            sent_at,
             delay,
             body,
         } = packet;
-        // A spoofed sender has no local socket.
+        // A spoofed sender has no local socket, so its message is sent from the socket of the first local node.
         let is_local = self.local_nodes.contains(&from);
         let socket = if is_local { from } else { self.local_nodes[0] };
         let message = Message {
@@ -113,7 +113,7 @@ impl Outbox {
             number,
             event,
             depth,
-            sent,
+            sent: sent_at,
             delay,
             body,
         };
@@ -121,9 +121,12 @@ impl Outbox {
             .push((socket, Destination::Unicast(*address), message));
     }
 
-    /// Merges `packet` into the previous message if it is the next copy of the same group send, and returns whether it
-    /// did. Merged copies share a datagram and must have consecutive numbers. The sender's own copy bypasses the
-    /// network but uses a number, so the sender stays in the receiver list and is skipped on receipt.
+    /// Merges `packet` into the previous message if both are consecutive copies of the same group send. Returns whether
+    /// the packet was merged.
+    ///
+    /// Merged copies share a datagram and must have consecutive message numbers. The copy that the sender addresses to
+    /// itself bypasses the network but still takes a number. To keep the numbers consecutive, the sender is included in
+    /// the receiver list, and the receiving loop skips that entry.
     fn try_merge_into_last(&mut self, packet: &Packet) -> bool {
         let Some((_, destination, last)) = self.messages.last_mut() else {
             return false;
@@ -132,18 +135,21 @@ impl Outbox {
             Recipients::One(to) => vec![*to],
             Recipients::Many(to) => to.clone(),
         };
-        let same = (last.from, last.depth, last.sent, last.delay)
-            == (packet.from, packet.depth, packet.sent, packet.delay);
-        let (Some(before), true) = (to.last().copied(), same && last.body == packet.body) else {
+        let same_metadata = (last.from, last.depth, last.sent, last.delay)
+            == (packet.from, packet.depth, packet.sent_at, packet.delay);
+        let (Some(last_receiver), true) = (
+            to.last().copied(),
+            same_metadata && last.body == packet.body,
+        ) else {
             return false;
         };
         let offset = to.len() as u64;
         let is_next = |gap| {
             (packet.number, packet.event) == (last.number + offset + gap, last.event + offset + gap)
         };
-        if is_next(1) && before < packet.from && packet.from < packet.to {
+        if is_next(1) && last_receiver < packet.from && packet.from < packet.to {
             to.push(packet.from);
-        } else if !is_next(0) || before >= packet.to {
+        } else if !is_next(0) || last_receiver >= packet.to {
             return false;
         }
         to.push(packet.to);
@@ -156,7 +162,7 @@ impl Outbox {
     pub(crate) fn send(
         &mut self,
         sockets: &mut Sockets,
-        counts: &mut MessageStats,
+        stats: &mut MessageStats,
     ) -> io::Result<()> {
         self.send_backlog(sockets)?;
         if self.messages.is_empty() {
@@ -164,12 +170,12 @@ impl Outbox {
         }
         let mut messages = std::mem::take(&mut self.messages);
         messages.sort_by_key(|(from, destination, _)| (*from, *destination));
-        let mut failed = Ok(());
-        for run in messages.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
-            let (from, destination, _) = run[0];
+        let mut result = Ok(());
+        for batch in messages.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
+            let (from, destination, _) = batch[0];
             let (backlog, backlog_bytes) = (&mut self.backlog, &mut self.backlog_bytes);
             let mut sink = |bytes: &[u8]| {
-                if failed.is_err() {
+                if result.is_err() {
                     return;
                 }
                 let sent = if backlog.is_empty() {
@@ -182,7 +188,7 @@ impl Outbox {
                         if *backlog_bytes + bytes.len() <= MAX_SEND_QUEUE_BYTES =>
                     {
                         *backlog_bytes += bytes.len();
-                        counts.queue_bytes_max = counts.queue_bytes_max.max(*backlog_bytes as u64);
+                        stats.queue_bytes_max = stats.queue_bytes_max.max(*backlog_bytes as u64);
                         let bytes = bytes.to_vec();
                         backlog.push_back(QueuedDatagram {
                             from,
@@ -190,13 +196,13 @@ impl Outbox {
                             bytes,
                         });
                     }
-                    Ok(SendOutcome::Busy) => counts.queue_full += 1,
+                    Ok(SendOutcome::Busy) => stats.queue_full += 1,
                     Ok(_) => (),
-                    Err(error) => failed = Err(error),
+                    Err(error) => result = Err(error),
                 }
             };
             let mut too_large = 0;
-            for (_, _, message) in run {
+            for (_, _, message) in batch {
                 if self.encoder.push(message, &mut sink).is_err() {
                     too_large += match &message.to {
                         Recipients::One(_) => 1,
@@ -205,11 +211,11 @@ impl Outbox {
                 }
             }
             self.encoder.flush(&mut sink);
-            counts.too_large += too_large;
+            stats.too_large += too_large;
         }
         messages.clear();
         self.messages = messages;
-        failed
+        result
     }
 
     fn send_backlog(&mut self, sockets: &mut Sockets) -> io::Result<()> {
@@ -236,7 +242,10 @@ fn send_datagram(
     destination: Destination,
     bytes: &[u8],
 ) -> io::Result<SendOutcome> {
-    debug_assert!(bytes.len() <= DATAGRAM_MAX, "the packer keeps to its limit");
+    debug_assert!(
+        bytes.len() <= DATAGRAM_MAX,
+        "the encoder should not exceed the maximum datagram size"
+    );
     match destination {
         Destination::Unicast(to) => sockets.send(from, to, bytes),
         Destination::Multicast => sockets.send_group(from, bytes),

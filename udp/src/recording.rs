@@ -1,9 +1,11 @@
-//! Recordings: ordered logs of all inputs and outputs of one instance of a cluster.
+//! Recordings: ordered logs of all inputs and outputs of an engine instance, which runs some or all nodes of a cluster.
 //!
 //! An engine is deterministic, so a recording replays exactly. [`replay`] feeds the inputs to another engine and
-//! compares every output byte for byte. Each entry is appended before its effects become externally visible, and
-//! carries its length and checksums of both the length and the payload. Earlier entries therefore remain readable if
-//! the process is killed, and truncation can be distinguished from corruption.
+//! compares every output byte for byte.
+//!
+//! Each entry is appended before its effects become externally visible. An entry starts with its length, a checksum of
+//! the length and a checksum of the payload. Earlier entries therefore remain readable if the process is killed, and
+//! truncation can be distinguished from corruption.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -36,9 +38,8 @@ pub struct Header {
     /// Path of the scenario file. Paths in the scenario are relative to it.
     pub file: String,
     /// Configuration of the recorded instance.
-    pub part: InstanceConfig,
-    /// Fingerprints of the keys used, or empty if the keys were derived from the seed. A recording never contains a
-    /// key.
+    pub instance: InstanceConfig,
+    /// Fingerprints of the keys used. Empty if the keys were derived from the seed. A recording never contains a key.
     pub keys: Vec<(NodeId, String)>,
 }
 
@@ -52,14 +53,14 @@ pub enum Entry {
     /// The clock advanced.
     Advanced(SimTime),
     /// A message arrived.
-    Came(SimTime, Packet),
+    Received(SimTime, Packet),
     /// A process received a request.
-    Asked(SimTime, NodeId, Vec<u8>),
+    Requested(SimTime, NodeId, Vec<u8>),
     /// The workload stopped issuing requests.
-    Closed,
+    WorkloadStopped,
     /// The outputs produced since the previous output entry.
-    Did(Vec<Output>),
-    /// The run ended. Holds the reason and the time at which the system became idle, if it did.
+    Outputs(Vec<Output>),
+    /// The run ended. Holds the reason and the time at which the system became idle, which is `None` if it never did.
     Ended(StopReason, Option<SimTime>),
 }
 
@@ -78,7 +79,7 @@ impl RecordingWriter {
     /// Returns I/O errors, annotated with the path. Fails if the file exists.
     pub fn create(path: &Path, header: Header) -> io::Result<RecordingWriter> {
         let file = platform::private_file().open(path);
-        let file = file.map_err(|error| at(path, &error))?;
+        let file = file.map_err(|error| error_with_path(path, &error))?;
         let mut recording = RecordingWriter {
             file: BufWriter::with_capacity(1 << 16, file),
             path: path.to_owned(),
@@ -87,7 +88,7 @@ impl RecordingWriter {
         recording
             .file
             .write_all(MAGIC)
-            .map_err(|error| at(path, &error))?;
+            .map_err(|error| error_with_path(path, &error))?;
         recording.write(&Entry::Header(Box::new(header)))?;
         recording.flush()?;
         Ok(recording)
@@ -100,19 +101,19 @@ impl RecordingWriter {
     pub fn write(&mut self, entry: &Entry) -> io::Result<()> {
         self.bytes.clear();
         let bytes = postcard::to_extend(entry, std::mem::take(&mut self.bytes))
-            .map_err(|error| at(&self.path, &io::Error::other(error)))?;
+            .map_err(|error| error_with_path(&self.path, &io::Error::other(error)))?;
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         let length = length.to_le_bytes();
-        let mut head = [0; ENTRY_HEADER_LEN];
-        head[..4].copy_from_slice(&length);
-        head[4..8].copy_from_slice(&crc32fast::hash(&length).to_le_bytes());
-        head[8..].copy_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
-        let written = self
+        let mut entry_header = [0; ENTRY_HEADER_LEN];
+        entry_header[..4].copy_from_slice(&length);
+        entry_header[4..8].copy_from_slice(&crc32fast::hash(&length).to_le_bytes());
+        entry_header[8..].copy_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
+        let result = self
             .file
-            .write_all(&head)
+            .write_all(&entry_header)
             .and_then(|()| self.file.write_all(&bytes));
         self.bytes = bytes;
-        written.map_err(|error| at(&self.path, &error))
+        result.map_err(|error| error_with_path(&self.path, &error))
     }
 
     /// Flushes buffered entries to the kernel, so that they survive a crash of this process.
@@ -120,7 +121,9 @@ impl RecordingWriter {
     /// # Errors
     /// Returns I/O errors, annotated with the path.
     pub fn flush(&mut self) -> io::Result<()> {
-        self.file.flush().map_err(|error| at(&self.path, &error))
+        self.file
+            .flush()
+            .map_err(|error| error_with_path(&self.path, &error))
     }
 }
 
@@ -132,7 +135,7 @@ pub struct ParsedRecording {
     /// The entries after the header.
     pub entries: Vec<Entry>,
     /// Whether the last entry is incomplete because the process was killed.
-    pub torn: bool,
+    pub is_truncated: bool,
 }
 
 /// Reads a recording.
@@ -145,7 +148,7 @@ pub fn read(path: &Path) -> io::Result<ParsedRecording> {
     let mut bytes = Vec::new();
     File::open(path)
         .and_then(|mut file| file.read_to_end(&mut bytes))
-        .map_err(|error| at(path, &error))?;
+        .map_err(|error| error_with_path(path, &error))?;
     parse(&bytes).map_err(|reason| {
         let kind = if reason == TRUNCATED {
             io::ErrorKind::UnexpectedEof
@@ -165,10 +168,10 @@ fn parse(bytes: &[u8]) -> Result<ParsedRecording, &'static str> {
         .ok_or("not a recording, or recorded by a different version of Stormglass")?;
     let mut header = None;
     let mut entries = Vec::new();
-    let mut torn = false;
+    let mut is_truncated = false;
     while !rest.is_empty() {
         let Some((entry, remaining)) = next_entry(rest)? else {
-            torn = true;
+            is_truncated = true;
             break;
         };
         match (entry, &header) {
@@ -182,21 +185,28 @@ fn parse(bytes: &[u8]) -> Result<ParsedRecording, &'static str> {
     Ok(ParsedRecording {
         header,
         entries,
-        torn,
+        is_truncated,
     })
 }
 
 const TRUNCATED: &str = "the recording is truncated before its first entry";
 const CORRUPTED: &str = "the recording is corrupt; restore it from a backup";
 
-/// Decodes the next entry and returns it with the remaining bytes, or `None` if the entry is truncated.
+/// Decodes the next entry and returns it with the remaining bytes. Returns `None` if the entry is truncated.
 fn next_entry(bytes: &[u8]) -> Result<Option<(Entry, &[u8])>, &'static str> {
-    let Some((head, rest)) = bytes.split_first_chunk::<ENTRY_HEADER_LEN>() else {
+    let Some((entry_header, rest)) = bytes.split_first_chunk::<ENTRY_HEADER_LEN>() else {
         return Ok(None);
     };
-    let word = |at: usize| [head[at], head[at + 1], head[at + 2], head[at + 3]];
+    let word = |offset: usize| {
+        [
+            entry_header[offset],
+            entry_header[offset + 1],
+            entry_header[offset + 2],
+            entry_header[offset + 3],
+        ]
+    };
     let checksum_matches =
-        |at: usize, bytes: &[u8]| crc32fast::hash(bytes) == u32::from_le_bytes(word(at));
+        |offset: usize, bytes: &[u8]| crc32fast::hash(bytes) == u32::from_le_bytes(word(offset));
     if !checksum_matches(4, &word(0)) {
         return Err(CORRUPTED);
     }
@@ -214,7 +224,7 @@ fn next_entry(bytes: &[u8]) -> Result<Option<(Entry, &[u8])>, &'static str> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplayDivergence {
     /// Time of the divergence on the run's clock.
-    pub at: SimTime,
+    pub time: SimTime,
     /// The input or output that differs.
     pub kind: DivergenceKind,
 }
@@ -231,7 +241,7 @@ pub enum DivergenceKind {
         /// The replayed output, or `None` if the replay produced no further output.
         replayed: Option<Output>,
     },
-    /// The replay rejected an input after which the recorded run continued.
+    /// The replay rejected an input that the recorded run accepted.
     Input {
         /// Position of the input, starting at 1.
         position: u64,
@@ -242,7 +252,7 @@ pub enum DivergenceKind {
 
 impl fmt::Display for ReplayDivergence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown = |output: &Option<Output>| match output {
+        let describe = |output: &Option<Output>| match output {
             Some(output) => format!("{output:?}"),
             None => "no further output".to_owned(),
         };
@@ -252,12 +262,12 @@ impl fmt::Display for ReplayDivergence {
                 recorded,
                 replayed,
             } => {
-                writeln!(f, "output {position} at {}ms differs", self.at)?;
-                writeln!(f, "  recorded  {}", shown(recorded))?;
-                write!(f, "  replayed  {}", shown(replayed))
+                writeln!(f, "output {position} at {}ms differs", self.time)?;
+                writeln!(f, "  recorded  {}", describe(recorded))?;
+                write!(f, "  replayed  {}", describe(replayed))
             }
             DivergenceKind::Input { position, reason } => {
-                writeln!(f, "input {position} at {}ms differs", self.at)?;
+                writeln!(f, "input {position} at {}ms differs", self.time)?;
                 writeln!(f, "  recorded  accepted")?;
                 write!(f, "  replayed  rejected: {reason}")
             }
@@ -281,7 +291,7 @@ pub struct ReplayResult {
 /// Feeds a recording to an engine with the same scenario and instance configuration, and compares all outputs.
 pub fn replay(recorded: &ParsedRecording, engine: &mut AnyEngine<'static>) -> ReplayResult {
     let mut replay = Replay {
-        at: recorded.header.part.since,
+        time: recorded.header.instance.start_time,
         outputs: 0,
         inputs: 0,
         unmatched_outputs: VecDeque::new(),
@@ -289,30 +299,30 @@ pub fn replay(recorded: &ParsedRecording, engine: &mut AnyEngine<'static>) -> Re
         divergence: None,
     };
     let mut end = None;
-    for (place, entry) in recorded.entries.iter().enumerate() {
+    for (index, entry) in recorded.entries.iter().enumerate() {
         match entry {
-            Entry::Did(outputs) => {
+            Entry::Outputs(outputs) => {
                 replay.unmatched_outputs.extend(engine.outputs().drain(..));
                 replay.compare(outputs);
             }
-            Entry::Ended(reason, quiet_since) => {
+            Entry::Ended(reason, quiescent_since) => {
                 replay.unmatched_outputs.extend(engine.outputs().drain(..));
                 replay.check_no_extra_outputs();
-                end = Some((*reason, *quiet_since));
+                end = Some((*reason, *quiescent_since));
             }
             input => {
                 replay.check_no_extra_outputs();
                 replay.inputs += 1;
-                let is_last = place + 1 == recorded.entries.len();
+                let is_last = index + 1 == recorded.entries.len();
                 if replay.divergence.is_some() {
                     break;
                 }
-                // A panic is a valid outcome, which the recording stores as the end of the run.
-                let fed = catch_unwind(AssertUnwindSafe(|| replay.feed(input, engine)));
-                match fed.unwrap_or(Ok(())) {
+                // Ignore a panic. If the recorded run also panicked, its `Entry::Ended` records that.
+                let result = catch_unwind(AssertUnwindSafe(|| replay.feed(input, engine)));
+                match result.unwrap_or(Ok(())) {
                     Ok(()) => (),
-                    // The error also ended the recorded run. For example, a process that cannot read its disk does not
-                    // start.
+                    // A rejection of the last input is not a divergence, because the same error ended the recorded
+                    // run. For example, a process that cannot read its disk does not start.
                     Err(_) if is_last => break,
                     Err(reason) => replay.record_divergence(DivergenceKind::Input {
                         position: replay.inputs,
@@ -338,12 +348,12 @@ pub fn replay(recorded: &ParsedRecording, engine: &mut AnyEngine<'static>) -> Re
 pub fn finish(engine: &mut AnyEngine<'static>, end: (StopReason, Option<SimTime>)) -> SimOutcome {
     match end {
         (StopReason::Panicked, _) => engine.outcome_after_panic(),
-        (ended, quiet_since) => engine.end(ended, quiet_since),
+        (stop_reason, quiescent_since) => engine.end(stop_reason, quiescent_since),
     }
 }
 
 struct Replay {
-    at: SimTime,
+    time: SimTime,
     outputs: u64,
     inputs: u64,
     /// Replayed outputs of the current loop iteration that have not been compared yet. The recording has one output
@@ -358,37 +368,42 @@ impl Replay {
     fn feed(&mut self, input: &Entry, engine: &mut AnyEngine<'static>) -> Result<(), InputError> {
         match input {
             // A genuine recording never has two start entries.
-            Entry::Started(_) if self.started => return Err(InputError::NotHere),
+            Entry::Started(_) if self.started => return Err(InputError::NotLocal),
             Entry::Started(boot_states) => {
                 self.started = true;
                 engine.start(boot_states)?;
             }
-            _ if !self.started => return Err(InputError::NotHere),
+            _ if !self.started => return Err(InputError::NotLocal),
             Entry::Advanced(now) => {
-                self.at = *now;
+                self.time = *now;
                 engine.advance(*now);
             }
-            Entry::Came(now, packet) => {
-                self.at = *now;
+            Entry::Received(now, packet) => {
+                self.time = *now;
                 engine.receive(*now, packet)?;
             }
-            Entry::Asked(now, node, request) => {
-                self.at = *now;
+            Entry::Requested(now, node, request) => {
+                self.time = *now;
                 match engine.submit_request(*now, *node, request) {
-                    Err(InputError::Unreadable) => return Err(InputError::Unreadable),
+                    Err(InputError::Malformed) => return Err(InputError::Malformed),
                     // Requests are recorded before they are submitted, so one may target a node that is not local.
                     Ok(())
-                    | Err(InputError::NotHere | InputError::Stranger | InputError::TooLate) => (),
+                    | Err(
+                        InputError::NotLocal | InputError::UnknownSender | InputError::DelayTooLong,
+                    ) => (),
                 }
             }
-            Entry::Closed => engine.stop_workload(),
-            Entry::Header(_) | Entry::Did(_) | Entry::Ended(..) => (),
+            Entry::WorkloadStopped => engine.stop_workload(),
+            Entry::Header(_) | Entry::Outputs(_) | Entry::Ended(..) => (),
         }
         Ok(())
     }
 
     fn record_divergence(&mut self, kind: DivergenceKind) {
-        self.divergence = Some(ReplayDivergence { at: self.at, kind });
+        self.divergence = Some(ReplayDivergence {
+            time: self.time,
+            kind,
+        });
     }
 
     /// Compares the next replayed outputs with `recorded`.
@@ -419,6 +434,6 @@ impl Replay {
     }
 }
 
-fn at(path: &Path, error: &io::Error) -> io::Error {
+fn error_with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

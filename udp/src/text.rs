@@ -22,8 +22,8 @@ pub(crate) fn path(path: &Path) -> String {
 /// Truncates `text` to `max` characters and escapes the unprintable ones.
 pub(crate) fn truncate_and_escape(text: &str, max: usize) -> String {
     let mut out = String::new();
-    for (at, c) in text.chars().enumerate() {
-        if at == max {
+    for (index, c) in text.chars().enumerate() {
+        if index == max {
             out.push('…');
             break;
         }

@@ -34,8 +34,8 @@ pub(crate) trait Painter {
     /// Draws a filled circle.
     fn circle(&mut self, center: Coord, radius: f64, color_role: ColorRole);
 
-    /// Draws text with `at` on its baseline.
-    fn text(&mut self, at: Coord, anchor: HPos, size: f64, color_role: ColorRole, text: &str);
+    /// Draws text whose baseline passes through `position`.
+    fn text(&mut self, position: Coord, anchor: HPos, size: f64, color_role: ColorRole, text: &str);
 }
 
 /// An adapter from a [`Painter`] to a plotters backend.
@@ -152,10 +152,10 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
 
     fn fill_polygon<S: BackendStyle, I: IntoIterator<Item = BackendCoord>>(
         &mut self,
-        vert: I,
+        vertices: I,
         style: &S,
     ) -> DrawResult {
-        let corners: Vec<Coord> = vert.into_iter().map(to_coord).collect();
+        let corners: Vec<Coord> = vertices.into_iter().map(to_coord).collect();
         if let Some(color_role) = ColorRole::decode(style.color()) {
             self.painter
                 .polygon(&corners, color_role, style.color().alpha);
@@ -196,8 +196,8 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
     }
 }
 
-/// An element with a dash pattern. The dashed lines in plotters support only one dash length and emit each dash as a
-/// separate line.
+/// An element with a dash pattern. This type is needed because plotters' dashed lines support only one dash length and
+/// emit each dash as a separate line.
 pub(crate) struct Dashed<'b, P: Painter, C: Clone>(
     pub(crate) DynElement<'static, Backend<'b, P>, C>,
     pub(crate) Dash,
@@ -220,8 +220,8 @@ impl<'b, P: Painter, C: Clone> Drawable<Backend<'b, P>> for Dashed<'b, P, C> {
         parent: (u32, u32),
     ) -> DrawResult {
         backend.dash = self.1;
-        let drawn = self.0.draw(points, backend, parent);
+        let result = self.0.draw(points, backend, parent);
         backend.dash = &[];
-        drawn
+        result
     }
 }

@@ -19,7 +19,7 @@ pub struct Chart {
     pub body: Body,
     /// Shaded intervals of the horizontal axis.
     pub shades: Vec<Shade>,
-    /// Notes below the chart. The renderer adds a note for values that it omits, such as a zero on a log axis.
+    /// Notes below the chart. The renderer adds a note if it omits values, such as a zero on a log axis.
     pub notes: Vec<String>,
     /// Width and height in pixels. A long legend or many notes increase the height.
     pub size: (u32, u32),
@@ -52,7 +52,8 @@ pub struct Axis {
     pub unit: Unit,
     /// Linear or logarithmic scale.
     pub scale: Scale,
-    /// The sampled values, used as ticks if there are few. If empty, ticks are chosen automatically.
+    /// The values at which the data was measured. They are used as ticks if there are at most 12. If the list is empty
+    /// or longer than that, ticks are chosen automatically.
     pub ticks: Vec<f64>,
     /// The axis limits. If `None`, they are derived from the data.
     pub range: Option<(f64, f64)>,
@@ -99,7 +100,7 @@ pub struct Series {
     pub fit: Option<Curve>,
 }
 
-/// A data point with an interval. Without an interval, `low` and `high` equal `y`.
+/// A data point with an interval, such as a confidence interval. If there is no interval, `low` and `high` equal `y`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Point {
     /// The horizontal coordinate.
@@ -156,8 +157,8 @@ impl Chart {
 
     /// Creates a 760 × 460 pixel heat map. Only the labels and units of `x` and `y` are used.
     #[must_use]
-    pub fn from_heat_map(title: &str, x: Axis, y: Axis, heat: HeatMap) -> Chart {
-        Chart::new(title, x, y, Body::HeatMap(heat))
+    pub fn from_heat_map(title: &str, x: Axis, y: Axis, heat_map: HeatMap) -> Chart {
+        Chart::new(title, x, y, Body::HeatMap(heat_map))
     }
 
     fn new(title: &str, x: Axis, y: Axis, body: Body) -> Chart {
@@ -181,11 +182,11 @@ impl Chart {
 
     /// Renders an SVG element for an HTML page that defines the colors. See [`crate::report`].
     pub(crate) fn inline_svg(&self) -> String {
-        svg::inline(self)
+        svg::render_inline(self)
     }
 
-    /// Renders the chart as a PNG file of `scale` times [`Chart::size`]. A scale of 2 is sharp on most screens and in
-    /// print.
+    /// Renders the chart as a PNG file, magnified by `scale` relative to [`Chart::size`]. A scale of 2 is sharp on most
+    /// screens and in print.
     #[must_use]
     pub fn png(&self, theme: Theme, scale: u32) -> Vec<u8> {
         png::render_chart(self, theme, scale)
@@ -194,7 +195,7 @@ impl Chart {
     /// Returns the chart's data as a table with one row per point.
     #[must_use]
     pub fn table(&self) -> Table {
-        Table::of(self)
+        Table::from_chart(self)
     }
 }
 
@@ -223,7 +224,7 @@ impl Axis {
         Axis { unit, ..self }
     }
 
-    /// Sets the sampled values to use as ticks.
+    /// Sets the values at which the data was measured. See [`Axis::ticks`].
     #[must_use]
     pub fn with_ticks(self, ticks: Vec<f64>) -> Axis {
         Axis { ticks, ..self }
@@ -259,10 +260,10 @@ impl Series {
         sorted.sort_by(f64::total_cmp);
         let mut points: Vec<Point> = Vec::new();
         for (index, x) in sorted.iter().enumerate() {
-            let share = to_f64(index + 1) / to_f64(sorted.len());
+            let fraction = to_f64(index + 1) / to_f64(sorted.len());
             match points.last_mut() {
-                Some(last) if last.x == *x => *last = Point::exact(*x, share),
-                _ => points.push(Point::exact(*x, share)),
+                Some(last) if last.x == *x => *last = Point::exact(*x, fraction),
+                _ => points.push(Point::exact(*x, fraction)),
             }
         }
         Series::new(name, Shape::Steps, points)

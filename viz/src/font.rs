@@ -22,18 +22,18 @@ pub(crate) fn width(text: &str, size: f64) -> f64 {
 pub(crate) fn outlines(text: &str, size: f64, x: f64, y: f64) -> Vec<ab_glyph::OutlinedGlyph> {
     // The scale in `ab_glyph` is the distance from descent to ascent, not the em size.
     let height = f64::from(FONT.height_unscaled()) / units_per_em() * size;
-    let mut found = Vec::new();
+    let mut glyphs = Vec::new();
     let mut right = x;
-    for letter in text.chars() {
+    for character in text.chars() {
         let glyph = Glyph {
-            id: FONT.glyph_id(letter),
+            id: FONT.glyph_id(character),
             scale: PxScale::from(to_f32(height)),
             position: point(to_f32(right), to_f32(y)),
         };
-        found.extend(FONT.outline_glyph(glyph));
-        right += advance(letter) / units_per_em() * size;
+        glyphs.extend(FONT.outline_glyph(glyph));
+        right += advance(character) / units_per_em() * size;
     }
-    found
+    glyphs
 }
 
 /// Wraps text at spaces to a width of `limit`. A longer word gets its own line.
@@ -51,8 +51,8 @@ pub(crate) fn wrap(text: &str, size: f64, limit: f64) -> Vec<String> {
     lines
 }
 
-fn advance(letter: char) -> f64 {
-    f64::from(FONT.h_advance_unscaled(FONT.glyph_id(letter)))
+fn advance(character: char) -> f64 {
+    f64::from(FONT.h_advance_unscaled(FONT.glyph_id(character)))
 }
 
 fn units_per_em() -> f64 {
@@ -75,14 +75,14 @@ mod tests {
     /// A missing glyph would be rendered as a box.
     #[test]
     fn font_covers_all_label_characters() {
-        for letter in "aZ09 éß µΩαλ →×·−±≤≥≈∞ √⌈⌉ ⁰¹²³⁴⁵⁶⁷⁸⁹⁻ ₀₁₂ …–—“”\u{202f}✔✘".chars()
+        for character in "aZ09 éß µΩαλ →×·−±≤≥≈∞ √⌈⌉ ⁰¹²³⁴⁵⁶⁷⁸⁹⁻ ₀₁₂ …–—“”\u{202f}✔✘".chars()
         {
-            assert_ne!(FONT.glyph_id(letter).0, 0, "{letter:?}");
+            assert_ne!(FONT.glyph_id(character).0, 0, "{character:?}");
         }
     }
 
     #[test]
-    fn widths_are_those_of_dejavu() {
+    fn widths_match_dejavu_metrics() {
         // The digit 0 is 1303 of 2048 units wide.
         assert!((width("00", 2048.0) - 2606.0).abs() < 1e-9);
         assert_eq!(

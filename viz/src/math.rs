@@ -4,12 +4,16 @@ use sim_core::kernel::random::detmath::ln;
 
 /// Returns 10 raised to an integer power.
 pub(crate) fn pow10(power: i32) -> f64 {
-    let tens = (0..power.abs()).fold(1.0, |product, _| product * 10.0);
-    if power < 0 { 1.0 / tens } else { tens }
+    let magnitude = (0..power.abs()).fold(1.0, |product, _| product * 10.0);
+    if power < 0 {
+        1.0 / magnitude
+    } else {
+        magnitude
+    }
 }
 
 /// Returns `floor(log10(x))` for a positive `x`.
-pub(crate) fn decade(x: f64) -> i32 {
+pub(crate) fn floor_log10(x: f64) -> i32 {
     #[expect(
         clippy::cast_possible_truncation,
         reason = "decimal exponents of f64 are between -324 and 308"
@@ -27,11 +31,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn decades_are_exact_at_powers_of_ten() {
+    fn floor_log10_is_exact_at_powers_of_ten() {
         for power in -20..=20 {
-            assert_eq!(decade(pow10(power)), power);
-            assert_eq!(decade(pow10(power) * 9.999), power);
+            assert_eq!(floor_log10(pow10(power)), power);
+            assert_eq!(floor_log10(pow10(power) * 9.999), power);
         }
-        assert_eq!(decade(999_999.999), 5);
+        assert_eq!(floor_log10(999_999.999), 5);
     }
 }

@@ -1,7 +1,7 @@
 //! Number formatting for axis labels.
 
 use crate::chart::Unit;
-use crate::math::{decade, pow10};
+use crate::math::{floor_log10, pow10};
 
 /// The format shared by all numbers on an axis.
 #[derive(Clone, Debug, PartialEq)]
@@ -10,13 +10,13 @@ pub(crate) struct NumberFormat {
     divisor: f64,
     /// The suffix of each number: `k`, `M`, `G`, `%` or empty.
     suffix: &'static str,
-    /// The unit in the title of the axis; empty if there is none.
+    /// The unit shown in the axis title, or an empty string.
     pub(crate) unit: String,
 }
 
 impl NumberFormat {
     /// Returns the format for an axis whose largest value is `largest`.
-    pub(crate) fn of(unit: &Unit, largest: f64) -> NumberFormat {
+    pub(crate) fn new(unit: &Unit, largest: f64) -> NumberFormat {
         let plain = |divisor, unit: &str| NumberFormat {
             divisor,
             suffix: "",
@@ -60,10 +60,10 @@ impl NumberFormat {
     }
 
     /// Returns the format for parameter values, such as node counts, which are never abbreviated.
-    pub(crate) fn exact(unit: &Unit, largest: f64) -> NumberFormat {
+    pub(crate) fn unabbreviated(unit: &Unit, largest: f64) -> NumberFormat {
         match unit {
-            Unit::None | Unit::Named(_) => NumberFormat::of(unit, 0.0),
-            _ => NumberFormat::of(unit, largest),
+            Unit::None | Unit::Named(_) => NumberFormat::new(unit, 0.0),
+            _ => NumberFormat::new(unit, largest),
         }
     }
 
@@ -83,15 +83,16 @@ impl NumberFormat {
     }
 
     /// Converts a value to the display unit.
-    pub(crate) fn scaled(&self, value: f64) -> f64 {
+    pub(crate) fn to_display_unit(&self, value: f64) -> f64 {
         value / self.divisor
     }
 
     /// Formats a tick label for a linear axis with the given tick spacing.
-    pub(crate) fn step(&self, value: f64, step: f64) -> String {
-        let places = usize::try_from(-decade(self.scaled(step) * 1.000_001)).unwrap_or(0);
-        let text = format!("{:.places$}", self.scaled(value));
-        let text = minus(&text);
+    pub(crate) fn format_tick(&self, value: f64, step: f64) -> String {
+        let decimals =
+            usize::try_from(-floor_log10(self.to_display_unit(step) * 1.000_001)).unwrap_or(0);
+        let text = format!("{:.decimals$}", self.to_display_unit(value));
+        let text = use_minus_sign(&text);
         if value == 0.0 && self.suffix.len() == 1 {
             return text;
         }
@@ -99,11 +100,15 @@ impl NumberFormat {
     }
 
     /// Formats a value with `digits` significant digits.
-    pub(crate) fn value(&self, value: f64, digits: i32) -> String {
+    pub(crate) fn format_value(&self, value: f64, digits: i32) -> String {
         if value == 0.0 {
             return "0".to_owned();
         }
-        format!("{}{}", significant(self.scaled(value), digits), self.suffix)
+        format!(
+            "{}{}",
+            format_significant(self.to_display_unit(value), digits),
+            self.suffix
+        )
     }
 
     /// Returns the axis title, including the unit.
@@ -117,7 +122,7 @@ impl NumberFormat {
 }
 
 /// Formats a power of ten: 1, 10, 10², 10³ and so on.
-pub(crate) fn power(exponent: i32) -> String {
+pub(crate) fn format_power_of_ten(exponent: i32) -> String {
     match exponent {
         0 => "1".to_owned(),
         1 => "10".to_owned(),
@@ -127,7 +132,7 @@ pub(crate) fn power(exponent: i32) -> String {
 
 /// Converts digits and minus signs to superscript.
 pub(crate) fn superscript(digits: &str) -> String {
-    let raise = |letter| match letter {
+    let raise = |character| match character {
         '0' => '⁰',
         '1' => '¹',
         '2' => '²',
@@ -147,50 +152,50 @@ pub(crate) fn superscript(digits: &str) -> String {
 }
 
 /// Formats a value with `digits` significant digits and no trailing zeros. Digits are grouped from 10,000 up.
-pub(crate) fn significant(value: f64, digits: i32) -> String {
+pub(crate) fn format_significant(value: f64, digits: i32) -> String {
     if value == 0.0 || !value.is_finite() {
         return format!("{value}").replace("inf", "∞");
     }
-    let places = usize::try_from(digits - 1 - decade(value.abs())).unwrap_or(0);
-    if places > 9 {
-        let exponent = decade(value.abs());
-        let mantissa = significant(value / pow10(exponent), digits);
-        return format!("{mantissa}·{}", power(exponent));
+    let decimals = usize::try_from(digits - 1 - floor_log10(value.abs())).unwrap_or(0);
+    if decimals > 9 {
+        let exponent = floor_log10(value.abs());
+        let mantissa = format_significant(value / pow10(exponent), digits);
+        return format!("{mantissa}·{}", format_power_of_ten(exponent));
     }
-    let mut text = format!("{value:.places$}");
+    let mut text = format!("{value:.decimals$}");
     if text.contains('.') {
         text.truncate(text.trim_end_matches('0').trim_end_matches('.').len());
     }
-    minus(&grouped(&text))
+    use_minus_sign(&group_thousands(&text))
 }
 
 /// Separates thousands with narrow spaces if the integer part has more than four digits.
-fn grouped(text: &str) -> String {
+fn group_thousands(text: &str) -> String {
     let (sign, digits) = match text.strip_prefix('-') {
         Some(digits) => ("-", digits),
         None => ("", text),
     };
-    let whole = digits.split('.').next().unwrap_or_default();
-    if whole.len() < 5 {
+    let integer_part = digits.split('.').next().unwrap_or_default();
+    if integer_part.len() < 5 {
         return text.to_owned();
     }
     let mut out = sign.to_owned();
-    for (index, digit) in whole.chars().enumerate() {
-        if index > 0 && (whole.len() - index) % 3 == 0 {
+    for (index, digit) in integer_part.chars().enumerate() {
+        if index > 0 && (integer_part.len() - index) % 3 == 0 {
             out.push('\u{202f}');
         }
         out.push(digit);
     }
-    out + &digits[whole.len()..]
+    out + &digits[integer_part.len()..]
 }
 
 /// Formats a value, such as an exponent, with two decimals.
-pub(crate) fn two_decimals(value: f64) -> String {
+pub(crate) fn format_two_decimals(value: f64) -> String {
     let text = format!("{value:.2}");
-    minus(if text == "-0.00" { "0.00" } else { &text })
+    use_minus_sign(if text == "-0.00" { "0.00" } else { &text })
 }
 
-fn minus(text: &str) -> String {
+fn use_minus_sign(text: &str) -> String {
     text.replacen('-', "−", 1)
 }
 
@@ -200,21 +205,21 @@ mod tests {
 
     #[test]
     fn axis_labels_share_one_format() {
-        let style = NumberFormat::of(&Unit::None, 20_000.0);
-        let all = [0.0, 5e3, 1e4, 2e4].map(|x| style.step(x, 5e3));
-        assert_eq!(all, ["0", "5k", "10k", "20k"]);
-        let small = NumberFormat::of(&Unit::None, 1.0);
+        let style = NumberFormat::new(&Unit::None, 20_000.0);
+        let labels = [0.0, 5e3, 1e4, 2e4].map(|x| style.format_tick(x, 5e3));
+        assert_eq!(labels, ["0", "5k", "10k", "20k"]);
+        let small = NumberFormat::new(&Unit::None, 1.0);
         assert_eq!(
-            [0.0, 0.2, 1.0].map(|x| small.step(x, 0.2)),
+            [0.0, 0.2, 1.0].map(|x| small.format_tick(x, 0.2)),
             ["0.0", "0.2", "1.0"]
         );
         assert_eq!(
-            NumberFormat::of(&Unit::Fraction, 1.0).step(0.2, 0.2),
+            NumberFormat::new(&Unit::Fraction, 1.0).format_tick(0.2, 0.2),
             "20\u{202f}%"
         );
-        let time = NumberFormat::of(&Unit::Nanoseconds, 7.3e6);
+        let time = NumberFormat::new(&Unit::Nanoseconds, 7.3e6);
         assert_eq!(
-            (time.step(2e6, 2e6).as_str(), time.unit.as_str()),
+            (time.format_tick(2e6, 2e6).as_str(), time.unit.as_str()),
             ("2", "ms")
         );
         assert_eq!(time.title("latency"), "latency (ms)");
@@ -222,8 +227,8 @@ mod tests {
 
     #[test]
     fn formats_significant_digits() {
-        let all =
-            [1234.0, 12_345.0, 0.123_456, 3971.04, 1.0, -2.5, 1e-12].map(|x| significant(x, 4));
+        let labels = [1234.0, 12_345.0, 0.123_456, 3971.04, 1.0, -2.5, 1e-12]
+            .map(|x| format_significant(x, 4));
         let expected = [
             "1234",
             "12\u{202f}345",
@@ -233,7 +238,14 @@ mod tests {
             "−2.5",
             "1·10⁻¹²",
         ];
-        assert_eq!(all, expected);
-        assert_eq!([power(0), power(3), power(-2)], ["1", "10³", "10⁻²"]);
+        assert_eq!(labels, expected);
+        assert_eq!(
+            [
+                format_power_of_ten(0),
+                format_power_of_ten(3),
+                format_power_of_ten(-2)
+            ],
+            ["1", "10³", "10⁻²"]
+        );
     }
 }

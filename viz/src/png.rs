@@ -11,11 +11,11 @@ use crate::theme::{ColorRole, Rgb, Theme};
 
 /// Renders a chart as a PNG file. `scale` is clamped to between 1 and 8.
 pub(crate) fn render_chart(chart: &Chart, theme: Theme, scale: u32) -> Vec<u8> {
-    drawn(theme, scale, |canvas| draw::draw(chart, canvas))
+    render(theme, scale, |canvas| draw::draw(chart, canvas))
 }
 
 /// Renders the output of `draw` as a PNG file.
-pub(crate) fn drawn(theme: Theme, scale: u32, draw: impl FnOnce(&mut Canvas)) -> Vec<u8> {
+pub(crate) fn render(theme: Theme, scale: u32, draw: impl FnOnce(&mut Canvas)) -> Vec<u8> {
     let scale = scale.clamp(1, 8);
     let mut canvas = Canvas {
         width: 0,
@@ -62,21 +62,24 @@ impl Painter for Canvas {
         self.fill(&[circle(center, radius)], role, 1.0);
     }
 
-    fn text(&mut self, at: Coord, anchor: HPos, size: f64, role: ColorRole, text: &str) {
-        let before = match anchor {
+    fn text(&mut self, position: Coord, anchor: HPos, size: f64, role: ColorRole, text: &str) {
+        let anchor_offset = match anchor {
             HPos::Left => 0.0,
             HPos::Center => font::width(text, size) / 2.0,
             HPos::Right => font::width(text, size),
         };
-        let (x, y) = ((at.0 - before) * self.scale, at.1 * self.scale);
+        let (x, y) = (
+            (position.0 - anchor_offset) * self.scale,
+            position.1 * self.scale,
+        );
         for glyph in font::outlines(text, size * self.scale, x, y) {
             let corner = glyph.px_bounds().min;
-            glyph.draw(|x, y, share| {
+            glyph.draw(|x, y, fraction| {
                 let (x, y) = (
                     f64::from(corner.x) + f64::from(x),
                     f64::from(corner.y) + f64::from(y),
                 );
-                self.blend(x, y, role, f64::from(share).min(1.0));
+                self.blend(x, y, role, f64::from(fraction).min(1.0));
             });
         }
     }
@@ -97,22 +100,23 @@ impl Canvas {
         let (left, top) = ((left * self.scale).floor(), (top * self.scale).floor());
         let width = ceil_to_u32(right * self.scale - left) + 2;
         let height = ceil_to_u32(bottom * self.scale - top) + 2;
-        let mut cover = Rasterizer::new(width as usize, height as usize);
-        let at = |(x, y): Coord| point(to_f32(x * self.scale - left), to_f32(y * self.scale - top));
+        let mut rasterizer = Rasterizer::new(width as usize, height as usize);
+        let position =
+            |(x, y): Coord| point(to_f32(x * self.scale - left), to_f32(y * self.scale - top));
         for outline in outlines {
             let next = outline.iter().cycle().skip(1);
             for (from, to) in outline.iter().zip(next) {
-                cover.draw_line(at(*from), at(*to));
+                rasterizer.draw_line(position(*from), position(*to));
             }
         }
-        cover.for_each_pixel_2d(|x, y, share| {
-            let share = f64::from(share).min(1.0) * opacity;
-            self.blend(left + f64::from(x), top + f64::from(y), role, share);
+        rasterizer.for_each_pixel_2d(|x, y, fraction| {
+            let fraction = f64::from(fraction).min(1.0) * opacity;
+            self.blend(left + f64::from(x), top + f64::from(y), role, fraction);
         });
     }
 
-    fn blend(&mut self, x: f64, y: f64, role: ColorRole, share: f64) {
-        if share <= 0.0 || x < 0.0 || y < 0.0 {
+    fn blend(&mut self, x: f64, y: f64, role: ColorRole, fraction: f64) {
+        if fraction <= 0.0 || x < 0.0 || y < 0.0 {
             return;
         }
         let (x, y) = (ceil_to_u32(x), ceil_to_u32(y));
@@ -125,7 +129,7 @@ impl Canvas {
             .iter_mut()
             .zip([red, green, blue])
         {
-            let mixed = f64::from(*old) + (f64::from(new) - f64::from(*old)) * share;
+            let mixed = f64::from(*old) + (f64::from(new) - f64::from(*old)) * fraction;
             *old = u8::try_from(ceil_to_u32(mixed.round())).unwrap_or(u8::MAX);
         }
     }
@@ -164,29 +168,29 @@ fn dashes(points: &[Coord], dash: &[f64]) -> Vec<Vec<Coord>> {
     }
     let mut strokes = Vec::new();
     let mut lengths = dash.iter().copied().cycle();
-    let mut rest = lengths.next().unwrap_or(1.0);
-    let mut drawn = true;
+    let mut dash_remaining = lengths.next().unwrap_or(1.0);
+    let mut pen_is_down = true;
     let mut stroke = vec![points[0]];
     for pair in points.windows(2) {
         let ((x, y), (to_x, to_y)) = (pair[0], pair[1]);
         let length = ((to_x - x) * (to_x - x) + (to_y - y) * (to_y - y)).sqrt();
-        let mut done = 0.0;
-        while length - done > rest {
-            done += rest;
-            let share = done / length;
-            let turn = (x + (to_x - x) * share, y + (to_y - y) * share);
-            stroke.push(turn);
-            if drawn {
+        let mut distance = 0.0;
+        while length - distance > dash_remaining {
+            distance += dash_remaining;
+            let fraction = distance / length;
+            let dash_end = (x + (to_x - x) * fraction, y + (to_y - y) * fraction);
+            stroke.push(dash_end);
+            if pen_is_down {
                 strokes.push(std::mem::take(&mut stroke));
             }
-            stroke = vec![turn];
-            drawn = !drawn;
-            rest = lengths.next().unwrap_or(1.0);
+            stroke = vec![dash_end];
+            pen_is_down = !pen_is_down;
+            dash_remaining = lengths.next().unwrap_or(1.0);
         }
-        rest -= length - done;
+        dash_remaining -= length - distance;
         stroke.push((to_x, to_y));
     }
-    if drawn && stroke.len() > 1 {
+    if pen_is_down && stroke.len() > 1 {
         strokes.push(stroke);
     }
     strokes
@@ -194,13 +198,13 @@ fn dashes(points: &[Coord], dash: &[f64]) -> Vec<Vec<Coord>> {
 
 /// Converts a stroke to polygons: a rectangle per segment and a circle per joint.
 fn outlines(stroke: &[Coord], half: f64) -> Vec<Vec<Coord>> {
-    let mut areas = Vec::new();
+    let mut polygons = Vec::new();
     for pair in stroke.windows(2) {
         let ((x, y), (to_x, to_y)) = (pair[0], pair[1]);
         let length = ((to_x - x) * (to_x - x) + (to_y - y) * (to_y - y)).sqrt();
         if length > 0.0 {
             let (across_x, across_y) = ((y - to_y) / length * half, (to_x - x) / length * half);
-            areas.push(vec![
+            polygons.push(vec![
                 (x + across_x, y + across_y),
                 (x - across_x, y - across_y),
                 (to_x - across_x, to_y - across_y),
@@ -209,8 +213,8 @@ fn outlines(stroke: &[Coord], half: f64) -> Vec<Vec<Coord>> {
         }
     }
     let joints = stroke.iter().skip(1).take(stroke.len().saturating_sub(2));
-    areas.extend(joints.map(|joint| circle(*joint, half)));
-    areas
+    polygons.extend(joints.map(|joint| circle(*joint, half)));
+    polygons
 }
 
 /// Approximates a circle by a 32-gon with the same winding direction as [`outlines`].
@@ -244,7 +248,7 @@ fn ceil_to_u32(x: f64) -> u32 {
 mod tests {
     use super::*;
 
-    fn turn(outline: &[Coord]) -> f64 {
+    fn signed_area(outline: &[Coord]) -> f64 {
         let next = outline.iter().cycle().skip(1);
         let pairs = outline.iter().zip(next);
         pairs.map(|((x, y), (u, v))| x * v - u * y).sum()
@@ -253,13 +257,13 @@ mod tests {
     /// Polygons with opposite winding would cancel where they overlap.
     #[test]
     fn stroke_polygons_have_consistent_winding() {
-        let around = circle((0.0, 0.0), 1.0);
-        for to in &around {
-            for part in outlines(&[(0.0, 0.0), *to, (0.0, 3.0)], 0.5) {
-                assert!(turn(&part) > 0.0, "{part:?}");
+        let ring = circle((0.0, 0.0), 1.0);
+        for to in &ring {
+            for polygon in outlines(&[(0.0, 0.0), *to, (0.0, 3.0)], 0.5) {
+                assert!(signed_area(&polygon) > 0.0, "{polygon:?}");
             }
         }
-        assert!((around[8].0).abs() < 1e-12 && (around[8].1 - 1.0).abs() < 1e-12);
+        assert!((ring[8].0).abs() < 1e-12 && (ring[8].1 - 1.0).abs() < 1e-12);
     }
 
     #[test]

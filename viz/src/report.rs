@@ -4,8 +4,8 @@
 use std::fmt::Write;
 
 use crate::chart::Chart;
-use crate::svg::{escape, variables};
-use crate::table::{Table, readable};
+use crate::svg::{css_variables, escape};
+use crate::table::{Table, format_for_display};
 use crate::theme::Theme;
 
 /// A chart with a caption.
@@ -17,7 +17,7 @@ pub struct Section {
     pub caption: String,
 }
 
-/// A table of links to the trace viewer for a sweep's runs.
+/// A table that links a sweep's runs to the trace viewer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunLinks {
     /// The name of the sweep.
@@ -60,9 +60,14 @@ th{position:sticky;top:0;background:var(--paper);color:var(--muted);font-weight:
 
 /// Renders the report as HTML.
 #[must_use]
-pub fn page(title: &str, introduction: &str, sections: &[Section], runs: &[RunLinks]) -> String {
+pub fn render_html(
+    title: &str,
+    introduction: &str,
+    sections: &[Section],
+    runs: &[RunLinks],
+) -> String {
     let title = escape(title);
-    let (light, dark) = (variables(Theme::Light), variables(Theme::Dark));
+    let (light, dark) = (css_variables(Theme::Light), css_variables(Theme::Dark));
     let mut out = format!(
         "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
@@ -73,12 +78,12 @@ pub fn page(title: &str, introduction: &str, sections: &[Section], runs: &[RunLi
     if !introduction.is_empty() {
         let _ = writeln!(out, "<p>{}</p>", escape(introduction));
     }
-    let linked: String = runs
+    let link_tables: String = runs
         .iter()
         .filter(|runs| !runs.points.is_empty())
-        .map(linked)
+        .map(run_links_table)
         .collect();
-    if !linked.is_empty() && !sections.is_empty() {
+    if !link_tables.is_empty() && !sections.is_empty() {
         out.push_str("<p><a href=\"#runs\">Example runs</a></p>\n");
     }
     for section in sections {
@@ -96,15 +101,15 @@ pub fn page(title: &str, introduction: &str, sections: &[Section], runs: &[RunLi
             data_table(&section.chart.table())
         );
     }
-    if !linked.is_empty() {
-        let _ = writeln!(out, "<div id=\"runs\">\n{linked}</div>");
+    if !link_tables.is_empty() {
+        let _ = writeln!(out, "<div id=\"runs\">\n{link_tables}</div>");
     }
     out.push_str("</body>\n</html>\n");
     out
 }
 
 /// Renders the table of links to runs.
-fn linked(
+fn run_links_table(
     RunLinks {
         title,
         header,
@@ -120,7 +125,7 @@ fn linked(
         escape(title)
     );
     for PointLinks { values, links } in points {
-        let values: String = values.iter().map(|text| cell(text)).collect();
+        let values: String = values.iter().map(|text| table_cell(text)).collect();
         let links: Vec<String> = links
             .iter()
             .map(|(text, to)| format!("<a href=\"{}\">{}</a>", escape(to), escape(text)))
@@ -137,14 +142,14 @@ fn linked(
 
 fn data_table(table: &Table) -> String {
     let mut out = "<div class=\"numbers\" tabindex=\"0\">\n<table>\n".to_owned();
-    let head: String = table
+    let header_cells: String = table
         .header
         .iter()
         .map(|name| format!("<th scope=\"col\">{}</th>", escape(name)))
         .collect();
-    let _ = writeln!(out, "<thead><tr>{head}</tr></thead>\n<tbody>");
+    let _ = writeln!(out, "<thead><tr>{header_cells}</tr></thead>\n<tbody>");
     for row in table.rows.iter().take(MAX_ROWS) {
-        let cells: String = row.iter().map(|text| cell(text)).collect();
+        let cells: String = row.iter().map(|text| table_cell(text)).collect();
         let _ = writeln!(out, "<tr>{cells}</tr>");
     }
     out.push_str("</tbody>\n</table>\n");
@@ -154,8 +159,8 @@ fn data_table(table: &Table) -> String {
     out + "</div>\n"
 }
 
-fn cell(text: &str) -> String {
-    match readable(text) {
+fn table_cell(text: &str) -> String {
+    match format_for_display(text) {
         Some(number) => format!("<td>{}</td>", escape(&number)),
         None => format!("<td class=\"words\">{}</td>", escape(text)),
     }

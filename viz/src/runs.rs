@@ -10,12 +10,12 @@ use crate::chart::{Axis, Chart, Point, Series, Shape, Unit, to_f64};
 pub type LabeledTrace<'t> = (String, &'t Trace);
 
 /// Plots the number of nodes that have delivered over time (the infection curve). If a run has several requests, plots
-/// the number of deliveries instead. The x axis is virtual time, or rounds of `round` nanoseconds. Returns `None` if
-/// nothing was delivered.
+/// the number of deliveries instead. If `round` is set, the x axis counts rounds of that many nanoseconds. If not, it
+/// shows virtual time. Returns `None` if nothing was delivered.
 #[must_use]
-pub fn spread(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Option<Chart> {
-    let single = runs.iter().all(|(_, trace)| requests(trace).count() <= 1);
-    let unit = |at: u64| {
+pub fn dissemination_chart(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Option<Chart> {
+    let has_single_request = runs.iter().all(|(_, trace)| requests(trace).count() <= 1);
+    let to_x = |at: u64| {
         let at = to_f64(usize::try_from(at).unwrap_or(usize::MAX));
         round.map_or(at, |round| {
             (at / to_f64(usize::try_from(round.max(1)).unwrap_or(1))).floor()
@@ -24,10 +24,10 @@ pub fn spread(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Option<Chart> {
     let curve = |(name, trace): &LabeledTrace<'_>| {
         let mut points: Vec<Point> = Vec::new();
         let mut nodes = BTreeSet::new();
-        let mut so_far = 0;
-        for record in deliveries(trace) {
-            so_far += usize::from(nodes.insert(record.node) || !single);
-            let point = Point::exact(unit(record.at.as_nanos()), to_f64(so_far));
+        let mut delivered = 0;
+        for event in deliveries(trace) {
+            delivered += usize::from(nodes.insert(event.node) || !has_single_request);
+            let point = Point::exact(to_x(event.at.as_nanos()), to_f64(delivered));
             match points.last_mut() {
                 Some(last) if last.x == point.x => *last = point,
                 _ => points.push(point),
@@ -36,7 +36,7 @@ pub fn spread(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Option<Chart> {
         Series::new(name, Shape::Steps, points)
     };
     let all: Vec<Series> = runs.iter().map(curve).collect();
-    let what = if single {
+    let y_label = if has_single_request {
         "nodes that have delivered"
     } else {
         "deliveries"
@@ -45,8 +45,8 @@ pub fn spread(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Option<Chart> {
         Some(_) => Axis::linear("round"),
         None => Axis::linear("virtual time").with_unit(Unit::Nanoseconds),
     };
-    let title = format!("{what} over time");
-    let chart = non_empty(Chart::from_series(&title, time, Axis::linear(what), all))?;
+    let title = format!("{y_label} over time");
+    let chart = non_empty(Chart::from_series(&title, time, Axis::linear(y_label), all))?;
     Some(Chart {
         notes: truncation_notes(runs),
         ..chart
@@ -57,11 +57,11 @@ pub fn spread(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Option<Chart> {
 /// deliveries are matched to requests by causality. Unmatched deliveries, such as those triggered by a gossip round,
 /// are omitted with a note. Returns `None` if there are no samples.
 #[must_use]
-pub fn latencies(runs: &[LabeledTrace<'_>]) -> Option<Chart> {
+pub fn latency_chart(runs: &[LabeledTrace<'_>]) -> Option<Chart> {
     let mut notes = truncation_notes(runs);
     let mut all = Vec::new();
     for (name, trace) in runs {
-        let (samples, unmatched) = latency(trace);
+        let (samples, unmatched) = latency_samples(trace);
         if unmatched > 0 {
             notes.push(format!(
                 "{name}: {unmatched} deliveries have no request among their recorded causes."
@@ -69,18 +69,24 @@ pub fn latencies(runs: &[LabeledTrace<'_>]) -> Option<Chart> {
         }
         all.push(Series::cdf(name, &samples));
     }
-    let share = Axis::linear("cumulative fraction of deliveries")
+    let y_axis = Axis::linear("cumulative fraction of deliveries")
         .with_unit(Unit::Fraction)
         .with_range(0.0, 1.0);
     let time = Axis::linear("delivery latency at other nodes").with_unit(Unit::Nanoseconds);
-    let chart = non_empty(Chart::from_series("Delivery latency", time, share, all))?;
+    let chart = non_empty(Chart::from_series("Delivery latency", time, y_axis, all))?;
     Some(Chart { notes, ..chart })
 }
 
 /// Returns a note for each truncated trace.
 fn truncation_notes(runs: &[LabeledTrace<'_>]) -> Vec<String> {
-    let cut = runs.iter().filter(|(_, trace)| trace.left_out > 0);
-    cut.map(|(name, trace)| format!("{name}: {} more events were not recorded.", trace.left_out))
+    let truncated = runs.iter().filter(|(_, trace)| trace.unrecorded_events > 0);
+    truncated
+        .map(|(name, trace)| {
+            format!(
+                "{name}: {} more events were not recorded.",
+                trace.unrecorded_events
+            )
+        })
         .collect()
 }
 
@@ -88,42 +94,43 @@ fn non_empty(chart: Chart) -> Option<Chart> {
     let crate::chart::Body::Series(all) = &chart.body else {
         return None;
     };
-    let is_there = all.iter().any(|series| !series.points.is_empty());
-    is_there.then_some(chart)
+    let has_points = all.iter().any(|series| !series.points.is_empty());
+    has_points.then_some(chart)
 }
 
 fn requests(trace: &Trace) -> impl Iterator<Item = &TraceEvent> {
-    let all = trace.records.iter();
-    all.filter(|record| matches!(record.what, TraceEventKind::Request(..)))
+    let all = trace.events.iter();
+    all.filter(|event| matches!(event.kind, TraceEventKind::Request(..)))
 }
 
 fn deliveries(trace: &Trace) -> impl Iterator<Item = &TraceEvent> {
-    let all = trace.records.iter();
-    all.filter(|record| matches!(record.what, TraceEventKind::Deliver(..)))
+    let all = trace.events.iter();
+    all.filter(|event| matches!(event.kind, TraceEventKind::Deliver(..)))
 }
 
 /// Returns the request-to-delivery latencies at other nodes in nanoseconds, and the number of unmatched deliveries.
-fn latency(trace: &Trace) -> (Vec<f64>, usize) {
+fn latency_samples(trace: &Trace) -> (Vec<f64>, usize) {
     let mut all_requests = requests(trace);
-    // A truncated trace may have contained more requests.
-    let only = all_requests
+    // If the run has a single request, attribute every delivery to it. Do not assume this for a truncated trace, which
+    // may be missing requests.
+    let only_request = all_requests
         .next()
-        .filter(|_| all_requests.next().is_none() && trace.left_out == 0);
+        .filter(|_| all_requests.next().is_none() && trace.unrecorded_events == 0);
     // Maps each event to its originating request. Causes precede their effects, so one pass suffices.
     let mut roots: BTreeMap<u64, &TraceEvent> = BTreeMap::new();
     let (mut samples, mut unmatched) = (Vec::new(), 0);
-    for record in &trace.records {
-        let root = match record.what {
-            TraceEventKind::Request(..) => Some(record),
-            _ => only.or_else(|| roots.get(&record.cause).copied()),
+    for event in &trace.events {
+        let root = match event.kind {
+            TraceEventKind::Request(..) => Some(event),
+            _ => only_request.or_else(|| roots.get(&event.cause).copied()),
         };
         if let Some(root) = root {
-            roots.insert(record.id, root);
+            roots.insert(event.id, root);
         }
-        match (&record.what, root) {
-            (TraceEventKind::Deliver(..), Some(root)) if root.node != record.node => {
-                let took = record.at.as_nanos().saturating_sub(root.at.as_nanos());
-                samples.push(to_f64(usize::try_from(took).unwrap_or(usize::MAX)));
+        match (&event.kind, root) {
+            (TraceEventKind::Deliver(..), Some(root)) if root.node != event.node => {
+                let elapsed = event.at.as_nanos().saturating_sub(root.at.as_nanos());
+                samples.push(to_f64(usize::try_from(elapsed).unwrap_or(usize::MAX)));
             }
             (TraceEventKind::Deliver(..), None) => unmatched += 1,
             _ => {}

@@ -23,7 +23,7 @@ pub(crate) fn render(title: &str, theme: Theme, draw: impl FnOnce(&mut Svg<'_>))
 }
 
 /// Renders an inline SVG element whose colors are CSS variables, such as `--text` and `--series-0`.
-pub(crate) fn inline(chart: &Chart) -> String {
+pub(crate) fn render_inline(chart: &Chart) -> String {
     let paint = |role| match name(role) {
         Some(name) => format!("var(--{name})"),
         None => hex(Theme::Light.color(role)),
@@ -31,19 +31,20 @@ pub(crate) fn inline(chart: &Chart) -> String {
     write(&chart.title, &paint, "", |svg| draw::draw(chart, svg))
 }
 
-/// Returns the CSS declarations of the variables that [`inline`] uses.
-pub(crate) fn variables(theme: Theme) -> String {
-    let plain = [
+/// Returns the CSS declarations of the variables that [`render_inline`] uses.
+pub(crate) fn css_variables(theme: Theme) -> String {
+    let fixed_roles = [
         ColorRole::Background,
         ColorRole::Text,
         ColorRole::Muted,
         ColorRole::Frame,
         ColorRole::Grid,
     ];
-    let inks = plain
+    let roles = fixed_roles
         .into_iter()
         .chain((0..SERIES_COLORS).map(ColorRole::Series));
-    inks.filter_map(|role| Some(format!("--{}:{};", name(role)?, hex(theme.color(role)))))
+    roles
+        .filter_map(|role| Some(format!("--{}:{};", name(role)?, hex(theme.color(role)))))
         .collect()
 }
 
@@ -86,7 +87,7 @@ pub(crate) struct Svg<'a> {
 
 impl Painter for Svg<'_> {
     fn begin(&mut self, (width, height): Coord) {
-        let (width, height) = (number(width), number(height));
+        let (width, height) = (format_number(width), format_number(height));
         let _ = writeln!(
             self.out,
             " width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \
@@ -95,7 +96,7 @@ impl Painter for Svg<'_> {
     }
 
     fn line(&mut self, points: &[Coord], role: ColorRole, width: f64, dash: Dash) {
-        let lengths: Vec<String> = dash.iter().map(|length| number(*length)).collect();
+        let lengths: Vec<String> = dash.iter().map(|length| format_number(*length)).collect();
         let dashes = if lengths.is_empty() {
             String::new()
         } else {
@@ -106,13 +107,13 @@ impl Painter for Svg<'_> {
             "<path d=\"{}\" fill=\"none\" stroke=\"{}\" stroke-width=\"{}\" stroke-linejoin=\"round\"{dashes}/>",
             path(points),
             (self.paint)(role),
-            number(width),
+            format_number(width),
         );
     }
 
     fn polygon(&mut self, corners: &[Coord], role: ColorRole, opacity: f64) {
         let opacity = if opacity < 1.0 {
-            format!(" fill-opacity=\"{}\"", number(opacity))
+            format!(" fill-opacity=\"{}\"", format_number(opacity))
         } else {
             String::new()
         };
@@ -128,14 +129,14 @@ impl Painter for Svg<'_> {
         let _ = writeln!(
             self.out,
             "<circle cx=\"{}\" cy=\"{}\" r=\"{}\" fill=\"{}\"/>",
-            tenths(center.0),
-            tenths(center.1),
-            number(radius),
+            format_coordinate(center.0),
+            format_coordinate(center.1),
+            format_number(radius),
             (self.paint)(role)
         );
     }
 
-    fn text(&mut self, at: Coord, anchor: HPos, size: f64, role: ColorRole, text: &str) {
+    fn text(&mut self, position: Coord, anchor: HPos, size: f64, role: ColorRole, text: &str) {
         let anchor = match anchor {
             HPos::Left => "",
             HPos::Center => " text-anchor=\"middle\"",
@@ -144,9 +145,9 @@ impl Painter for Svg<'_> {
         let _ = writeln!(
             self.out,
             "<text x=\"{}\" y=\"{}\" font-size=\"{}\"{anchor} fill=\"{}\">{}</text>",
-            tenths(at.0),
-            tenths(at.1),
-            number(size),
+            format_coordinate(position.0),
+            format_coordinate(position.1),
+            format_number(size),
             (self.paint)(role),
             escape(text)
         );
@@ -157,20 +158,21 @@ fn path(points: &[Coord]) -> String {
     let mut out = String::new();
     for (index, (x, y)) in points.iter().enumerate() {
         out.push(if index == 0 { 'M' } else { 'L' });
-        out.push_str(&tenths(*x));
+        out.push_str(&format_coordinate(*x));
         out.push(' ');
-        out.push_str(&tenths(*y));
+        out.push_str(&format_coordinate(*y));
     }
     out
 }
 
-/// Formats a coordinate to 0.1 pixel. This also hides that plotters ends plots one unit early.
-fn tenths(x: f64) -> String {
-    number((x * 10.0).round() / 10.0)
+/// Formats a coordinate to 0.1 pixel. The rounding also hides an off-by-one in plotters, which ends each plot one
+/// backend unit early.
+fn format_coordinate(x: f64) -> String {
+    format_number((x * 10.0).round() / 10.0)
 }
 
 /// Formats a number with at most two decimals.
-fn number(x: f64) -> String {
+fn format_number(x: f64) -> String {
     let text = format!("{x:.2}");
     let text = text.trim_end_matches('0').trim_end_matches('.');
     if text == "-0" { "0" } else { text }.to_owned()
@@ -179,8 +181,8 @@ fn number(x: f64) -> String {
 /// Escapes text for XML and HTML. Characters that XML forbids become spaces.
 pub(crate) fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
+    for character in text.chars() {
+        match character {
             '&' => out.push_str("&amp;"),
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
@@ -207,8 +209,8 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_short() {
-        let all = [1.0, 1.5, -0.001, 0.126].map(number);
+    fn numbers_have_at_most_two_decimals() {
+        let all = [1.0, 1.5, -0.001, 0.126].map(format_number);
         assert_eq!(all, ["1", "1.5", "0", "0.13"]);
     }
 }

@@ -1,7 +1,7 @@
 //! A chart's data as a table, for reports and for the CSV output of `plot`.
 
 use crate::chart::{Axis, Body, Chart, HeatMap, Point, Series, Unit};
-use crate::number::significant;
+use crate::number::format_significant;
 
 /// A header and rows of equal length. Numbers are in base units: nanoseconds, bytes or fractions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,10 +13,10 @@ pub struct Table {
 }
 
 impl Table {
-    pub(crate) fn of(chart: &Chart) -> Table {
+    pub(crate) fn from_chart(chart: &Chart) -> Table {
         match &chart.body {
-            Body::Series(all) => of_series(chart, all),
-            Body::HeatMap(heat) => of_heat(chart, heat),
+            Body::Series(all_series) => series_table(chart, all_series),
+            Body::HeatMap(heat_map) => heat_map_table(chart, heat_map),
         }
     }
 
@@ -34,38 +34,38 @@ impl Table {
     }
 }
 
-fn of_series(chart: &Chart, all: &[Series]) -> Table {
-    let intervals = all
+fn series_table(chart: &Chart, all_series: &[Series]) -> Table {
+    let has_intervals = all_series
         .iter()
         .any(|series| series.points.iter().any(Point::has_interval));
-    let theory = all.iter().any(|series| series.theory.is_some());
-    let named = all.iter().any(|series| !series.name.is_empty());
+    let has_theory = all_series.iter().any(|series| series.theory.is_some());
+    let has_names = all_series.iter().any(|series| !series.name.is_empty());
     let mut header = Vec::new();
-    if named {
+    if has_names {
         header.push("series".to_owned());
     }
-    header.extend([title(&chart.x), title(&chart.y)]);
-    if intervals {
-        header.extend(["low".to_owned(), "high".to_owned()]);
+    header.extend([column_header(&chart.x), column_header(&chart.y)]);
+    if has_intervals {
+        header.extend(["ci_low".to_owned(), "ci_high".to_owned()]);
     }
-    if theory {
+    if has_theory {
         header.push("theory".to_owned());
     }
     let mut rows = Vec::new();
-    for series in all {
+    for series in all_series {
         for point in &series.points {
             let mut row = Vec::new();
-            if named {
+            if has_names {
                 row.push(series.name.clone());
             }
-            row.extend([exact(point.x), exact(point.y)]);
-            if intervals {
-                row.extend([exact(point.low), exact(point.high)]);
+            row.extend([format_exact(point.x), format_exact(point.y)]);
+            if has_intervals {
+                row.extend([format_exact(point.low), format_exact(point.high)]);
             }
-            if theory {
+            if has_theory {
                 let curve = series.theory.iter().flat_map(|curve| &curve.points);
                 let same_x = curve.filter(|(x, _)| *x == point.x).map(|(_, y)| *y).next();
-                row.push(same_x.map(exact).unwrap_or_default());
+                row.push(same_x.map(format_exact).unwrap_or_default());
             }
             rows.push(row);
         }
@@ -73,15 +73,19 @@ fn of_series(chart: &Chart, all: &[Series]) -> Table {
     Table { header, rows }
 }
 
-fn of_heat(chart: &Chart, heat: &HeatMap) -> Table {
-    let header = vec![title(&chart.x), title(&chart.y), title(&heat.value)];
+fn heat_map_table(chart: &Chart, heat_map: &HeatMap) -> Table {
+    let header = vec![
+        column_header(&chart.x),
+        column_header(&chart.y),
+        column_header(&heat_map.value),
+    ];
     let mut rows = Vec::new();
-    for (row, values) in heat.rows.iter().zip(&heat.values) {
-        for (column, value) in heat.columns.iter().zip(values) {
+    for (row, values) in heat_map.rows.iter().zip(&heat_map.values) {
+        for (column, value) in heat_map.columns.iter().zip(values) {
             rows.push(vec![
                 column.clone(),
                 row.clone(),
-                value.map(exact).unwrap_or_default(),
+                value.map(format_exact).unwrap_or_default(),
             ]);
         }
     }
@@ -89,23 +93,25 @@ fn of_heat(chart: &Chart, heat: &HeatMap) -> Table {
 }
 
 /// Returns a column header, including the base unit.
-fn title(axis: &Axis) -> String {
+fn column_header(axis: &Axis) -> String {
     let unit = match &axis.unit {
         Unit::None => return axis.label.clone(),
         Unit::Nanoseconds => "ns",
         Unit::Bytes => "B",
-        Unit::Fraction => "share of 1",
+        Unit::Fraction => "fraction",
         Unit::Named(name) => name,
     };
     format!("{} ({unit})", axis.label)
 }
 
 /// Formats a float so that it parses back to the same value.
-fn exact(value: f64) -> String {
+fn format_exact(value: f64) -> String {
     format!("{value}")
 }
 
 /// Formats a numeric cell with six significant digits and digit grouping.
-pub(crate) fn readable(cell: &str) -> Option<String> {
-    cell.parse::<f64>().ok().map(|value| significant(value, 6))
+pub(crate) fn format_for_display(cell: &str) -> Option<String> {
+    cell.parse::<f64>()
+        .ok()
+        .map(|value| format_significant(value, 6))
 }

@@ -48,21 +48,21 @@ const FIXED_ROLES: [ColorRole; 7] = [
     ColorRole::White,
 ];
 
-/// Encodes the role in two of the three RGB bytes, so that it passes through plotters. [`ColorRole::decode`] decodes it. HTML
-/// reports need roles because their colors are only chosen when the page is displayed.
+/// Encodes the role in two of the three RGB bytes, so that plotters passes it through unchanged. [`ColorRole::decode`]
+/// recovers the role. HTML reports need roles because their colors are chosen only when the page is displayed.
 impl Color for ColorRole {
     fn to_backend_color(&self) -> BackendColor {
-        let low = |index: usize| u8::try_from(index).unwrap_or_default();
-        let (kind, which) = match self {
-            ColorRole::Series(index) => (1, low(index % SERIES_COLORS)),
-            ColorRole::Colormap(amount) => (2, *amount),
-            single => {
-                let index = FIXED_ROLES.iter().position(|role| role == single);
-                (0, low(index.unwrap_or_default()))
+        let to_byte = |index: usize| u8::try_from(index).unwrap_or_default();
+        let (kind, payload) = match self {
+            ColorRole::Series(index) => (1, to_byte(index % SERIES_COLORS)),
+            ColorRole::Colormap(level) => (2, *level),
+            fixed_role => {
+                let index = FIXED_ROLES.iter().position(|role| role == fixed_role);
+                (0, to_byte(index.unwrap_or_default()))
             }
         };
         BackendColor {
-            rgb: (kind, which, 0),
+            rgb: (kind, payload, 0),
             alpha: 1.0,
         }
     }
@@ -71,32 +71,32 @@ impl Color for ColorRole {
 impl ColorRole {
     /// Decodes a role from a plotters color. Returns `None` if the color is transparent.
     pub(crate) fn decode(color: BackendColor) -> Option<ColorRole> {
-        let (kind, which, _) = color.rgb;
+        let (kind, payload, _) = color.rgb;
         match kind {
             _ if color.alpha <= 0.0 => None,
-            0 => FIXED_ROLES.get(usize::from(which)).copied(),
-            1 => Some(ColorRole::Series(usize::from(which))),
-            _ => Some(ColorRole::Colormap(which)),
+            0 => FIXED_ROLES.get(usize::from(payload)).copied(),
+            1 => Some(ColorRole::Series(usize::from(payload))),
+            _ => Some(ColorRole::Colormap(payload)),
         }
     }
 
     /// Returns the colormap entry for a value between 0 and 1.
-    pub(crate) fn colormap(share: f64) -> ColorRole {
+    pub(crate) fn colormap(fraction: f64) -> ColorRole {
         #[expect(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
-            reason = "a cast saturates"
+            reason = "the cast saturates"
         )]
-        let amount = (share * 255.0).round() as u8;
-        ColorRole::Colormap(amount)
+        let level = (fraction * 255.0).round() as u8;
+        ColorRole::Colormap(level)
     }
 
     /// Returns black or white, whichever has more contrast with this color (approximating WCAG).
     pub(crate) fn contrasting_text(self) -> ColorRole {
         let Rgb(red, green, blue) = Theme::Light.color(self);
         let square = |byte: u8| {
-            let share = f64::from(byte) / 255.0;
-            share * share
+            let fraction = f64::from(byte) / 255.0;
+            fraction * fraction
         };
         let light = 0.2126 * square(red) + 0.7152 * square(green) + 0.0722 * square(blue);
         if light > 0.18 {
@@ -114,7 +114,7 @@ pub(crate) struct Rgb(pub(crate) u8, pub(crate) u8, pub(crate) u8);
 /// The number of series colors. Further series reuse the colors with different markers.
 pub(crate) const SERIES_COLORS: usize = 7;
 
-const LIGHT: [Rgb; SERIES_COLORS] = [
+const LIGHT_PALETTE: [Rgb; SERIES_COLORS] = [
     Rgb(0x00, 0x72, 0xb2), // blue
     Rgb(0xd5, 0x5e, 0x00), // vermilion
     Rgb(0x00, 0x9e, 0x73), // bluish green
@@ -124,8 +124,9 @@ const LIGHT: [Rgb; SERIES_COLORS] = [
     Rgb(0x00, 0x00, 0x00), // black
 ];
 
-/// The dark palette. Lighter colors come first, and it includes yellow, which is illegible on white.
-const DARK: [Rgb; SERIES_COLORS] = [
+/// The dark theme's series colors, with the lighter ones first. Unlike the light palette, it includes yellow, which is
+/// illegible on white.
+const DARK_PALETTE: [Rgb; SERIES_COLORS] = [
     Rgb(0x56, 0xb4, 0xe9), // sky blue
     Rgb(0xe6, 0x9f, 0x00), // orange
     Rgb(0x00, 0x9e, 0x73), // bluish green
@@ -158,33 +159,34 @@ const CIVIDIS: [Rgb; 17] = [
 
 impl Theme {
     pub(crate) fn color(self, role: ColorRole) -> Rgb {
-        let of = |light, dark| match self {
+        let by_theme = |light, dark| match self {
             Theme::Light => light,
             Theme::Dark => dark,
         };
         match role {
-            ColorRole::Background => of(Rgb(0xff, 0xff, 0xff), Rgb(0x16, 0x19, 0x1d)),
-            ColorRole::Text => of(Rgb(0x1a, 0x1a, 0x1a), Rgb(0xec, 0xec, 0xec)),
-            ColorRole::Muted => of(Rgb(0x55, 0x5b, 0x61), Rgb(0xa9, 0xb1, 0xb8)),
-            ColorRole::Frame => of(Rgb(0x6b, 0x72, 0x78), Rgb(0x8a, 0x92, 0x99)),
-            ColorRole::Grid => of(Rgb(0xe6, 0xe8, 0xea), Rgb(0x2d, 0x33, 0x39)),
-            ColorRole::Series(index) => {
-                of(LIGHT[index % SERIES_COLORS], DARK[index % SERIES_COLORS])
-            }
+            ColorRole::Background => by_theme(Rgb(0xff, 0xff, 0xff), Rgb(0x16, 0x19, 0x1d)),
+            ColorRole::Text => by_theme(Rgb(0x1a, 0x1a, 0x1a), Rgb(0xec, 0xec, 0xec)),
+            ColorRole::Muted => by_theme(Rgb(0x55, 0x5b, 0x61), Rgb(0xa9, 0xb1, 0xb8)),
+            ColorRole::Frame => by_theme(Rgb(0x6b, 0x72, 0x78), Rgb(0x8a, 0x92, 0x99)),
+            ColorRole::Grid => by_theme(Rgb(0xe6, 0xe8, 0xea), Rgb(0x2d, 0x33, 0x39)),
+            ColorRole::Series(index) => by_theme(
+                LIGHT_PALETTE[index % SERIES_COLORS],
+                DARK_PALETTE[index % SERIES_COLORS],
+            ),
             ColorRole::Black => Rgb(0, 0, 0),
             ColorRole::White => Rgb(0xff, 0xff, 0xff),
-            ColorRole::Colormap(amount) => cividis(amount),
+            ColorRole::Colormap(level) => cividis(level),
         }
     }
 }
 
 /// Interpolates the cividis colormap.
-fn cividis(amount: u8) -> Rgb {
-    let position = u16::from(amount) * 16;
-    let before = (position / 255).min(15);
-    let (index, rest) = (usize::from(before), position - before * 255);
+fn cividis(level: u8) -> Rgb {
+    let position = u16::from(level) * 16;
+    let segment = (position / 255).min(15);
+    let (index, remainder) = (usize::from(segment), position - segment * 255);
     let mix = |from: u8, to: u8| {
-        let mixed = (u16::from(from) * (255 - rest) + u16::from(to) * rest + 127) / 255;
+        let mixed = (u16::from(from) * (255 - remainder) + u16::from(to) * remainder + 127) / 255;
         u8::try_from(mixed).unwrap_or(u8::MAX)
     };
     let (Rgb(r, g, b), Rgb(red, green, blue)) = (CIVIDIS[index], CIVIDIS[index + 1]);
@@ -198,10 +200,10 @@ mod tests {
     #[test]
     fn colormap_luminance_is_monotonic() {
         let light = |Rgb(r, g, b): Rgb| u32::from(r) * 2 + u32::from(g) * 7 + u32::from(b);
-        for amount in 0..255 {
+        for level in 0..255 {
             assert!(
-                light(cividis(amount)) <= light(cividis(amount + 1)),
-                "{amount}"
+                light(cividis(level)) <= light(cividis(level + 1)),
+                "{level}"
             );
         }
     }

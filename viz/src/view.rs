@@ -31,7 +31,7 @@ pub struct ViewerRun<'a> {
     pub partitions: Vec<ViewerPartition>,
     /// Metrics over time.
     pub metrics: Vec<MetricSeries>,
-    /// The first event at which this run diverges from the other run in the viewer.
+    /// The first event at which this run differs from the other run, if the viewer compares two runs.
     pub diverges_at: Option<u64>,
 }
 
@@ -40,7 +40,8 @@ pub struct ViewerRun<'a> {
 pub struct ViewerPartition {
     /// The index of the fault in the trace's fault list.
     pub fault: u32,
-    /// The group of each process, or null for a process that can reach all others. Empty if there are no groups.
+    /// The group of each process. `None` means that the process can reach all others. The list is empty if the
+    /// partition has no groups.
     pub groups: Vec<Option<u32>>,
     /// Whether only messages from group 0 to group 1 are blocked.
     pub one_way: bool,
@@ -52,7 +53,7 @@ pub struct AssertionStatusChange {
     /// The event ID, or 0 for the initial status.
     pub event: u64,
     /// The source text of the assertion.
-    pub sentence: String,
+    pub assertion: String,
     /// `held`, `pending`, `violated` or `not_exercised`.
     pub status: &'static str,
 }
@@ -80,103 +81,109 @@ pub struct MetricSeries {
 }
 
 /// The HTML template.
-const PAGE: &str = include_str!("../assets/run.html");
+const TEMPLATE: &str = include_str!("../assets/run.html");
 /// The placeholder for the run data.
-const RUNS: &str = "<!--runs-->";
+const RUNS_PLACEHOLDER: &str = "<!--runs-->";
 /// The compression level, from 0 to 10. Higher levels gain little.
 const COMPRESSION_LEVEL: u8 = 6;
 const COLUMNS: usize = 11;
-/// Diff limits: search at most `NEAR` lines (old and new combined) for `ALIKE` consecutive matching lines.
-const NEAR: usize = 100;
-const ALIKE: usize = 3;
+/// Maximum number of lines, old and new combined, that the diff skips while searching for a match.
+const MAX_RESYNC_DISTANCE: usize = 100;
+/// Number of consecutive lines that must be equal to count as a match.
+const MIN_MATCHING_LINES: usize = 3;
 
 /// Returns the trace viewer's HTML for these runs. The first run is shown initially.
 #[must_use]
-pub fn page(runs: &[ViewerRun<'_>]) -> String {
-    let (before, behind) = PAGE.split_once(RUNS).unwrap_or((PAGE, ""));
-    let mut page = before.to_owned();
+pub fn render_html(runs: &[ViewerRun<'_>]) -> String {
+    let (before, after) = TEMPLATE
+        .split_once(RUNS_PLACEHOLDER)
+        .unwrap_or((TEMPLATE, ""));
+    let mut html = before.to_owned();
     for run in runs {
-        let packed = base64(&compress_to_vec_zlib(&data(run), COMPRESSION_LEVEL));
+        let payload = base64(&compress_to_vec_zlib(&encode_run(run), COMPRESSION_LEVEL));
         // Writing to a String cannot fail.
         let _ = writeln!(
-            page,
-            "<script class=\"run\" type=\"application/octet-stream\">{packed}</script>"
+            html,
+            "<script class=\"run\" type=\"application/octet-stream\">{payload}</script>"
         );
     }
-    page + behind
+    html + after
 }
 
 /// Returns the uncompressed payload of a run.
-fn data(run: &ViewerRun<'_>) -> Vec<u8> {
-    let (mut kinds, mut fates) = (TraceEventKind::KINDS.to_vec(), Vec::new());
-    let columns = columns(run.trace, &mut kinds, &mut fates).map(|column| packed(&column));
+fn encode_run(run: &ViewerRun<'_>) -> Vec<u8> {
+    let (mut kinds, mut drop_reasons) = (TraceEventKind::NAMES.to_vec(), Vec::new());
+    let columns =
+        columns(run.trace, &mut kinds, &mut drop_reasons).map(|column| pack_column(&column));
     let mut result = run.result.clone();
     if let Some(seed) = result.get_mut("seed") {
         // JavaScript numbers have only 53 bits of precision.
         *seed = Value::String(seed.to_string());
     }
-    let mut about = json!({
+    let mut metadata = json!({
         "result": result,
         "kinds": kinds,
-        "fates": fates,
-        "texts": run.trace.texts,
+        "drop_reasons": drop_reasons,
+        "strings": run.trace.strings,
         "faults": run.trace.faults,
-        "events": run.trace.records.len(),
+        "events": run.trace.events.len(),
         "widths": columns.each_ref().map(|(width, _)| *width),
-        "left_out": run.trace.left_out,
-        "lights": run.status_changes,
-        "states": changes(&run.states),
-        "parts": run.diverges_at,
+        "unrecorded_events": run.trace.unrecorded_events,
+        "status_changes": run.status_changes,
+        "states": encode_state_diffs(&run.states),
+        "diverges_at": run.diverges_at,
     });
     if !run.partitions.is_empty() {
-        about["splits"] = json!(run.partitions);
+        metadata["partitions"] = json!(run.partitions);
     }
     if !run.trace.roles.is_empty() {
-        about["roles"] = json!(run.trace.roles);
+        metadata["roles"] = json!(run.trace.roles);
     }
     if !run.metrics.is_empty() {
-        about["courses"] = run.metrics.iter().map(course).collect();
+        metadata["metrics"] = run.metrics.iter().map(metric_json).collect();
     }
-    let about = about.to_string();
-    let length = u32::try_from(about.len()).expect("the JSON document is smaller than 4 GiB");
+    let metadata = metadata.to_string();
+    let length = u32::try_from(metadata.len()).expect("the JSON document is smaller than 4 GiB");
     let mut all = length.to_le_bytes().to_vec();
-    all.extend_from_slice(about.as_bytes());
+    all.extend_from_slice(metadata.as_bytes());
     all.extend(columns.into_iter().flat_map(|(_, bytes)| bytes));
     all
 }
 
 /// Encodes each state as a diff against the node's previous state.
-fn changes(states: &[StateSnapshot]) -> Value {
-    let mut known: BTreeMap<NodeId, Vec<&str>> = BTreeMap::new();
+fn encode_state_diffs(states: &[StateSnapshot]) -> Value {
+    let mut previous_lines: BTreeMap<NodeId, Vec<&str>> = BTreeMap::new();
     let changed = states.iter().map(|state| {
         let now: Vec<&str> = state.text.split('\n').collect();
-        let before = known.insert(state.node, now.clone()).unwrap_or_default();
-        json!({ "event": state.event, "node": state.node, "steps": steps(&before, &now) })
+        let before = previous_lines
+            .insert(state.node, now.clone())
+            .unwrap_or_default();
+        json!({ "event": state.event, "node": state.node, "steps": diff_lines(&before, &now) })
     });
     changed.collect()
 }
 
 /// Converts a time series to JSON. NaN becomes null.
-fn course(course: &MetricSeries) -> Value {
-    let unit = match &course.unit {
+fn metric_json(series: &MetricSeries) -> Value {
+    let unit = match &series.unit {
         Unit::None => "",
         Unit::Nanoseconds => "ns",
         Unit::Bytes => "bytes",
-        Unit::Fraction => "share",
+        Unit::Fraction => "fraction",
         Unit::Named(name) => name,
     };
-    json!({ "name": course.name, "unit": unit, "points": course.points })
+    json!({ "name": series.name, "unit": unit, "points": series.points })
 }
 
 /// Converts the events to columns. Missing values are encoded as -1.
 fn columns(
     trace: &Trace,
     kinds: &mut Vec<&'static str>,
-    fates: &mut Vec<&'static str>,
+    drop_reasons: &mut Vec<&'static str>,
 ) -> [Vec<i64>; COLUMNS] {
     let mut columns: [Vec<i64>; COLUMNS] = Default::default();
-    let (mut id, mut at) = (0, 0);
-    for record in &trace.records {
+    let (mut id, mut previous_time) = (0, 0);
+    for record in &trace.events {
         let now = record.at.as_nanos();
         let cause = match record.cause {
             0 => 0,
@@ -189,24 +196,24 @@ fn columns(
             fault,
             reason,
             duration,
-        } = record.what.fields();
+        } = record.kind.fields();
         let row = [
             saturating_i64(record.id - id),
-            saturating_i64(now.saturating_sub(at)),
+            saturating_i64(now.saturating_sub(previous_time)),
             saturating_i64(cause),
             optional_id(Some(record.node.0)),
-            place(record.what.kind(), kinds),
+            intern(record.kind.name(), kinds),
             optional_id(text.map(|text| text.0)),
             saturating_i64(msg.unwrap_or(0)),
             optional_id(peer.map(|peer| peer.0)),
             optional_id(fault),
-            reason.map_or(0, |reason| place(reason.as_str(), fates)),
+            reason.map_or(0, |reason| intern(reason.as_str(), drop_reasons)),
             saturating_i64(duration.map_or(0, SimDuration::as_nanos)),
         ];
         for (column, number) in columns.iter_mut().zip(row) {
             column.push(number);
         }
-        (id, at) = (record.id, now);
+        (id, previous_time) = (record.id, now);
     }
     columns
 }
@@ -215,7 +222,8 @@ fn saturating_i64(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-/// Encodes `None` and `u32::MAX` (all nodes, or no scenario fault) as -1.
+/// Converts an id to a column value. Both `None` and `u32::MAX` become -1. `u32::MAX` means "all nodes" as a node id,
+/// and "not caused by a scenario fault" as a fault index.
 fn optional_id(number: Option<u32>) -> i64 {
     number
         .filter(|number| *number != u32::MAX)
@@ -223,13 +231,13 @@ fn optional_id(number: Option<u32>) -> i64 {
 }
 
 /// Interns a string and returns its index.
-fn place(word: &'static str, words: &mut Vec<&'static str>) -> i64 {
-    let known = words.iter().position(|known| *known == word);
-    let place = known.unwrap_or_else(|| {
-        words.push(word);
-        words.len() - 1
+fn intern(string: &'static str, strings: &mut Vec<&'static str>) -> i64 {
+    let existing = strings.iter().position(|existing| *existing == string);
+    let index = existing.unwrap_or_else(|| {
+        strings.push(string);
+        strings.len() - 1
     });
-    saturating_i64(place as u64)
+    saturating_i64(index as u64)
 }
 
 /// Encodes a column as a typed array. Returns the element size (1, 2 or 4 bytes for integers, 8 for floats) and the
@@ -238,7 +246,7 @@ fn place(word: &'static str, words: &mut Vec<&'static str>) -> i64 {
     clippy::cast_precision_loss,
     reason = "JavaScript numbers have 53 bits, enough for 100 days in nanoseconds"
 )]
-fn packed(column: &[i64]) -> (u8, Vec<u8>) {
+fn pack_column(column: &[i64]) -> (u8, Vec<u8>) {
     let fits = |width: &u8| {
         let half = 1_i64 << (8 * width - 1);
         column.iter().all(|number| (-half..half).contains(number))
@@ -257,29 +265,30 @@ fn packed(column: &[i64]) -> (u8, Vec<u8>) {
 }
 
 /// Computes a line diff as steps of (lines kept, lines deleted, lines inserted). Lines after the last step are kept.
-fn steps<'a>(mut old: &[&str], mut new: &'a [&'a str]) -> Vec<(usize, usize, &'a [&'a str])> {
+fn diff_lines<'a>(mut old: &[&str], mut new: &'a [&'a str]) -> Vec<(usize, usize, &'a [&'a str])> {
     let mut steps = Vec::new();
     loop {
-        let same = |(one, other): &(&&str, &&str)| one == other;
-        let stay = old.iter().zip(new).take_while(same).count();
-        (old, new) = (&old[stay..], &new[stay..]);
+        let is_equal = |(one, other): &(&&str, &&str)| one == other;
+        let kept = old.iter().zip(new).take_while(is_equal).count();
+        (old, new) = (&old[kept..], &new[kept..]);
         if old.is_empty() && new.is_empty() {
             return steps;
         }
-        let (go, come) = find_resync_point(old, new);
-        steps.push((stay, go, &new[..come]));
-        (old, new) = (&old[go..], &new[come..]);
+        let (deleted, inserted) = find_resync_point(old, new);
+        steps.push((kept, deleted, &new[..inserted]));
+        (old, new) = (&old[deleted..], &new[inserted..]);
     }
 }
 
-/// Returns the number of old and new lines to skip until the texts match again. Falls back to their common suffix.
+/// Returns how many old lines and how many new lines to skip until the texts match again. If there is no match within
+/// [`MAX_RESYNC_DISTANCE`] lines, skips to the common suffix of the texts.
 fn find_resync_point(old: &[&str], new: &[&str]) -> (usize, usize) {
-    for far in 1..=NEAR {
-        for go in far.saturating_sub(new.len())..=far.min(old.len()) {
-            let (one, other) = (&old[go..], &new[far - go..]);
-            let next = one.len().min(ALIKE);
+    for distance in 1..=MAX_RESYNC_DISTANCE {
+        for deleted in distance.saturating_sub(new.len())..=distance.min(old.len()) {
+            let (one, other) = (&old[deleted..], &new[distance - deleted..]);
+            let next = one.len().min(MIN_MATCHING_LINES);
             if next > 0 && other.len() >= next && one[..next] == other[..next] {
-                return (go, far - go);
+                return (deleted, distance - deleted);
             }
         }
     }
@@ -292,12 +301,12 @@ fn find_resync_point(old: &[&str], new: &[&str]) -> (usize, usize) {
 fn base64(bytes: &[u8]) -> String {
     const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for three in bytes.chunks(3) {
-        let byte = |place: usize| u32::from(three.get(place).copied().unwrap_or_default());
+    for chunk in bytes.chunks(3) {
+        let byte = |index: usize| u32::from(chunk.get(index).copied().unwrap_or_default());
         let bits = byte(0) << 16 | byte(1) << 8 | byte(2);
-        for place in 0..4 {
-            let digit = DIGITS[(bits >> (18 - 6 * place) & 63) as usize];
-            text.push(if place <= three.len() {
+        for index in 0..4 {
+            let digit = DIGITS[(bits >> (18 - 6 * index) & 63) as usize];
+            text.push(if index <= chunk.len() {
                 char::from(digit)
             } else {
                 '='
@@ -315,30 +324,30 @@ mod tests {
     #[test]
     fn base64_matches_rfc_4648() {
         let texts = ["", "f", "fo", "foo", "foob", "fooba", "foobar"];
-        let coded = texts.map(|text| base64(text.as_bytes()));
-        let known = [
+        let encoded = texts.map(|text| base64(text.as_bytes()));
+        let expected = [
             "", "Zg==", "Zm8=", "Zm9v", "Zm9vYg==", "Zm9vYmE=", "Zm9vYmFy",
         ];
-        assert_eq!(coded, known);
+        assert_eq!(encoded, expected);
     }
 
     #[test]
     fn diff_contains_only_changed_lines() {
         let old = ["a", "1", "b", "c", "d", "x", "y", "e", "f", "g"];
         let new = ["a", "2", "b", "c", "d", "e", "f", "g", "h"];
-        let diff = steps(&old, &new);
+        let diff = diff_lines(&old, &new);
         assert_eq!(diff, [(1, 1, &["2"][..]), (3, 2, &[]), (3, 0, &["h"])]);
-        assert_eq!(steps(&[], &["a"]), [(0, 0, &["a"][..])]);
-        assert_eq!(steps(&old, &old), []);
+        assert_eq!(diff_lines(&[], &["a"]), [(0, 0, &["a"][..])]);
+        assert_eq!(diff_lines(&old, &old), []);
     }
 
     #[test]
     fn columns_use_smallest_sufficient_width() {
-        assert_eq!(packed(&[-1, 127]), (1, vec![255, 127]));
-        assert_eq!(packed(&[-1, 128]), (2, vec![255, 255, 128, 0]));
-        assert_eq!(packed(&[1 << 15]), (4, vec![0, 128, 0, 0]));
+        assert_eq!(pack_column(&[-1, 127]), (1, vec![255, 127]));
+        assert_eq!(pack_column(&[-1, 128]), (2, vec![255, 255, 128, 0]));
+        assert_eq!(pack_column(&[1 << 15]), (4, vec![0, 128, 0, 0]));
         assert_eq!(
-            packed(&[1 << 31]),
+            pack_column(&[1 << 31]),
             (8, 2_147_483_648_f64.to_le_bytes().to_vec())
         );
     }

@@ -3,19 +3,19 @@
 #[path = "../examples/gallery/charts.rs"]
 mod charts;
 
-use viz::report::{PointLinks, RunLinks, Section, page};
+use viz::report::{PointLinks, RunLinks, Section, render_html};
 use viz::{Axis, Chart, HeatMap, Point, Series, Shape, Theme, Unit};
 
 /// Before accepting a changed snapshot, inspect the images from `cargo run -p stormglass-viz --example gallery`.
 #[test]
-fn golden_pictures() {
+fn charts_match_svg_snapshots() {
     for (name, chart) in charts::all() {
         insta::assert_snapshot!(name, chart.svg(Theme::Light));
     }
 }
 
 #[test]
-fn the_same_chart_has_the_same_bytes() {
+fn rendering_is_deterministic() {
     for (_, chart) in charts::all() {
         for theme in [Theme::Light, Theme::Dark] {
             assert_eq!(chart.svg(theme), chart.svg(theme));
@@ -57,7 +57,7 @@ fn decode(png: &[u8]) -> (u32, u32, Vec<u8>) {
 }
 
 #[test]
-fn a_png_has_the_size_of_the_chart_times_the_scale() {
+fn png_size_is_chart_size_times_scale() {
     let chart = charts::infection();
     for scale in [1, 2, 3] {
         let (width, height, pixels) = decode(&chart.png(Theme::Light, scale));
@@ -71,7 +71,7 @@ fn a_png_has_the_size_of_the_chart_times_the_scale() {
 }
 
 #[test]
-fn what_a_log_axis_cannot_show_is_said() {
+fn log_axis_notes_omitted_values() {
     let points = vec![
         Point::exact(1.0, 0.0),
         Point::exact(2.0, f64::NAN),
@@ -93,7 +93,7 @@ fn what_a_log_axis_cannot_show_is_said() {
 
 /// A confidence interval that exceeds 100% does not extend a percentage axis.
 #[test]
-fn a_share_is_at_most_all() {
+fn percentage_axis_ends_at_100() {
     let points = vec![
         Point::exact(1.0, 0.9),
         Point {
@@ -114,14 +114,14 @@ fn a_share_is_at_most_all() {
 
 /// Ragged or empty input may produce a poor chart, but must not panic.
 #[test]
-fn odd_charts_are_drawn_too() {
+fn degenerate_charts_render_without_panic() {
     let heat = |columns: usize, rows: usize, values: Vec<Vec<Option<f64>>>| HeatMap {
         columns: vec!["c".to_owned(); columns],
         rows: vec!["r".to_owned(); rows],
         values,
         value: Axis::log("v"),
     };
-    let heats = [
+    let heat_maps = [
         heat(0, 0, vec![]),
         heat(
             2,
@@ -130,7 +130,7 @@ fn odd_charts_are_drawn_too() {
         ),
         heat(300, 300, vec![vec![Some(1.0); 300]; 300]),
     ];
-    for heat in heats {
+    for heat in heat_maps {
         let chart = Chart::from_heat_map("", Axis::linear("x"), Axis::linear("y"), heat);
         assert!(chart.svg(Theme::Dark).ends_with("</svg>\n"));
     }
@@ -154,17 +154,17 @@ fn odd_charts_are_drawn_too() {
 }
 
 #[test]
-fn the_numbers_of_a_chart_are_a_table() {
+fn chart_data_exports_as_table() {
     let csv = charts::messages().table().csv();
     let lines: Vec<&str> = csv.lines().collect();
-    assert_eq!(lines[0], "series,nodes n,messages,low,high,theory");
+    assert_eq!(
+        lines[0],
+        "series,cluster size n,messages,ci_low,ci_high,theory"
+    );
     assert_eq!(lines[1], "Bracha,4,27,27,27,27");
-    assert!(lines.contains(&"\"push gossip, 20 % loss\",2,0,0,0,"));
+    assert!(lines.contains(&"\"push gossip, 20% loss\",2,0,0,0,"));
     let load = charts::load().table();
-    let units = [
-        "throughput (calls/s)",
-        "99th percentile of call latency (ns)",
-    ];
+    let units = ["throughput (calls/s)", "p99 call latency (ns)"];
     assert_eq!(load.header[1..3], units);
     let heat = charts::heat().table();
     assert_eq!((heat.header.len(), heat.rows.len()), (3, 42));
@@ -177,12 +177,12 @@ fn the_numbers_of_a_chart_are_a_table() {
 
 /// A report is a single file that fetches no resources, runs no scripts, and escapes names from input files.
 #[test]
-fn a_report_needs_nothing_else() {
+fn report_is_self_contained() {
     let mut sections: Vec<Section> = charts::all()
         .into_iter()
         .map(|(name, chart)| Section {
             chart,
-            caption: format!("the picture called {name}"),
+            caption: format!("caption for {name}"),
         })
         .collect();
     sections[0].chart.title = "</svg><script>alert(1)</script>".to_owned();
@@ -191,31 +191,31 @@ fn a_report_needs_nothing_else() {
         header: vec!["n".to_owned()],
         points: vec![PointLinks {
             values: vec!["4".to_owned()],
-            links: vec![(
-                "one that passed".to_owned(),
-                "report.runs/\"x.html".to_owned(),
-            )],
+            links: vec![("passing run".to_owned(), "report.runs/\"x.html".to_owned())],
         }],
     }];
-    let html = page("A report & more", "<b>introduction</b>", &sections, &runs);
+    let html = render_html("A report & more", "<b>introduction</b>", &sections, &runs);
     for word in ["<script", "http://", "https://", "url(", "<b>", "src="] {
         assert!(!html.contains(word), "{word}");
     }
     assert_eq!(html.matches("<svg").count(), 5);
     assert_eq!(html.matches("<table>").count(), 6);
-    assert!(html.contains("<a href=\"report.runs/&quot;x.html\">one that passed</a>"));
+    assert!(html.contains("<a href=\"report.runs/&quot;x.html\">passing run</a>"));
     assert!(html.contains("prefers-color-scheme:dark"));
     // Every color variable that is used is defined in both themes.
     for piece in html.split("var(--").skip(1) {
-        let name = piece.split(')').next().expect("closed");
+        let name = piece
+            .split(')')
+            .next()
+            .expect("var( should have a closing parenthesis");
         assert_eq!(
             html.matches(&format!("--{name}:")).count(),
             2,
-            "{name} in both themes"
+            "{name} should be defined in both themes"
         );
     }
     assert_eq!(
         html,
-        page("A report & more", "<b>introduction</b>", &sections, &runs)
+        render_html("A report & more", "<b>introduction</b>", &sections, &runs)
     );
 }

@@ -5,7 +5,7 @@ use viz::{Body, Chart, Scale, Series, Unit};
 
 const SWEEP: &str = r#"{
   "stormglass": "0.1.0", "format": 1, "model_version": 2, "scenario": "eager", "scenario_hash": "77c0aa",
-  "protocol": "EagerMulticast", "about": "one line",
+  "protocol": "EagerMulticast", "description": "one line",
   "axes": [{"name": "n", "values": [4, 8, 16, 32, 64]}, {"name": "k", "values": [0, 1]}], "seeds": 2,
   "variants": ["", "no-relay"], "runs": 40, "theory": {"messages": {"formula": "n*(n-1)"}}, "expect": []
 }"#;
@@ -35,9 +35,9 @@ fn runs() -> String {
                     } else {
                         "2".to_owned()
                     };
-                    let late = 1_000_000 * (n + replicate);
+                    let latency_ns = 1_000_000 * (n + replicate);
                     text += &format!(
-                        "{point}{replicate},{point},{replicate},7,{variant},EagerMulticast,{n},{k},held,{messages},{steps},{late},{theory}\n"
+                        "{point}{replicate},{point},{replicate},7,{variant},EagerMulticast,{n},{k},held,{messages},{steps},{latency_ns},{theory}\n"
                     );
                 }
                 point += 1;
@@ -59,14 +59,14 @@ fn series(chart: &Chart) -> &[Series] {
 }
 
 #[test]
-fn runs_become_means_with_intervals() {
+fn runs_are_averaged_with_confidence_intervals() {
     let results = results();
-    assert_eq!(results.runs(), 40);
-    let ask = ChartSpec {
+    assert_eq!(results.run_count(), 40);
+    let spec = ChartSpec {
         by: Some("variant"),
         ..ChartSpec::new("n", "messages")
     };
-    let all = results.series(&ask).expect("the columns exist");
+    let all = results.series(&spec).expect("the columns exist");
     let names: Vec<&str> = all.iter().map(|series| series.name.as_str()).collect();
     assert_eq!(names, ["no variant", "no-relay"]);
     // 12, 14, 11, 13: mean 12.5, variance 5/3, t₃ = 3.182; 3.182 · √(5/12) = 2.054.
@@ -88,13 +88,13 @@ fn runs_become_means_with_intervals() {
 }
 
 #[test]
-fn a_chart_says_what_it_averages_and_how_sure_the_fit_is() {
-    let ask = ChartSpec {
+fn chart_notes_report_averaging_and_fit_quality() {
+    let spec = ChartSpec {
         by: Some("variant"),
         fit: true,
         ..ChartSpec::new("n", "messages").log()
     };
-    let chart = results().chart(&ask).expect("the columns exist");
+    let chart = results().chart(&spec).expect("the columns exist");
     assert_eq!(chart.title, "eager: messages vs. n");
     assert_eq!(
         chart.subtitle,
@@ -116,20 +116,21 @@ fn a_chart_says_what_it_averages_and_how_sure_the_fit_is() {
 }
 
 #[test]
-fn a_power_that_fits_is_told_with_its_interval() {
+fn power_law_fit_reports_confidence_interval() {
     let mut runs = "run,point,replicate,seed,variant,protocol,n,verdict,messages\n".to_owned();
     let measured = [(4, 82), (8, 222), (16, 652), (32, 1775), (64, 5222)];
     for (point, (n, messages)) in measured.into_iter().enumerate() {
         runs += &format!("{point}0,{point},0,7,,EagerMulticast,{n},held,{messages}\n");
     }
-    let ask = ChartSpec {
+    let spec = ChartSpec {
         fit: true,
         ..ChartSpec::new("n", "messages")
     };
     let results = Results::parse(SWEEP, &runs).expect("the sweep is valid");
-    let chart = results.chart(&ask).expect("the columns exist");
+    let chart = results.chart(&spec).expect("the columns exist");
     let fit = series(&chart)[0].fit.as_ref().expect("a power law fits");
-    // An independent computation gives 10.09098, 1.49849 and 1.46134 to 1.53563.
+    // An independent computation gives the factor 10.09098 and the exponent 1.49849, with a confidence interval of
+    // 1.46134 to 1.53563.
     assert_eq!(fit.label, "10·n^1.50");
     assert_eq!(
         chart.notes,
@@ -141,7 +142,7 @@ fn a_power_that_fits_is_told_with_its_interval() {
 
 /// The axis of a metric uses the metric's unit, and missing values are not treated as zero.
 #[test]
-fn times_have_units_and_absent_values_are_left_out() {
+fn durations_have_units_and_missing_values_are_omitted() {
     let results = results();
     let chart = results
         .chart(&ChartSpec::new("n", "delivery_ns_p99"))
@@ -161,26 +162,26 @@ fn times_have_units_and_absent_values_are_left_out() {
 
 /// When one metric is plotted against another, each grid point of the sweep becomes one data point.
 #[test]
-fn metrics_stand_against_metrics() {
-    let ask = ChartSpec {
+fn metric_can_be_plotted_against_metric() {
+    let spec = ChartSpec {
         by: Some("variant"),
         ..ChartSpec::new("messages", "delivery_ns_p99")
     };
-    let all = results().series(&ask).expect("the columns exist");
+    let all = results().series(&spec).expect("the columns exist");
     assert_eq!(all[0].points.len(), 10);
     assert_eq!((all[0].points[0].x, all[0].points[0].y), (13.0, 4.5e6));
 }
 
 /// One chart can compare the sweeps of two protocols.
 #[test]
-fn sweeps_are_compared() {
+fn two_sweeps_share_one_chart() {
     let other = Results::parse(&SWEEP.replace("EagerMulticast", "BestEffort"), &runs())
         .expect("the sweep is valid");
-    let ask = ChartSpec {
+    let spec = ChartSpec {
         fit: true,
         ..ChartSpec::new("n", "messages").log()
     };
-    let chart = compare(&[results(), other], &ask).expect("the columns exist");
+    let chart = compare(&[results(), other], &spec).expect("the columns exist");
     let names: Vec<&str> = series(&chart)
         .iter()
         .map(|series| series.name.as_str())
@@ -198,25 +199,25 @@ fn sweeps_are_compared() {
         &[results(), results()],
         &ChartSpec {
             by: Some("k"),
-            ..ask
+            ..spec
         },
     )
     .expect("the columns exist");
     assert_eq!(series(&same)[0].name, "eager (1), k = 0");
-    assert!(compare(&[], &ask).is_ok_and(|chart| chart.subtitle.is_empty()));
+    assert!(compare(&[], &spec).is_ok_and(|chart| chart.subtitle.is_empty()));
 }
 
 #[test]
-fn two_parameters_are_a_table_of_colours() {
+fn two_parameters_produce_a_heat_map() {
     let chart = results()
         .heat_map("n", "k", "messages", Scale::Log)
         .expect("the columns exist");
     let Body::HeatMap(heat) = &chart.body else {
-        panic!("series")
+        panic!("expected a heat map, found series")
     };
     assert_eq!(heat.columns, ["4", "8", "16", "32", "64"]);
     assert_eq!(heat.rows, ["0", "1"]);
-    // 12, 14, 3, 5 at k = 0, over both variants.
+    // The mean of 12, 14, 3 and 5, which are the values of both variants at n = 4 and k = 0.
     assert_eq!(heat.values[0][0], Some(8.5));
     assert_eq!(
         chart.notes,
@@ -225,7 +226,7 @@ fn two_parameters_are_a_table_of_colours() {
 }
 
 #[test]
-fn a_distribution_counts_runs() {
+fn distribution_is_a_cdf_over_runs() {
     let chart = results()
         .distribution("messages", Some("variant"))
         .expect("the columns exist");
@@ -235,25 +236,25 @@ fn a_distribution_counts_runs() {
 }
 
 #[test]
-fn a_missing_column_is_told_with_the_nearest() {
+fn missing_column_error_suggests_closest_name() {
     let results = results();
-    let ask = |x, y| {
+    let spec = |x, y| {
         results
             .chart(&ChartSpec::new(x, y))
             .expect_err("the column is missing or not numeric")
             .to_string()
     };
-    insta::assert_snapshot!(ask("n", "mesages"), @"the results have no column `mesages` (did you mean `messages`?); available columns: run, point, replicate, seed, variant, protocol, n, k, verdict, messages, steps, delivery_ns_p99, theory_messages, passed");
-    assert!(ask("n", "delivery").contains("did you mean `delivery_ns_p99`?"));
-    assert!(!ask("n", "temperature").contains("did you mean"));
+    insta::assert_snapshot!(spec("n", "mesages"), @"the results have no column `mesages` (did you mean `messages`?); available columns: run, point, replicate, seed, variant, protocol, n, k, verdict, messages, steps, delivery_ns_p99, theory_messages, passed");
+    assert!(spec("n", "delivery").contains("did you mean `delivery_ns_p99`?"));
+    assert!(!spec("n", "temperature").contains("did you mean"));
     assert_eq!(
-        ask("n", "verdict"),
+        spec("n", "verdict"),
         "runs.csv:2: `verdict` is `held`, but an axis requires numbers"
     );
 }
 
 #[test]
-fn what_is_no_results_folder_is_refused() {
+fn invalid_results_directory_is_rejected() {
     let empty = tempfile::tempdir().expect("a temporary directory can be created");
     let missing = Results::read(empty.path()).expect_err("the directory is empty");
     assert!(
@@ -261,16 +262,19 @@ fn what_is_no_results_folder_is_refused() {
         "{missing}"
     );
     let newer = SWEEP.replace("\"format\": 1", "\"format\": 2");
-    assert_eq!(Results::parse(&newer, ""), Err(ResultsError::Format(2)));
+    assert_eq!(
+        Results::parse(&newer, ""),
+        Err(ResultsError::UnsupportedFormat(2))
+    );
     assert!(matches!(
         Results::parse("{", ""),
-        Err(ResultsError::Sweep(_))
+        Err(ResultsError::InvalidSweepJson(_))
     ));
     let ragged = Results::parse(SWEEP, "a,b\n1\n");
-    assert!(matches!(ragged, Err(ResultsError::Table(_))));
-    let nothing =
+    assert!(matches!(ragged, Err(ResultsError::InvalidCsv(_))));
+    let no_values =
         Results::parse(SWEEP, "n,verdict,messages\n4,held,\n").expect("the table is valid");
-    let error = nothing
+    let error = no_values
         .chart(&ChartSpec::new("n", "messages"))
         .expect_err("the column has no values");
     assert_eq!(
@@ -280,7 +284,7 @@ fn what_is_no_results_folder_is_refused() {
 }
 
 #[test]
-fn the_share_that_passed_is_a_column_and_what_alone_varies_an_axis() {
+fn pass_rate_is_plotted_against_the_only_varying_axis() {
     let sweep = r#"{"format": 1, "scenario": "one", "axes": [{"name": "n", "values": [4]}, {"name": "loss", "values": [0, 1]}]}"#;
     let runs =
         "point,n,loss,verdict,messages\n0,4,0,pass,7\n0,4,0,pass,7\n1,4,1,pass,7\n1,4,1,fail,7\n";
@@ -289,12 +293,12 @@ fn the_share_that_passed_is_a_column_and_what_alone_varies_an_axis() {
     let chart = results
         .chart(&ChartSpec::new("loss", "passed"))
         .expect("the columns exist");
-    let shares: Vec<f64> = series(&chart)[0]
+    let pass_rates: Vec<f64> = series(&chart)[0]
         .points
         .iter()
         .map(|point| point.y)
         .collect();
-    assert_eq!((shares, chart.y.unit), (vec![1.0, 0.5], Unit::Fraction));
+    assert_eq!((pass_rates, chart.y.unit), (vec![1.0, 0.5], Unit::Fraction));
     // This sweep varies two axes.
     assert_eq!(self::results().only_axis(), None);
 }

@@ -4,15 +4,15 @@
 use serde_json::json;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::trace::{DropReason, TextId, Trace, TraceEvent, TraceEventKind};
+use sim_core::trace::{DropReason, StringId, Trace, TraceEvent, TraceEventKind};
 use viz::Theme;
-use viz::lanes::SpaceTimeDiagram;
-use viz::view::{AssertionStatusChange, StateSnapshot, ViewerRun, page};
+use viz::space_time::SpaceTimeDiagram;
+use viz::view::{AssertionStatusChange, StateSnapshot, ViewerRun, render_html};
 
-/// Returns a trace with an event of every shape, a number wider than 32 bits, and a string that attempts HTML
-/// injection.
+/// Returns a trace that covers every event layout. It includes a number wider than 32 bits and a string that attempts
+/// HTML injection.
 fn trace() -> Trace {
-    let (text, other) = (TextId(0), TextId(1));
+    let (text, other) = (StringId(0), StringId(1));
     let (to, from, peer) = (NodeId(1), NodeId(0), NodeId(1));
     let lost = DropReason::Lost(u32::MAX);
     let events = [
@@ -26,7 +26,7 @@ fn trace() -> Trace {
                 msg: 2,
                 peer,
                 text,
-                why: lost,
+                reason: lost,
             },
         ),
         (0, 1, TraceEventKind::Arm(other, SimDuration::from_secs(10))),
@@ -44,27 +44,27 @@ fn trace() -> Trace {
         (1, 0, TraceEventKind::Crash(1)),
         (0, 5, TraceEventKind::Timer(other)),
     ];
-    let record = |(id, (node, cause, what)): (u64, (u32, u64, TraceEventKind))| TraceEvent {
+    let record = |(id, (node, cause, kind)): (u64, (u32, u64, TraceEventKind))| TraceEvent {
         id,
         cause,
         at: SimTime::from_nanos(id * 1_000_000_000),
         node: NodeId(node),
-        what,
+        kind,
     };
     Trace {
-        records: (1..).zip(events).map(record).collect(),
-        texts: vec![
+        events: (1..).zip(events).map(record).collect(),
+        strings: vec![
             "</script><img src=x onerror=alert(1)>".into(),
             "call".into(),
         ],
         faults: vec!["faults[0]: partition".into(), "faults[1]: crash".into()],
         roles: vec!["client".into(), "server".into()],
-        left_out: 0,
+        unrecorded_events: 0,
     }
 }
 
 #[test]
-fn a_run_is_packed_so_that_nothing_in_it_is_markup() {
+fn embedded_run_contains_no_markup() {
     let result = json!({ "scenario": "all-kinds", "seed": u64::MAX, "nodes": 2, "params": {}, "properties": [], "faults": [] });
     let trace = trace();
     let run = ViewerRun {
@@ -72,7 +72,7 @@ fn a_run_is_packed_so_that_nothing_in_it_is_markup() {
         trace: &trace,
         status_changes: vec![AssertionStatusChange {
             event: 2,
-            sentence: "always no_creation".into(),
+            assertion: "always no_creation".into(),
             status: "held",
         }],
         states: vec![StateSnapshot {
@@ -84,10 +84,10 @@ fn a_run_is_packed_so_that_nothing_in_it_is_markup() {
         metrics: Vec::new(),
         diverges_at: None,
     };
-    let html = page(&[run]);
+    let html = render_html(&[run]);
     let start = "<script class=\"run\" type=\"application/octet-stream\">";
-    let (before, behind) = html.split_once(start).expect("the HTML contains a run");
-    let (packed, _) = behind
+    let (before, after) = html.split_once(start).expect("the HTML contains a run");
+    let (packed, _) = after
         .split_once("</script>")
         .expect("the script element is closed");
     assert!(before.contains("default-src 'none'"));
@@ -97,15 +97,15 @@ fn a_run_is_packed_so_that_nothing_in_it_is_markup() {
 
 /// Inspect the rendered diagram before accepting a changed snapshot.
 #[test]
-fn events_as_a_picture() {
+fn space_time_diagram_matches_snapshot() {
     let trace = trace();
-    let lanes = SpaceTimeDiagram {
+    let diagram = SpaceTimeDiagram {
         title: "all kinds".into(),
         trace: &trace,
-        events: trace.records.iter().collect(),
+        events: trace.events.iter().collect(),
     };
-    assert!(lanes.png(Theme::Dark, 1).starts_with(b"\x89PNG"));
-    let svg = lanes.svg(Theme::Light);
+    assert!(diagram.png(Theme::Dark, 1).starts_with(b"\x89PNG"));
+    let svg = diagram.svg(Theme::Light);
     assert!(!svg.contains("<img"));
     insta::assert_snapshot!(svg);
 }

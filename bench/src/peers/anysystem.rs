@@ -1,5 +1,6 @@
-//! Workloads on anysystem, the successor of dslab-mp. Its processes exchange strings over a built-in network, and it logs
-//! every event. It supports only uniform delays, so W2 uses 1 to 9 ms, which has the same mean.
+//! Workloads on anysystem, the successor of dslab-mp. Its processes exchange strings over a built-in network, and it
+//! logs every event. It supports only uniform delays, so W2 uses 1 to 9 ms instead of exponential delays. The mean is 5
+//! ms in both cases.
 
 use std::cell::Cell;
 use std::rc::Rc;

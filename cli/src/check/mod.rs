@@ -1,6 +1,6 @@
 //! `stormglass check`: searches for failures and shrinks them.
 
-mod known;
+mod known_failures;
 mod report;
 mod runs_to_failure;
 mod stats;
@@ -13,7 +13,7 @@ use std::thread::available_parallelism;
 use std::time::Instant;
 
 use clap::Args;
-use scenarios::format::{ChaosSettings, Scenario, TraceLevel, range};
+use scenarios::format::{ChaosSettings, Scenario, TraceLevel, parse_range};
 use scenarios::registry::Registry;
 use scenarios::run::{RunOptions, Verdict, run};
 use scenarios::search::{
@@ -27,20 +27,20 @@ use crate::console::{Console, Style};
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
-use crate::plan::{PlannedRun, plan};
+use crate::plan::{PlannedRun, plan_runs};
 use crate::progress::Progress;
 use crate::run::{RunArgs, run_all};
 use crate::run_report::NONDETERMINISM_CAUSES;
 use crate::shrink::{failures_dir, minimize, save_and_run};
-use crate::sweep::shard;
+use crate::sweep::resolve_shard;
 
 use stats::{FailureGroup, SearchStats, group_failures};
-use table::{SummaryRow, table};
+use table::{SummaryRow, format_summary_table};
 
 /// Maximum number of distinct failures that are shrunk per scenario.
 const MAX_FAILURES: usize = 8;
 /// An example scenario with event-triggered faults.
-const TRIGGER_EXAMPLE: &str = "vote-once";
+const TRIGGER_EXAMPLE: &str = "double-vote";
 
 /// Arguments of `stormglass check`.
 #[derive(Clone, Debug, Args)]
@@ -52,32 +52,33 @@ pub struct CheckArgs {
     #[command(flatten)]
     pub overriding: OverrideArgs,
     /// Number of runs per scenario, or a range of seeds such as `1001..5000`
-    #[arg(long, value_name = "N", default_value = "1000", value_parser = seeds)]
+    #[arg(long, value_name = "N", default_value = "1000", value_parser = parse_seeds)]
     pub seeds: SearchSeeds,
-    /// Search for this duration instead: `--for 60s`
+    /// Limit the search by time instead of by number of seeds: `--for 60s`
     #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, conflicts_with = "seeds")]
     pub long: Option<SimDuration>,
-    /// Exit with code 3 if more than this percentage of the runs is inconclusive
+    /// Exit with code 3 if more than this percentage of the runs are inconclusive
     #[arg(long, value_name = "PERCENT", default_value = "25", value_parser = clap::value_parser!(u64).range(0..=100))]
     pub max_inconclusive: u64,
     /// Stop each search at the first failure
-    #[arg(long)]
+    #[arg(long = "fail-fast")]
     pub first: bool,
-    /// With `--first`: repeat the search with N sets of seeds, and report the median number of runs to the first
+    /// With `--fail-fast`: repeat the search with N sets of seeds, and report the median number of runs to the first
     /// failure
     #[arg(long, value_name = "N", requires = "first", value_parser = parse_positive)]
     pub searches: Option<usize>,
     /// Repeat only this run of the search, check every assertion, and print the full report
     #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first"])]
     pub only: Option<u64>,
-    /// Inject random faults within the protocol's fault model: all, or a list of crashes, restarts, partitions, pauses,
-    /// delays, latecomers, losses, clocks, disks, traitors; overrides `Chaos(..)` in the file
-    #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = families)]
+    /// Inject random faults within the protocol's fault model. Overrides `Chaos(..)` in the scenario. [possible values:
+    /// all, crashes, restarts, partitions, pauses, delays, targeted-delays, losses, clocks, disks, byzantine]
+    #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = parse_fault_families)]
     pub chaos: Option<FaultFamilies>,
     /// Exceed the fault model: N nodes may fail arbitrarily, lose their disks or stay partitioned
     #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
     pub faulty: Option<u32>,
-    /// Also sample the protocol settings that the scenario does not set, and add random operations to the workload; implies `--chaos`
+    /// Randomize the protocol settings that the scenario leaves unset, and add random operations to the workload.
+    /// Implies `--chaos`.
     #[arg(long)]
     pub vary_settings: bool,
     /// Run one shard of the search: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine
@@ -93,16 +94,16 @@ pub struct CheckArgs {
     /// Directory for minimized scenarios [default: the directory of the scenario]
     #[arg(short = 'o', long = "output", value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// Directory of the run directories
-    #[arg(long, value_name = "DIR", default_value = "runs")]
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
 }
 
 impl CheckArgs {
     /// Returns the fault injection settings, if any. The command line overrides the file.
     fn chaos_settings(&self, scenario: &Scenario) -> Option<ChaosSettings> {
-        let from_file = scenario.chaos();
-        let families = match (&self.chaos, from_file) {
+        let file_settings = scenario.chaos();
+        let families = match (&self.chaos, file_settings) {
             (Some(FaultFamilies(families)), _) | (None, Some(ChaosSettings { families, .. })) => {
                 families.clone()
             }
@@ -111,14 +112,16 @@ impl CheckArgs {
             }
             (None, None) => return None,
         };
-        let faulty = self.faulty.or(from_file.and_then(|chaos| chaos.faulty));
+        let max_faulty = self
+            .faulty
+            .or(file_settings.and_then(|chaos| chaos.max_faulty));
         let is_explicit = match &self.chaos {
             Some(_) => families.len() < FaultFamily::ALL.len(),
-            None => from_file.is_some_and(|chaos| chaos.is_explicit),
+            None => file_settings.is_some_and(|chaos| chaos.is_explicit),
         };
         Some(ChaosSettings {
             families,
-            faulty,
+            max_faulty,
             is_explicit,
         })
     }
@@ -128,16 +131,16 @@ impl CheckArgs {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultFamilies(Vec<FaultFamily>);
 
-fn families(text: &str) -> Result<FaultFamilies, String> {
+fn parse_fault_families(text: &str) -> Result<FaultFamilies, String> {
     if text == "all" {
         return Ok(FaultFamilies(
             FaultFamily::ALL.map(|(_, family)| family).to_vec(),
         ));
     }
-    let known = |name: &str| {
+    let known_failures = |name: &str| {
         let found = FaultFamily::ALL
             .iter()
-            .find(|(known, _)| known.eq_ignore_ascii_case(name.trim()));
+            .find(|(known_failures, _)| known_failures.eq_ignore_ascii_case(name.trim()));
         let names = FaultFamily::ALL.map(|(name, _)| name).join(", ");
         found.map(|(_, family)| *family).ok_or_else(|| {
             let is_file = name.ends_with(".ron");
@@ -149,30 +152,30 @@ fn families(text: &str) -> Result<FaultFamilies, String> {
             format!("unknown fault family `{name}`: expected all, or some of {names}{hint}")
         })
     };
-    let all: Result<Vec<FaultFamily>, String> = text.split(',').map(known).collect();
+    let all: Result<Vec<FaultFamily>, String> = text.split(',').map(known_failures).collect();
     all.map(FaultFamilies)
 }
 
-fn seeds(text: &str) -> Result<SearchSeeds, String> {
-    let (first, last) = match range(text) {
-        Some(ends) => ends,
+fn parse_seeds(text: &str) -> Result<SearchSeeds, String> {
+    let (first, last) = match parse_range(text) {
+        Some(bounds) => bounds,
         None => (1, parse_integer(text)?),
     };
     match first > 0 && first <= last {
-        true => Ok(SearchSeeds::all(first, last)),
+        true => Ok(SearchSeeds::unsharded(first, last)),
         false => Err("expected a count such as 1000, or a range such as 1001..5000".to_owned()),
     }
 }
 
 /// Runs the search for each scenario.
 pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Exit {
-    let (sources, planned) = match plan(out, registry, &args.files, &args.overriding) {
+    let (sources, planned) = match plan_runs(out, registry, &args.files, &args.overriding) {
         Ok(planned) => planned,
         Err(exit) => return exit,
     };
     if planned.is_empty() {
-        let nothing = files::no_scenarios_message(&args.files);
-        out.eprintln(format_args!("error: nothing to check: {nothing}"));
+        let message = files::no_scenarios_message(&args.files);
+        out.eprintln(format_args!("error: nothing to check: {message}"));
         return Exit::NothingToRun;
     }
     if args.overriding.seed.is_some() {
@@ -180,59 +183,59 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Exit {
             "warning: `--seed` does not select the runs of a search; use `--seeds` or `--run`",
         );
     }
-    let shard = match shard(args.shard.as_deref(), args.shards) {
+    let shard = match resolve_shard(args.shard.as_deref(), args.shards) {
         Ok(shard) => shard,
         Err(error) => {
             out.eprintln(format_args!("error: {error}"));
             return Exit::Usage;
         }
     };
-    interrupt::listen(false);
-    let mut worst = Exit::Success;
-    let mut lines = Vec::new();
+    interrupt::install_handler(false);
+    let mut worst_exit = Exit::Success;
+    let mut rows = Vec::new();
     for (index, planned_run) in (1..).zip(&planned) {
-        let checked = ScenarioCheck {
+        let scenario_check = ScenarioCheck {
             out,
             loader: ScenarioLoader {
                 sources: &sources,
                 path: &planned_run.file,
                 registry: registry.entries(),
             },
-            planned: planned_run,
-            more_follow: index < planned.len(),
+            planned_run,
+            has_more_scenarios: index < planned.len(),
             chaos: args.chaos_settings(&planned_run.scenario),
             args,
             shard,
         };
-        let (exit, line) = checked.check();
-        worst = worst.worst(exit);
-        lines.push(line);
+        let (exit, row) = scenario_check.check();
+        worst_exit = worst_exit.worst(exit);
+        rows.push(row);
         if interrupt::is_requested() {
             return Exit::Interrupted;
         }
     }
-    if lines.len() > 1 {
-        out.print(format_args!("\n{}\n", table(lines)));
+    if rows.len() > 1 {
+        out.print(format_args!("\n{}\n", format_summary_table(rows)));
     }
-    let injected_faults = planned
+    let has_injected_faults = planned
         .iter()
         .any(|planned_run| args.chaos_settings(&planned_run.scenario).is_some());
-    let found_nothing = injected_faults && worst == Exit::Success && args.only.is_none();
-    if found_nothing && files::in_library(registry, Path::new(TRIGGER_EXAMPLE)).is_some() {
+    let found_nothing = has_injected_faults && worst_exit == Exit::Success && args.only.is_none();
+    if found_nothing && files::find_in_library(registry, Path::new(TRIGGER_EXAMPLE)).is_some() {
         out.note(format_args!(
             "note: random faults rarely hit a specific order of events; event-triggered faults can, as in `{TRIGGER_EXAMPLE}`"
         ));
     }
-    worst
+    worst_exit
 }
 
 /// The search for one scenario.
 struct ScenarioCheck<'c> {
     out: Console,
     loader: ScenarioLoader<'c>,
-    planned: &'c PlannedRun,
+    planned_run: &'c PlannedRun,
     /// Whether more scenarios follow.
-    more_follow: bool,
+    has_more_scenarios: bool,
     chaos: Option<ChaosSettings>,
     args: &'c CheckArgs,
     shard: Shard,
@@ -240,14 +243,14 @@ struct ScenarioCheck<'c> {
 
 impl ScenarioCheck<'_> {
     fn check(&self) -> (Exit, SummaryRow) {
-        let (out, scenario) = (self.out, &self.planned.scenario);
-        let mut line = SummaryRow {
+        let (out, scenario) = (self.out, &self.planned_run.scenario);
+        let mut row = SummaryRow {
             name: scenario.name.clone(),
             runs: 0,
-            first: None,
-            median: None,
-            failed: 0,
-            smallest: None,
+            first_failing_run: None,
+            median_runs_to_failure: None,
+            failed_runs: 0,
+            smallest_failure: None,
         };
         let chaos = self.chaos.as_ref();
         let mut chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
@@ -262,6 +265,8 @@ impl ScenarioCheck<'_> {
         for (family, reason) in chaos.iter().flat_map(Chaos::skipped_families) {
             let family = match family {
                 FaultFamily::Crashes => "permanent crashes",
+                FaultFamily::TargetedDelays => "targeted delays",
+                FaultFamily::Byzantine => "Byzantine faults",
                 _ => family.name(),
             };
             out.note(format_args!("{}: no {family}: {reason}", scenario.name));
@@ -271,7 +276,7 @@ impl ScenarioCheck<'_> {
                 "error: {}: none of the selected faults applies to this scenario",
                 scenario.name
             ));
-            return (Exit::NothingToRun, line);
+            return (Exit::NothingToRun, row);
         }
         let search = Search {
             loader: self.loader,
@@ -280,47 +285,51 @@ impl ScenarioCheck<'_> {
             requested: &self.args.overriding.expect,
         };
         if let Some(number) = self.args.only {
-            return (self.show_run(&search, number), line);
+            return (self.show_run(&search, number), row);
         }
         if !self.is_deterministic(&search) {
-            return (Exit::Nondeterminism, line);
+            return (Exit::Nondeterminism, row);
         }
         self.note_skipped_assertions(&search);
-        let mut dir = failures_dir(&self.planned.file, &scenario.name);
-        let mut known = self.rerun_known_failures(&dir);
+        let mut dir = failures_dir(&self.planned_run.file, &scenario.name);
+        let mut known_failures = self.rerun_known_failures(&dir);
         if let Some(out) = &self.args.out {
-            let other = out.join(dir.file_name().unwrap_or_default());
-            if other.canonicalize().ok() != dir.canonicalize().ok() {
-                known = known.merge(self.rerun_known_failures(&other));
+            let output_dir = out.join(dir.file_name().unwrap_or_default());
+            if output_dir.canonicalize().ok() != dir.canonicalize().ok() {
+                known_failures = known_failures.merge(self.rerun_known_failures(&output_dir));
             }
-            dir = other;
+            dir = output_dir;
         }
         if interrupt::is_requested() {
-            return (known.exit, line);
+            return (known_failures.exit, row);
         }
         let stats = self.run_search(&search, Instant::now());
-        line.runs = stats.runs;
-        let failed: BTreeSet<u64> = stats
+        row.runs = stats.runs;
+        let failed_runs: BTreeSet<u64> = stats
             .failures
             .values()
             .flat_map(|found| found.runs.iter().copied())
             .collect();
-        (line.first, line.failed) = (failed.first().copied(), failed.len());
-        line.median = self.median_runs_to_failure(&search, line.first);
+        (row.first_failing_run, row.failed_runs) =
+            (failed_runs.first().copied(), failed_runs.len());
+        row.median_runs_to_failure = self.median_runs_to_failure(&search, row.first_failing_run);
         out.print(self.summary(&stats));
-        if let Some(median) = &line.median {
+        if let Some(median) = &row.median_runs_to_failure {
             out.print(format_args!(
                 "  runs until the first failure: {median} (median)\n"
             ));
         }
         if stats.failures.is_empty() {
-            return (self.report_no_failure(&search, &stats, &known), line);
+            return (
+                self.report_no_failure(&search, &stats, &known_failures),
+                row,
+            );
         }
-        let exit = self.report_failures(&search, stats, &dir, &mut line);
-        (exit.worst(known.exit), line)
+        let exit = self.report_failures(&search, stats, &dir, &mut row);
+        (exit.worst(known_failures.exit), row)
     }
 
-    /// Repeats one run of the search, and reports it if the two executions differ.
+    /// Executes the first run twice and returns whether the executions match. Prints an error if they differ.
     fn is_deterministic(&self, search: &Search<'_>) -> bool {
         let Some(mut scenario) = search.scenario(self.args.seeds.first) else {
             return true;
@@ -349,22 +358,26 @@ impl ScenarioCheck<'_> {
         search: &Search<'_>,
         stats: SearchStats,
         dir: &Path,
-        line: &mut SummaryRow,
+        row: &mut SummaryRow,
     ) -> Exit {
         let (out, mut exit) = (self.out, Exit::Violated);
         let groups = group_failures(stats.failures);
-        let more = groups.len().saturating_sub(MAX_FAILURES);
+        let omitted = groups.len().saturating_sub(MAX_FAILURES);
         let all = groups.len().min(MAX_FAILURES);
         let groups = (1..=all).zip(groups);
         let mut groups: Vec<_> = groups
             .map(|(index, group)| (self.shrink(search, &group, index, all), group))
             .collect();
-        groups.sort_by_key(|(shrunk, _)| shrunk.as_ref().map_or(u64::MAX, |it| it.deliveries));
+        groups.sort_by_key(|(shrunk, _)| {
+            shrunk
+                .as_ref()
+                .map_or(u64::MAX, |minimized| minimized.deliveries)
+        });
         for (index, (shrunk, mut group)) in (1..).zip(groups) {
             let Some(shrunk) = shrunk else {
                 let (reported, reproduce) = (
                     group.occurrences.summary(stats.runs),
-                    self.reproduce_line(group.occurrences.first()),
+                    self.reproduce_line(group.occurrences.first_run()),
                 );
                 out.print(format_args!(
                     "\n{reported}: {}\n{reproduce}",
@@ -373,7 +386,7 @@ impl ScenarioCheck<'_> {
                 self.report_related_failures(&group, stats.runs);
                 continue;
             };
-            group.set_representative(&shrunk.failure);
+            group.set_main_failure(&shrunk.failure);
             let reported = group.occurrences.summary(stats.runs);
             let label = match shrunk.is_minimal {
                 true => "minimized",
@@ -381,16 +394,16 @@ impl ScenarioCheck<'_> {
             };
             out.print(format_args!("\n{reported}, {label}:\n"));
             let args = RunArgs {
-                more_follow: self.more_follow || index < all,
+                has_more_runs: self.has_more_scenarios || index < all,
                 ..RunArgs::with_runs_dir(self.runs_dir())
             };
             exit = exit.worst(save_and_run(out, self.loader, dir, &shrunk, &args));
             self.report_related_failures(&group, stats.runs);
-            line.smallest
+            row.smallest_failure
                 .get_or_insert((shrunk.failure.property, shrunk.deliveries));
         }
-        if more > 0 {
-            out.print(format_args!("\n{more} more distinct failures\n"));
+        if omitted > 0 {
+            out.print(format_args!("\n{omitted} more distinct failures\n"));
         }
         exit
     }
@@ -406,8 +419,8 @@ impl ScenarioCheck<'_> {
         if interrupt::is_requested() {
             return None;
         }
-        let best = group.shrink_candidates().into_iter();
-        let scenarios = best.filter_map(|(seed, failure)| {
+        let candidates = group.shrink_candidates().into_iter();
+        let scenarios = candidates.filter_map(|(seed, failure)| {
             Some((search.scenario_to_shrink(seed, failure)?, failure))
         });
         let scenarios: Vec<_> = scenarios.collect();
@@ -430,7 +443,7 @@ impl ScenarioCheck<'_> {
         let mut sources = self.loader.sources.clone();
         let (path, registry) = (self.loader.path, self.loader.registry);
         let Some(mut planned) =
-            PlannedRun::from_text(&mut sources, path, scenario.resolved(), registry)
+            PlannedRun::from_text(&mut sources, path, scenario.resolved_text(), registry)
         else {
             self.out.eprintln(format_args!(
                 "error: cannot parse the scenario of run {number}"
@@ -449,7 +462,7 @@ impl ScenarioCheck<'_> {
         )
     }
 
-    /// Returns the directory of the run directories.
+    /// Returns the directory in which runs are saved.
     fn runs_dir(&self) -> &Path {
         &self.args.runs
     }
@@ -458,21 +471,21 @@ impl ScenarioCheck<'_> {
         self.args.jobs.unwrap_or_else(cpu_count)
     }
 
-    fn run_search(&self, search: &Search<'_>, started: Instant) -> SearchStats {
-        let (out, name) = (self.out, &self.planned.scenario.name);
-        let until = self
+    fn run_search(&self, search: &Search<'_>, start_time: Instant) -> SearchStats {
+        let (out, name) = (self.out, &self.planned_run.scenario.name);
+        let time_limit_ns = self
             .args
             .long
             .map(|duration| u128::from(duration.as_nanos()));
-        let runs = match until {
-            Some(_) => SearchSeeds::all(1, u64::MAX),
+        let runs = match time_limit_ns {
+            Some(_) => SearchSeeds::unsharded(1, u64::MAX),
             None => self.args.seeds,
         };
         let runs = SearchSeeds {
             shard: self.shard,
             ..runs
         };
-        let mut progress = match until {
+        let mut progress = match time_limit_ns {
             Some(_) => Progress::unbounded(out.is_quiet()),
             None => {
                 let count = usize::try_from(runs.count()).unwrap_or(usize::MAX);
@@ -482,8 +495,11 @@ impl ScenarioCheck<'_> {
         progress.set_message(name);
         let mut stats = SearchStats::default();
         let mut reported = BTreeSet::new();
-        let is_over = || until.is_some_and(|until| started.elapsed().as_nanos() >= until);
-        let should_continue = || match is_over() {
+        let is_time_up = || {
+            time_limit_ns
+                .is_some_and(|time_limit_ns| start_time.elapsed().as_nanos() >= time_limit_ns)
+        };
+        let should_continue = || match is_time_up() {
             true => ControlFlow::Break(()),
             false => interrupt::poll(),
         };
@@ -498,7 +514,7 @@ impl ScenarioCheck<'_> {
                 Some(unfired) => unfired.retain(|fault| trial.unfired_faults.contains(fault)),
                 None => stats.unfired_faults = Some(trial.unfired_faults),
             }
-            for (before, failure) in trial.failures.into_iter().enumerate() {
+            for (position, failure) in trial.failures.into_iter().enumerate() {
                 if reported.insert(failure.property.clone()) {
                     let (run, property) = (trial.seed, &failure.property);
                     progress.suspend(|| {
@@ -507,10 +523,12 @@ impl ScenarioCheck<'_> {
                 }
                 let found = stats.failures.entry(failure).or_default();
                 found.runs.push(trial.seed);
-                found.preceding_failures += before;
-                found.earliest.push((trial.events_to_failure, trial.seed));
-                found.earliest.sort();
-                found.earliest.truncate(stats::MAX_SHRINK_CANDIDATES);
+                found.preceding_failures += position;
+                found
+                    .shortest_runs
+                    .push((trial.events_to_failure, trial.seed));
+                found.shortest_runs.sort();
+                found.shortest_runs.truncate(stats::MAX_SHRINK_CANDIDATES);
             }
             progress.increment();
             match self.args.first && !stats.failures.is_empty() {

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use scenarios::search::{FaultFamily, Search};
 
-use super::known::KnownFailures;
+use super::known_failures::KnownFailures;
 use super::stats::{FailureGroup, SearchStats};
 use super::{FaultFamilies, ScenarioCheck};
 use crate::console::Style;
@@ -13,9 +13,10 @@ use crate::interrupt;
 use crate::plan::{self, PlannedRun};
 
 impl ScenarioCheck<'_> {
-    /// Summarizes the number of runs, the inconclusive ones, and the marks and faults that never occurred.
+    /// Summarizes a search: the number of runs, the inconclusive runs, the marks that were never recorded and the
+    /// faults that never fired.
     pub(super) fn summary(&self, stats: &SearchStats) -> String {
-        let name = self.out.style(Style::Bold, &self.planned.scenario.name);
+        let name = self.out.style(Style::Bold, &self.planned_run.scenario.name);
         let faults = match self.chaos {
             Some(_) if self.args.vary_settings => " with random faults and settings",
             Some(_) => " with random faults",
@@ -55,11 +56,11 @@ impl ScenarioCheck<'_> {
 
     /// Prints a note about assertions that the search skips: metrics, and properties that hold only without faults.
     pub(super) fn note_skipped_assertions(&self, search: &Search<'_>) {
-        let scenario = &self.planned.scenario;
+        let scenario = &self.planned_run.scenario;
         let mut skipped = scenario
             .expect
             .iter()
-            .filter(|it| it.is_enabled() && !search.checks(it));
+            .filter(|assertion| assertion.is_enabled() && !search.checks(assertion));
         if let Some(first) = skipped.next() {
             let (name, text) = (&scenario.name, &first.text);
             let others = match skipped.count() {
@@ -72,7 +73,7 @@ impl ScenarioCheck<'_> {
         }
     }
 
-    /// Returns the reason why a search without failures is not a pass, if there is one.
+    /// Returns the reason why a search is inconclusive although it found no failure, or `None` if the search passes.
     fn inconclusive_reason(&self, search: &Search<'_>, stats: &SearchStats) -> Option<String> {
         let limit = self.args.max_inconclusive;
         let mut goals = search.goals().into_iter();
@@ -80,7 +81,12 @@ impl ScenarioCheck<'_> {
             "the search was interrupted".to_owned()
         } else if stats.runs == 0 {
             "no run was executed".to_owned()
-        } else if !search.scenario.expect.iter().any(|it| search.checks(it)) {
+        } else if !search
+            .scenario
+            .expect
+            .iter()
+            .any(|assertion| search.checks(assertion))
+        {
             "no assertion was checked; add one with `--expect`".to_owned()
         } else if stats.inconclusive == stats.runs {
             "every run was inconclusive".to_owned()
@@ -102,17 +108,17 @@ impl ScenarioCheck<'_> {
         &self,
         search: &Search<'_>,
         stats: &SearchStats,
-        known: &KnownFailures,
+        known_failures: &KnownFailures,
     ) -> Exit {
         let out = self.out;
         let inconclusive = self.inconclusive_reason(search, stats);
         let exit = match inconclusive {
-            Some(_) => Exit::Inconclusive.worst(known.exit),
-            None => known.exit,
+            Some(_) => Exit::Inconclusive.worst(known_failures.exit),
+            None => known_failures.exit,
         };
-        if known.remaining > 0 {
+        if known_failures.remaining > 0 {
             let fail = out.style(Style::Failure, "FAIL");
-            let remaining = match known.remaining {
+            let remaining = match known_failures.remaining {
                 1 => "1 known failure remains; delete its file if it is obsolete".to_owned(),
                 n => format!("{n} known failures remain; delete their files if they are obsolete"),
             };
@@ -129,7 +135,7 @@ impl ScenarioCheck<'_> {
             ));
         } else {
             let pass = out.style(Style::Success, "PASS");
-            let expected = match &self.planned.scenario.expect_violation[..] {
+            let expected = match &self.planned_run.scenario.expect_violation[..] {
                 [] => String::new(),
                 expected => format!(
                     ", apart from the expected violations: {}",
@@ -141,9 +147,9 @@ impl ScenarioCheck<'_> {
         exit
     }
 
-    /// Lists the failures that occurred only together with this one.
+    /// Prints the failures that occurred only together with the group's main failure.
     pub(super) fn report_related_failures(&self, group: &FailureGroup, runs: u64) {
-        for (failure, occurrences) in &group.others {
+        for (failure, occurrences) in &group.related_failures {
             let (property, summary) = (&failure.property, occurrences.summary(runs));
             self.out.print(format_args!(
                 "also violated in these runs   {property}, {summary}\n"
@@ -153,25 +159,25 @@ impl ScenarioCheck<'_> {
 
     /// Returns the footer line with the command that reproduces a run of the search.
     pub(super) fn reproduce_line(&self, run: u64) -> String {
-        let program = plan::program();
+        let program = plan::program_name();
         let PlannedRun {
             file,
             variant,
             scenario,
             ..
-        } = self.planned;
-        let overriding = &self.args.overriding;
+        } = self.planned_run;
+        let overrides = &self.args.overriding;
         if self.chaos.is_none() {
-            let arguments = plan::arguments_for(file, variant.as_deref(), run, overriding);
+            let arguments = plan::reproduce_arguments_for(file, variant.as_deref(), run, overrides);
             return format!(
                 "reproduce  {program} run {}\n",
                 plan::shell_join(&arguments)
             );
         }
         let mut arguments =
-            plan::arguments_for(file, variant.as_deref(), scenario.seed, overriding);
-        if overriding.seed.is_none()
-            && let Some(seed) = arguments.iter().position(|word| word == "--seed")
+            plan::reproduce_arguments_for(file, variant.as_deref(), scenario.seed, overrides);
+        if overrides.seed.is_none()
+            && let Some(seed) = arguments.iter().position(|argument| argument == "--seed")
         {
             arguments.drain(seed..seed + 2);
         }
@@ -198,7 +204,7 @@ impl ScenarioCheck<'_> {
 
     /// Returns the protocol's marks that no run recorded.
     fn unreached_marks(&self, stats: &SearchStats) -> Vec<&'static str> {
-        let text = &self.planned.scenario.protocol_text;
+        let text = &self.planned_run.scenario.protocol_text;
         let name = text.split('(').next().unwrap_or_default();
         let mut entries = self.loader.registry.iter();
         let entry = entries.find(|entry| entry.info().name == name);

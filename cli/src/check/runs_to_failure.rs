@@ -9,32 +9,35 @@ use crate::interrupt;
 use crate::progress::Progress;
 
 impl ScenarioCheck<'_> {
-    /// Returns the median number of runs until the first failure, or `None` without `--searches`. `first` is the result
-    /// of the first search. The text is `> 1000` if most searches found nothing in 1000 runs.
+    /// Returns the median number of runs until the first failure, or `None` if `--searches` is not set. `first_failure`
+    /// is the first failing seed of the search that has already run. If most searches found no failure, the text is a
+    /// lower bound, such as `> 1000`.
     pub(super) fn median_runs_to_failure(
         &self,
-        searcher: &Search<'_>,
-        first: Option<u64>,
+        search: &Search<'_>,
+        first_failure: Option<u64>,
     ) -> Option<String> {
         let searches = self.args.searches? as u64;
         let SearchSeeds {
-            first: from, last, ..
+            first: first_seed,
+            last: last_seed,
+            ..
         } = self.args.seeds;
-        let max_runs = last - from + 1;
+        let max_runs = last_seed - first_seed + 1;
         let mut progress = Progress::unbounded(self.out.is_quiet());
-        progress.set_message(&self.planned.scenario.name);
-        let mut run_counts = vec![first.map_or(u64::MAX, |seed| seed - from + 1)];
+        progress.set_message(&self.planned_run.scenario.name);
+        let mut run_counts = vec![first_failure.map_or(u64::MAX, |seed| seed - first_seed + 1)];
         for round in 1..searches {
-            let (mut runs, mut found) = (0, u64::MAX);
-            let begin = from.saturating_add(round.saturating_mul(max_runs));
-            let all = SearchSeeds::all(begin, begin.saturating_add(max_runs - 1));
-            searcher.run(all, self.jobs(), &interrupt::poll, &mut |trial| {
+            let (mut runs, mut runs_to_failure) = (0, u64::MAX);
+            let start_seed = first_seed.saturating_add(round.saturating_mul(max_runs));
+            let seeds = SearchSeeds::unsharded(start_seed, start_seed.saturating_add(max_runs - 1));
+            search.run(seeds, self.jobs(), &interrupt::poll, &mut |trial| {
                 runs += 1;
                 progress.increment();
                 if !trial.failures.is_empty() {
-                    found = runs;
+                    runs_to_failure = runs;
                 }
-                match found < u64::MAX {
+                match runs_to_failure < u64::MAX {
                     true => ControlFlow::Break(()),
                     false => interrupt::poll(),
                 }
@@ -42,7 +45,7 @@ impl ScenarioCheck<'_> {
             if interrupt::is_requested() {
                 break;
             }
-            run_counts.push(found);
+            run_counts.push(runs_to_failure);
         }
         progress.finish();
         run_counts.sort();

@@ -18,70 +18,72 @@ pub(super) struct SearchStats {
     /// The first inconclusive run, and the reason.
     pub(super) first_inconclusive: Option<(u64, String)>,
     pub(super) failures: BTreeMap<Failure, Occurrences>,
-    /// The goals that at least one run reached.
+    /// The goals (`sometimes` assertions and expected violations) that at least one run reached.
     pub(super) reached_goals: BTreeSet<String>,
     pub(super) marks: BTreeSet<&'static str>,
     /// The scenario's faults that never fired. `None` before the first run.
     pub(super) unfired_faults: Option<Vec<String>>,
 }
 
-/// The runs that had one failure.
+/// The runs in which a given failure occurred.
 #[derive(Default)]
 pub(super) struct Occurrences {
     /// Run numbers, in ascending order.
     pub(super) runs: Vec<u64>,
     /// The shortest runs, as pairs of event count and run number.
-    pub(super) earliest: Vec<(u64, u64)>,
-    /// Total number of other failures that preceded this one in these runs.
+    pub(super) shortest_runs: Vec<(u64, u64)>,
+    /// Number of other failures that occurred earlier in the same run, summed over all of `runs`.
     pub(super) preceding_failures: usize,
 }
 
 impl Occurrences {
-    /// Returns the number of the first run.
-    pub(super) fn first(&self) -> u64 {
+    /// Returns the lowest run number.
+    pub(super) fn first_run(&self) -> u64 {
         self.runs.first().copied().unwrap_or_default()
     }
 
-    /// Returns a text such as `in 3 of 100 runs (the first is run 5)`.
+    /// Returns a summary such as `in 3 of 100 runs (the first is run 5)`.
     pub(super) fn summary(&self, all: u64) -> String {
         let first = match self.runs.len() {
             1 => "it is",
             _ => "the first is",
         };
-        let (times, run) = (self.runs.len(), self.first());
-        format!("in {times} of {all} runs ({first} run {run})")
+        let (count, run) = (self.runs.len(), self.first_run());
+        format!("in {count} of {all} runs ({first} run {run})")
     }
 }
 
-/// A failure, and the failures that occurred only together with it. They usually have the same cause.
+/// A main failure, together with the failures that occurred only in runs that also had the main failure. All of them
+/// usually have the same cause.
 pub(super) struct FailureGroup {
     pub(super) failure: Failure,
     pub(super) occurrences: Occurrences,
-    pub(super) others: Vec<(Failure, Occurrences)>,
+    pub(super) related_failures: Vec<(Failure, Occurrences)>,
 }
 
 impl FailureGroup {
-    /// Returns the runs to shrink, each with its failure. Failures that occur in all of the same runs fill any
-    /// remaining slots.
+    /// Returns the runs to shrink, each with its failure. The shortest runs of the main failure come first. If there
+    /// are too few, adds the shortest runs of each related failure that occurred in exactly the same runs as the main
+    /// one.
     pub(super) fn shrink_candidates(&self) -> Vec<(u64, &Failure)> {
         let is_as_common =
             |occurrences: &&Occurrences| occurrences.runs.len() == self.occurrences.runs.len();
         let others = self
-            .others
+            .related_failures
             .iter()
             .map(|(failure, occurrences)| (occurrences, failure));
         let all = std::iter::once((&self.occurrences, &self.failure)).chain(others);
         let all = all.filter(|(occurrences, _)| is_as_common(occurrences));
         let runs = all.flat_map(|(occurrences, failure)| {
-            let best = occurrences.earliest.iter();
-            best.map(move |(_, run)| (*run, failure))
+            let shortest_runs = occurrences.shortest_runs.iter();
+            shortest_runs.map(move |(_, run)| (*run, failure))
         });
         runs.take(MAX_SHRINK_CANDIDATES).collect()
     }
 
-    /// Makes this failure the representative of the group.
-    pub(super) fn set_representative(&mut self, failure: &Failure) {
-        let mut others = self.others.iter_mut();
+    /// Makes `failure` the main failure of the group.
+    pub(super) fn set_main_failure(&mut self, failure: &Failure) {
+        let mut others = self.related_failures.iter_mut();
         if let Some((other, occurrences)) = others.find(|(other, _)| other == failure) {
             std::mem::swap(other, &mut self.failure);
             std::mem::swap(occurrences, &mut self.occurrences);
@@ -89,7 +91,8 @@ impl FailureGroup {
     }
 }
 
-/// Groups the failures of the same runs. The most frequent come first, then those that occur earlier in a run.
+/// Groups failures that occur in the same runs. Sorts the groups by frequency, then by how early the failure occurs in
+/// a run.
 pub(super) fn group_failures(failures: BTreeMap<Failure, Occurrences>) -> Vec<FailureGroup> {
     let mut all: Vec<(Failure, Occurrences)> = failures.into_iter().collect();
     all.sort_by_key(|(_, occurrences)| {
@@ -101,16 +104,17 @@ pub(super) fn group_failures(failures: BTreeMap<Failure, Occurrences>) -> Vec<Fa
     let mut groups: Vec<FailureGroup> = Vec::new();
     for (failure, occurrences) in all {
         let is_superset = |group: &&mut FailureGroup| {
-            let has = |run| group.occurrences.runs.binary_search(run).is_ok();
-            // A metric that exceeds its bound does not explain a property violation.
-            group.failure.is_metric == failure.is_metric && occurrences.runs.iter().all(has)
+            let contains_run = |run| group.occurrences.runs.binary_search(run).is_ok();
+            // A failed metric assertion does not explain a property violation, so the two kinds are never grouped.
+            group.failure.is_metric == failure.is_metric
+                && occurrences.runs.iter().all(contains_run)
         };
         match groups.iter_mut().find(is_superset) {
-            Some(group) => group.others.push((failure, occurrences)),
+            Some(group) => group.related_failures.push((failure, occurrences)),
             None => groups.push(FailureGroup {
                 failure,
                 occurrences,
-                others: Vec::new(),
+                related_failures: Vec::new(),
             }),
         }
     }
@@ -122,7 +126,7 @@ mod tests {
     use super::*;
 
     fn failure(property: &str, is_metric: bool) -> Failure {
-        Failure::named(property, is_metric)
+        Failure::from_name(property, is_metric)
     }
 
     /// One bug often violates several properties, but is reported once.
@@ -143,7 +147,12 @@ mod tests {
         let groups = group_failures(all);
         let sizes: Vec<_> = groups
             .iter()
-            .map(|group| (group.failure.property.as_str(), group.others.len()))
+            .map(|group| {
+                (
+                    group.failure.property.as_str(),
+                    group.related_failures.len(),
+                )
+            })
             .collect();
         assert_eq!(sizes, [("cause", 2), ("another", 0), ("messages <= 5", 0)]);
     }

@@ -56,18 +56,18 @@ pub(super) fn search(registry: &Registry, reference: &Reference, query: &str) ->
                 && seen.insert((last_segment, item.description.clone()))
         });
         items.sort_by_key(|item| !matches(&item.name));
-        let hidden = items.len().saturating_sub(MAX_RESULTS);
+        let omitted = items.len().saturating_sub(MAX_RESULTS);
         items.truncate(MAX_RESULTS);
         let Some(width) = items.iter().map(|item| item.name.len()).max() else {
             continue;
         };
         output += &format!("{category}\n");
         for Item { name, description } in items {
-            output += format!("  {name:width$}  {}", abbreviated(&description)).trim_end();
+            output += format!("  {name:width$}  {}", truncate_description(&description)).trim_end();
             output.push('\n');
         }
-        if hidden > 0 {
-            output += &format!("  ({hidden} more)\n");
+        if omitted > 0 {
+            output += &format!("  ({omitted} more)\n");
         }
     }
     let hint =
@@ -84,14 +84,15 @@ fn contains_term(text: &str, term: &str) -> bool {
     let mut forms = synonyms
         .map(|(_, synonym)| *synonym)
         .chain([singular.unwrap_or(term)]);
-    // "lock" must not match "clock", so a match starts a word. Longer terms may also be part of a compound name.
+    // A short term must match at the start of a word, so that "lock" does not match "clock". Longer terms may match
+    // anywhere.
     forms.any(|form| {
         text.match_indices(form)
             .any(|(start, _)| form.len() > 5 || !text[..start].ends_with(char::is_alphabetic))
     })
 }
 
-fn abbreviated(description: &str) -> String {
+fn truncate_description(description: &str) -> String {
     match description.char_indices().nth(MAX_DESCRIPTION) {
         Some((end, _)) => format!("{}…", description[..end].trim_end()),
         None => description.to_owned(),
@@ -112,19 +113,20 @@ fn catalog(registry: &Registry, reference: &Reference) -> [(&'static str, Vec<It
         )
     });
     let properties = list::property_listings(registry).into_iter();
-    let properties = properties.map(|it| item(it.about.name, it.about.description));
+    let properties =
+        properties.map(|entry_info| item(entry_info.info.name, entry_info.info.description));
     let fields = reference
         .descriptions()
         .map(|(name, description)| item(&name, description));
     let metrics = registry
         .metrics()
         .into_iter()
-        .map(|it| item(it.name, it.description));
+        .map(|entry_info| item(entry_info.name, entry_info.description));
     let marks = entries
         .flat_map(|entry| entry.marks())
         .chain(scenarios::marks::COMMON);
     let files = registry.library().iter();
-    let scenarios = files.filter_map(|file| Some(item(file.scenario()?, file.about())));
+    let scenarios = files.filter_map(|file| Some(item(file.scenario_name()?, file.summary())));
     [
         ("protocols", protocols.collect()),
         ("properties", properties.collect()),

@@ -41,12 +41,15 @@ pub fn new(out: Console, registry: &Registry, command: &NewCommand) -> Exit {
             name,
             from: Some(from),
             ..
-        } => scenario::copy(out, registry, name.as_deref(), from),
-        NewCommand::Scenario { name, protocol, .. } => {
-            scenario::template(out, registry, name.as_deref().unwrap_or_default(), protocol)
-        }
+        } => scenario::copy_builtin(out, registry, name.as_deref(), from),
+        NewCommand::Scenario { name, protocol, .. } => scenario::create_from_template(
+            out,
+            registry,
+            name.as_deref().unwrap_or_default(),
+            protocol,
+        ),
         NewCommand::Protocol { name, stormglass } => {
-            protocol::protocol(out, registry, name, stormglass.as_deref())
+            protocol::create_protocol_crate(out, registry, name, stormglass.as_deref())
         }
     }
 }

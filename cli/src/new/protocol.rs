@@ -16,7 +16,7 @@ macro_rules! template {
     };
 }
 
-/// The files of the crate. `Protocol0` stands for the name of the protocol, `crate0` for that of the crate.
+/// The files of the crate. `Protocol0` and `crate0` are placeholders for the protocol name and the crate name.
 const FILES: [(&str, &str); 8] = [
     ("Cargo.toml", include_str!("../../template/manifest.toml")),
     (".gitignore", "/target\n/runs\n"),
@@ -29,7 +29,12 @@ const FILES: [(&str, &str); 8] = [
 ];
 
 /// Writes the crate `name` into a new directory. `source` is the path or Git URL of Stormglass.
-pub fn protocol(out: Console, registry: &Registry, name: &str, source: Option<&str>) -> Exit {
+pub fn create_protocol_crate(
+    out: Console,
+    registry: &Registry,
+    name: &str,
+    source: Option<&str>,
+) -> Exit {
     let Some(names) = CrateNames::new(name) else {
         out.eprintln(format_args!(
             "error: `{name}` is not a valid crate name: use lowercase letters, digits and `-`, starting with a \
@@ -37,27 +42,27 @@ pub fn protocol(out: Console, registry: &Registry, name: &str, source: Option<&s
         ));
         return Exit::Usage;
     };
-    let mut known = registry.entries().iter().map(|entry| entry.info().name);
-    if known.any(|known| known == names.protocol) {
+    let mut existing = registry.entries().iter().map(|entry| entry.info().name);
+    if existing.any(|existing| existing == names.protocol_type) {
         out.eprintln(format_args!(
             "error: the protocol `{}` already exists; choose another name, such as `my-{name}`",
-            names.protocol
+            names.protocol_type
         ));
         return Exit::Usage;
     }
-    let (found, missing) = match source {
+    let (dependency_source, reason) = match source {
         Some(location) => (
             DependencySource::parse(location),
             format!("`{location}` is not a checkout"),
         ),
         None => {
-            let missing = "neither the current directory nor this program is inside a checkout";
-            (find_checkout(), missing.to_owned())
+            let reason = "neither the current directory nor this program is inside a checkout";
+            (find_checkout(), reason.to_owned())
         }
     };
-    let Some(source) = found else {
+    let Some(source) = dependency_source else {
         out.eprintln(format_args!(
-            "error: the new crate depends on Stormglass, but {missing}; pass `--stormglass PATH` or a Git URL"
+            "error: the new crate depends on Stormglass, but {reason}; pass `--stormglass PATH` or a Git URL"
         ));
         return Exit::Usage;
     };
@@ -93,7 +98,7 @@ enum DependencySource {
 }
 
 impl DependencySource {
-    /// Parses `--stormglass`. Returns `None` unless it is a Git URL or a checkout.
+    /// Parses `--stormglass`. Returns `None` unless `location` is a Git URL or the path of a checkout.
     fn parse(location: &str) -> Option<DependencySource> {
         if location.contains("://") || location.starts_with("git@") {
             return Some(DependencySource::Git(location.to_owned()));
@@ -103,7 +108,7 @@ impl DependencySource {
     }
 
     /// Returns the dependency as it appears in `Cargo.toml`.
-    fn dependency(&self) -> String {
+    fn manifest_entry(&self) -> String {
         match self {
             DependencySource::Path(dir) => {
                 format!("path = {:?}", dir.join("cli").display().to_string())
@@ -206,7 +211,7 @@ struct CrateNames {
     /// Name of the library, such as `token_ring`.
     library: String,
     /// Name of the protocol, such as `TokenRingMulticast`.
-    protocol: String,
+    protocol_type: String,
 }
 
 impl CrateNames {
@@ -218,12 +223,12 @@ impl CrateNames {
         {
             return None;
         }
-        let capital = |word: &str| word[..1].to_uppercase() + &word[1..];
-        let protocol: String = name.split('-').map(capital).collect();
+        let capitalize = |word: &str| word[..1].to_uppercase() + &word[1..];
+        let protocol: String = name.split('-').map(capitalize).collect();
         Some(CrateNames {
             package: name.to_owned(),
             library: name.replace('-', "_"),
-            protocol: protocol.trim_end_matches("Multicast").to_owned() + "Multicast",
+            protocol_type: protocol.trim_end_matches("Multicast").to_owned() + "Multicast",
         })
     }
 
@@ -233,7 +238,9 @@ impl CrateNames {
             return Err(CreateError::Exists);
         }
         let write_file = |path: PathBuf, text: &str| {
-            let parent = path.parent().expect("the path is inside the new directory");
+            let parent = path
+                .parent()
+                .expect("the path should be inside the new directory");
             fs::create_dir_all(parent)
                 .and_then(|()| fs::write(&path, text))
                 .map_err(|error| CreateError::Io(path.clone(), error))
@@ -248,14 +255,14 @@ impl CrateNames {
             };
             let text = text
                 .replace("\r\n", "\n")
-                .replace("{ source }", &format!("{{ {} }}", source.dependency()))
-                .replace("Protocol0", &self.protocol)
+                .replace("{ source }", &format!("{{ {} }}", source.manifest_entry()))
+                .replace("Protocol0", &self.protocol_type)
                 .replace("crate0", crate_name);
             write_file(dir.join(path.replace("crate0", &self.package)), &text)?;
         }
         // Copy the lock file to use the dependency versions that Stormglass is tested with.
-        if let DependencySource::Path(find_checkout) = source
-            && let Ok(lock) = fs::read_to_string(find_checkout.join("Cargo.lock"))
+        if let DependencySource::Path(checkout_dir) = source
+            && let Ok(lock) = fs::read_to_string(checkout_dir.join("Cargo.lock"))
         {
             write_file(dir.join("Cargo.lock"), &lock)?;
         }

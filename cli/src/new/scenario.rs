@@ -1,7 +1,7 @@
 //! `stormglass new scenario`: generates a commented scenario that passes, or copies a built-in one.
 //!
-//! The workload and assertions are derived from the protocol's port. Candidates are run to see which assertions they
-//! exercise.
+//! The workload and assertions are derived from the protocol's port. The generator runs several candidate scenarios and
+//! keeps the one that exercises the most assertions.
 
 use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write};
@@ -9,7 +9,7 @@ use std::path::Path;
 
 use scenarios::format::{
     FieldDoc, LinkGuarantee, MessageComplexity, Overrides, RegistryEntry, Sources, Template,
-    TraceLevel, read, similar,
+    TraceLevel, closest_match, read,
 };
 use scenarios::library::LibraryFile;
 use scenarios::registry::Registry;
@@ -22,11 +22,11 @@ use crate::exit::Exit;
 use crate::reference::Reference;
 
 /// Writes `NAME.ron` with a scenario for `protocol`.
-pub fn template(out: Console, registry: &Registry, name: &str, protocol: &str) -> Exit {
+pub fn create_from_template(out: Console, registry: &Registry, name: &str, protocol: &str) -> Exit {
     let names = || registry.entries().iter().map(|entry| entry.info().name);
     let mut entries = registry.entries().iter();
     let Some(entry) = entries.find(|entry| entry.info().name == protocol) else {
-        let suggestion = similar(protocol, names())
+        let suggestion = closest_match(protocol, names())
             .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
         out.eprintln(format_args!(
@@ -37,7 +37,7 @@ pub fn template(out: Console, registry: &Registry, name: &str, protocol: &str) -
     let Some(name) = validate_name(out, name) else {
         return Exit::Usage;
     };
-    let text = text(registry, *entry, name);
+    let text = generate_scenario(registry, *entry, name);
     let exit = create_file(out, &format!("{name}.ron"), &text);
     if exit == Exit::Success {
         out.print(format_args!(
@@ -50,34 +50,43 @@ pub fn template(out: Console, registry: &Registry, name: &str, protocol: &str) -
 }
 
 /// Copies a built-in scenario and its data files.
-pub fn copy(out: Console, registry: &Registry, name: Option<&str>, from: &str) -> Exit {
+pub fn copy_builtin(
+    out: Console,
+    registry: &Registry,
+    name: Option<&str>,
+    source_name: &str,
+) -> Exit {
     let files = || registry.library().iter();
-    let scenario =
-        files().find_map(|file| Some((file, file.scenario()?)).filter(|_| file.is_called(from)));
+    let scenario = files().find_map(|file| {
+        Some((file, file.scenario_name()?)).filter(|_| file.matches_name(source_name))
+    });
     let Some((file, original_name)) = scenario else {
-        let suggestion = similar(from, files().filter_map(LibraryFile::scenario))
+        let suggestion = closest_match(source_name, files().filter_map(LibraryFile::scenario_name))
             .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
         out.eprintln(format_args!(
-            "error: unknown scenario `{from}`{suggestion}; see `stormglass list scenarios`"
+            "error: unknown scenario `{source_name}`{suggestion}; see `stormglass list scenarios`"
         ));
         return Exit::Usage;
     };
     let Some(name) = validate_name(out, name.unwrap_or(original_name)) else {
         return Exit::Usage;
     };
-    let named = |name: &str| format!("name: \"{name}\"");
+    let name_field = |name: &str| format!("name: \"{name}\"");
     let mut copies = vec![(
         format!("{name}.ron"),
-        file.text.replacen(&named(original_name), &named(name), 1),
+        file.text
+            .replacen(&name_field(original_name), &name_field(name), 1),
     )];
-    for graph in files().filter(|one| one.scenario().is_none() && one.folder() == file.folder()) {
-        let name = graph.path.rsplit('/').next().unwrap_or_default();
-        // An earlier copy may have created this file.
+    for data_file in files().filter(|candidate| {
+        candidate.scenario_name().is_none() && candidate.directory() == file.directory()
+    }) {
+        let name = data_file.path.rsplit('/').next().unwrap_or_default();
+        // Skip a data file that already exists with the same content, for example from copying another scenario.
         let exists =
-            || fs::read_to_string(name).is_ok_and(|text| text.lines().eq(graph.text.lines()));
+            || fs::read_to_string(name).is_ok_and(|text| text.lines().eq(data_file.text.lines()));
         if file.text.contains(&format!("\"{name}\"")) && !exists() {
-            copies.push((name.to_owned(), graph.text.to_owned()));
+            copies.push((name.to_owned(), data_file.text.to_owned()));
         }
     }
     if let Some((path, _)) = copies.iter().find(|(path, _)| Path::new(path).exists()) {
@@ -93,10 +102,11 @@ pub fn copy(out: Console, registry: &Registry, name: Option<&str>, from: &str) -
     Exit::Success
 }
 
-/// Returns the name without `.ron` if it is a valid file and scenario name.
+/// Returns `name` without the `.ron` extension. Prints an error and returns `None` unless `name` is valid both as a
+/// file name and as a scenario name.
 fn validate_name(out: Console, name: &str) -> Option<&str> {
-    let fit = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-    if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(fit) {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+    if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
         if !scenarios::run_directory::is_portable_file_name(name) {
             out.eprintln(format_args!(
                 "error: Windows does not allow `{name}` as a file name; choose another"
@@ -122,7 +132,7 @@ fn report_exists(out: Console, path: &str) -> Exit {
 /// Writes a new file.
 fn create_file(out: Console, path: &str, text: &str) -> Exit {
     let file = OpenOptions::new().write(true).create_new(true).open(path);
-    match file.and_then(|mut to| to.write_all(text.as_bytes())) {
+    match file.and_then(|mut writer| writer.write_all(text.as_bytes())) {
         Ok(()) => Exit::Success,
         Err(error) if error.kind() == ErrorKind::AlreadyExists => report_exists(out, path),
         Err(error) => {
@@ -132,7 +142,7 @@ fn create_file(out: Console, path: &str, text: &str) -> Exit {
     }
 }
 
-/// Candidate schedules and nodes for the workload. They are tried until one exercises all properties.
+/// Candidate workloads, as pairs of schedule and node set.
 const WORKLOADS: [(&str, &str); 5] = [
     ("at: \"1ms\"", "0"),
     ("at: \"1ms\"", "1"),
@@ -143,10 +153,10 @@ const WORKLOADS: [(&str, &str); 5] = [
 ];
 
 /// Returns the candidate scenario that exercises the most assertions.
-fn text(registry: &Registry, entry: &dyn RegistryEntry, name: &str) -> String {
+fn generate_scenario(registry: &Registry, entry: &dyn RegistryEntry, name: &str) -> String {
     let reference = Reference::new(registry);
     let mut best: Option<(usize, String)> = None;
-    for (when, node) in WORKLOADS {
+    for (schedule, node) in WORKLOADS {
         let mut template = ScenarioSkeleton {
             name,
             entry,
@@ -154,7 +164,7 @@ fn text(registry: &Registry, entry: &dyn RegistryEntry, name: &str) -> String {
                 "" => sample_option(&reference, "scenario.protocol", entry.info().name),
                 parameters => format!("{}({parameters})", entry.info().name),
             },
-            workload: workload(&reference, entry, when, node),
+            workload: workload_entries(&reference, entry, schedule, node),
             never_quiescent: false,
             results: Vec::new(),
         };
@@ -164,14 +174,19 @@ fn text(registry: &Registry, entry: &dyn RegistryEntry, name: &str) -> String {
             trial_run = template.trial_run(registry, NO_CRASH);
         }
         template.results = trial_run.map_or(Vec::new(), |(_, results)| results);
-        let held = template
+        let held_count = template
             .results
             .iter()
-            .filter(|one| one.status == AssertionStatus::Held && is_protocol_property(one))
+            .filter(|candidate| {
+                candidate.status == AssertionStatus::Held && is_protocol_property(candidate)
+            })
             .count();
-        if best.as_ref().is_none_or(|(most, _)| held > *most) {
+        if best
+            .as_ref()
+            .is_none_or(|(best_count, _)| held_count > *best_count)
+        {
             template.check_quiescence_after_crash(registry);
-            best = Some((held, template.text()));
+            best = Some((held_count, template.render()));
         }
     }
     best.map_or_else(String::new, |(_, text)| text)
@@ -182,30 +197,30 @@ fn is_protocol_property(result: &AssertionResult) -> bool {
     result.kind != "metric" && result.subject != "quiescent"
 }
 
-/// Returns one job for each operation of the port.
-fn workload(
+/// Returns one workload entry for each operation of the port.
+fn workload_entries(
     reference: &Reference,
     entry: &dyn RegistryEntry,
-    when: &str,
+    schedule: &str,
     node: &str,
 ) -> Vec<String> {
     let path = format!("scenario.protocol.{}.do", entry.info().name);
     let operations = reference.get(&path).map_or(&[][..], |doc| &doc.options);
-    let entry_for = |(index, operation): (usize, &String)| {
-        let when = when.replace("1ms", &format!("{}ms", 1 + 500 * index));
+    let workload_entry = |(index, operation): (usize, &String)| {
+        let schedule = schedule.replace("1ms", &format!("{}ms", 1 + 500 * index));
         format!(
-            "({when}, node: {node}, do: {})",
+            "({schedule}, node: {node}, do: {})",
             sample_option(reference, &path, operation)
         )
     };
-    operations.iter().enumerate().map(entry_for).collect()
+    operations.iter().enumerate().map(workload_entry).collect()
 }
 
 /// Returns an option with example arguments, such as `Multicast("hello")`.
 fn sample_option(reference: &Reference, path: &str, option: &str) -> String {
-    let inside = format!("{path}.{option}");
+    let option_path = format!("{path}.{option}");
     let required = reference
-        .children(&inside)
+        .children(&option_path)
         .filter(|doc| doc.default.is_none());
     let arguments: Vec<String> = required
         .map(|doc| match doc.positional {
@@ -226,8 +241,8 @@ fn sample_option(reference: &Reference, path: &str, option: &str) -> String {
 /// Returns an example value for a field.
 fn sample_value(reference: &Reference, doc: &FieldDoc) -> String {
     match (doc.kind.as_str(), doc.options.first()) {
-        ("text", _) => "\"hello\"".to_owned(),
-        ("time", _) => "\"100ms\"".to_owned(),
+        ("string", _) => "\"hello\"".to_owned(),
+        ("duration", _) => "\"100ms\"".to_owned(),
         ("true or false", _) => "true".to_owned(),
         ("one of", Some(option)) => sample_option(reference, &doc.path, option),
         _ => "1".to_owned(),
@@ -251,12 +266,12 @@ impl ScenarioSkeleton<'_> {
     fn assertions(&self) -> Vec<String> {
         let properties = self.entry.properties().into_iter();
         // These links back off after faults, so they need a longer deadline.
-        let within = match (self.entry.required_links(), self.entry.template()) {
+        let deadline = match (self.entry.required_links(), self.entry.template()) {
             (
                 LinkGuarantee::Logged | LinkGuarantee::Fifo | LinkGuarantee::Authenticated,
                 Template::DEFAULT,
-            ) => Template::LONG_DEADLINE.within,
-            (_, template) => template.within,
+            ) => Template::LONG_DEADLINE.deadline,
+            (_, template) => template.deadline,
         };
         let guaranteed = properties.filter(|info| self.entry.guarantees(info.name));
         let assertion = |info: sim_core::kernel::property::PropertyInfo| match info.kind {
@@ -265,9 +280,9 @@ impl ScenarioSkeleton<'_> {
             PropertyKind::Liveness if self.workload.is_empty() => {
                 format!("eventually {} within 10s", info.name)
             }
-            PropertyKind::Liveness => format!("eventually {} within {within}", info.name),
+            PropertyKind::Liveness => format!("eventually {} within {deadline}", info.name),
         };
-        // The cost of several operations is known only for some protocols.
+        // Assert a message bound only if the protocol declares an exact message complexity.
         let is_bounded = matches!(self.entry.info().messages, MessageComplexity::Exact(_));
         let bound = is_bounded.then(|| "messages <= n*n".to_owned());
         guaranteed.map(assertion).chain(bound).collect()
@@ -276,10 +291,14 @@ impl ScenarioSkeleton<'_> {
     /// Decides whether to assert quiescence. A protocol that retransmits to a permanently crashed node never becomes
     /// quiescent.
     fn check_quiescence_after_crash(&mut self, registry: &Registry) {
-        let is_quiescence = |one: &&mut AssertionResult| one.subject == Quiescence::INFO.name;
-        let crashed = self.trial_run(registry, ONE_CRASH);
-        let mut crashed = crashed.map_or(Vec::new(), |(_, results)| results);
-        let after_crash = crashed.iter_mut().find(is_quiescence).map(|one| one.status);
+        let is_quiescence =
+            |candidate: &&mut AssertionResult| candidate.subject == Quiescence::INFO.name;
+        let crash_results = self.trial_run(registry, ONE_CRASH);
+        let mut crash_results = crash_results.map_or(Vec::new(), |(_, results)| results);
+        let after_crash = crash_results
+            .iter_mut()
+            .find(is_quiescence)
+            .map(|candidate| candidate.status);
         if let (Some(status), Some(result)) =
             (after_crash, self.results.iter_mut().find(is_quiescence))
         {
@@ -287,36 +306,38 @@ impl ScenarioSkeleton<'_> {
         }
     }
 
-    /// Runs the scenario with these faults, and returns how it ended and its results.
+    /// Runs the scenario with `faults`, and returns the stop reason and the assertion results.
     fn trial_run(
         &self,
         registry: &Registry,
         faults: &str,
     ) -> Option<(StopReason, Vec<AssertionResult>)> {
         let mut sources = Sources::new();
-        let file = sources.add(self.name, self.text().replace(NO_CRASH, faults));
-        let reading = read(&sources, file, &Overrides::default(), registry.entries());
-        let mut scenario = reading
+        let file = sources.add(self.name, self.render().replace(NO_CRASH, faults));
+        let read_result = read(&sources, file, &Overrides::default(), registry.entries());
+        let mut scenario = read_result
             .scenario
-            .filter(|_| reading.diagnostics.is_empty())?;
+            .filter(|_| read_result.diagnostics.is_empty())?;
         scenario.trace = TraceLevel::Off;
         let run = run(&scenario, RunOptions::default());
-        Some((run.ended, run.assertions))
+        Some((run.stop_reason, run.assertions))
     }
 
     /// Renders the file. Assertions that the trial run did not exercise are commented out or omitted.
-    fn text(&self) -> String {
+    fn render(&self) -> String {
         let mut expect = String::new();
         for assertion in self.assertions() {
-            let found = self.results.iter().find(|one| one.text == assertion);
-            match found.filter(|one| one.status != AssertionStatus::Held) {
+            let result = self
+                .results
+                .iter()
+                .find(|candidate| candidate.text == assertion);
+            match result.filter(|candidate| candidate.status != AssertionStatus::Held) {
                 None => expect.push_str(&format!("        \"{assertion}\",\n")),
                 Some(_) if assertion.contains("quiescent") || assertion.starts_with("messages") => {
-                    ()
                 }
-                Some(found) => expect.push_str(&format!(
+                Some(result) => expect.push_str(&format!(
                     "        // \"{assertion}\",   // {}\n",
-                    found.detail
+                    result.detail
                 )),
             }
         }
@@ -332,7 +353,9 @@ impl ScenarioSkeleton<'_> {
         }
         match self.workload.as_slice() {
             [] => text.push_str(CRASH),
-            [entry_for] => text.push_str(&format!("    workload: [{entry_for}],\n{NO_CRASH}")),
+            [workload_entry] => {
+                text.push_str(&format!("    workload: [{workload_entry}],\n{NO_CRASH}"))
+            }
             workload => text.push_str(&format!(
                 "    workload: [\n        {},\n    ],\n{NO_CRASH}",
                 workload.join(",\n        ")
@@ -381,23 +404,23 @@ mod tests {
     /// Every template must pass and must assert something about its protocol.
     #[test]
     fn generated_scenario_passes_for_every_protocol() {
-        let registry = shipped::shipped();
+        let registry = shipped::builtin_registry();
         let mut failures = Vec::new();
         for entry in registry.entries() {
-            let text = text(registry, *entry, "mine");
+            let text = generate_scenario(registry, *entry, "mine");
             let mut sources = Sources::new();
             let file = sources.add("mine.ron", text.as_str());
-            let reading = read(&sources, file, &Overrides::default(), registry.entries());
-            let run = reading
+            let read_result = read(&sources, file, &Overrides::default(), registry.entries());
+            let run = read_result
                 .scenario
                 .map(|scenario| run(&scenario, RunOptions::default()));
             let passes = |run: &scenarios::run::Run| {
                 run.verdict == Verdict::Pass && run.assertions.iter().any(is_protocol_property)
             };
-            if !run.as_ref().is_some_and(passes) || !reading.diagnostics.is_empty() {
+            if !run.as_ref().is_some_and(passes) || !read_result.diagnostics.is_empty() {
                 failures.push(format!(
                     "{text}{:?}\n{:?}",
-                    reading.diagnostics,
+                    read_result.diagnostics,
                     run.map(|run| run.assertions)
                 ));
             }

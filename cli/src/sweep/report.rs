@@ -1,4 +1,4 @@
-//! The output of a sweep before and after its runs.
+//! Prints a sweep's plan before it runs and its results afterward.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,23 +8,23 @@ use viz::results::{ChartSpec, Results};
 
 use super::{Sweep, usage_error};
 use crate::exit::Exit;
-use crate::merge::finish;
+use crate::merge::write_and_print_results;
 use crate::plot;
 use crate::sweep_table;
 
 impl<'a> Sweep<'a> {
     /// Lists the id and parameters of each run.
-    pub(super) fn list(&self, indices: &[usize]) {
+    pub(super) fn list_runs(&self, indices: &[usize]) {
         for run in indices.iter().map(|index| &self.plan.runs[*index]) {
-            let mut words = vec![run.id.clone()];
+            let mut columns = vec![run.id.clone()];
             let variant = &self.plan.description.variants[run.variant];
             if !variant.is_empty() {
-                words.push(format!("variant={variant}"));
+                columns.push(format!("variant={variant}"));
             }
             let values = self.plan.points[run.point].iter();
-            words.extend(values.map(|(name, value)| format!("{name}={value}")));
-            words.push(format!("replicate={} seed={}", run.replicate, run.seed));
-            self.out.print(format_args!("{}\n", words.join(" ")));
+            columns.extend(values.map(|(name, value)| format!("{name}={value}")));
+            columns.push(format!("replicate={} seed={}", run.replicate, run.seed));
+            self.out.print(format_args!("{}\n", columns.join(" ")));
         }
     }
 
@@ -43,7 +43,7 @@ impl<'a> Sweep<'a> {
         let mut title = description.scenario.clone();
         for (index, axis) in description.axes.iter().enumerate() {
             let values: Vec<&str> = axis.values.iter().map(|value| value.get()).collect();
-            let shown = match values.as_slice() {
+            let values_text = match values.as_slice() {
                 [first, second, third, .., last] if values.len() > 12 => {
                     format!(
                         "{first} {second} {third} .. {last} ({} values)",
@@ -52,8 +52,8 @@ impl<'a> Sweep<'a> {
                 }
                 _ => values.join(" "),
             };
-            let word = if index == 0 { "vary " } else { "" };
-            title.push_str(&format!("   {word}{} = {shown}", axis.name));
+            let prefix = if index == 0 { "vary " } else { "" };
+            title.push_str(&format!("   {prefix}{} = {values_text}", axis.name));
         }
         let variants = match description.variants.len() {
             1 => String::new(),
@@ -76,12 +76,12 @@ impl<'a> Sweep<'a> {
         merged: MergedSweep,
         reused: usize,
     ) -> Exit {
-        if self.is_whole() {
+        if self.is_whole_sweep() {
             let reproduce = |row: &RunRow| self.reproduce_command(row);
-            let exit = finish(
+            let exit = write_and_print_results(
                 self.out,
                 &self.dir,
-                &self.args.out,
+                &self.args.runs_dir,
                 &merged,
                 reused,
                 self.args.json,
@@ -106,14 +106,18 @@ impl<'a> Sweep<'a> {
                 let description = &merged.description;
                 let reproduce = |row: &RunRow| self.reproduce_command(row);
                 self.out
-                    .print(sweep_table::table(description, &rows, self.out));
-                self.out
-                    .print(sweep_table::unmet(description, &rows, self.out, &reproduce));
+                    .print(sweep_table::format_table(description, &rows, self.out));
+                self.out.print(sweep_table::format_unmet_assertions(
+                    description,
+                    &rows,
+                    self.out,
+                    &reproduce,
+                ));
             }
             let dir = self.dir.display();
             let missing = match merged.missing.len() {
                 0 => "the sweep is complete".to_owned(),
-                many => format!("the sweep is missing {many} runs"),
+                count => format!("the sweep is missing {count} runs"),
             };
             self.out.print(format_args!(
                 "{} runs of shard {}; {missing}\nsaved      {dir}\nnext       stormglass merge {dir}\n",
@@ -128,14 +132,15 @@ impl<'a> Sweep<'a> {
         sweep_table::exit_for_runs(&rows)
     }
 
-    /// Plots messages against the first axis, with one series per value of a second parameter.
+    /// Plots the message count against the first axis. Draws one series per variant, or per value of the second axis if
+    /// the sweep has only one variant.
     fn plot(&self, file: &Path) -> Exit {
-        let mut varied = self.plan.description.axes.iter().map(|axis| &axis.name);
-        let Some(x) = varied.next() else {
+        let mut axis_names = self.plan.description.axes.iter().map(|axis| &axis.name);
+        let Some(x) = axis_names.next() else {
             return usage_error(self.out, "--plot needs an axis: `-s n=4,8,16..=64`");
         };
         let by = match self.plan.description.variants.len() {
-            1 => varied.next().map(String::as_str),
+            1 => axis_names.next().map(String::as_str),
             _ => Some("variant"),
         };
         let spec = ChartSpec {
@@ -144,7 +149,7 @@ impl<'a> Sweep<'a> {
             ..ChartSpec::new(x, "messages").log()
         };
         match Results::read(&self.dir).and_then(|results| results.chart(&spec)) {
-            Ok(chart) => plot::write(self.out, &chart, false, file, self.args.force),
+            Ok(chart) => plot::write_chart(self.out, &chart, false, file, self.args.force),
             Err(error) => plot::report_error(self.out, self.registry, &error),
         }
     }

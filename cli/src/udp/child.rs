@@ -20,16 +20,16 @@ pub struct ChildArgs {
     pub file: PathBuf,
     /// Scenario overrides
     #[command(flatten)]
-    pub overriding: OverrideArgs,
+    pub overrides: OverrideArgs,
     /// Directory for the recording
     #[arg(long = "output")]
-    pub out: PathBuf,
+    pub output_dir: PathBuf,
 }
 
-/// Runs one node under the control of the parent process, which also reports its errors.
+/// Runs one node under the control of the parent process. The parent reports the node's errors.
 pub fn child(out: Console, registry: &Registry, args: &ChildArgs) -> Exit {
     let files = std::slice::from_ref(&args.file);
-    let planned = match plan::plan(out, registry, files, &args.overriding) {
+    let planned = match plan::plan_runs(out, registry, files, &args.overrides) {
         Ok((_, planned)) => planned,
         Err(exit) => return exit,
     };
@@ -40,8 +40,8 @@ pub fn child(out: Console, registry: &Registry, args: &ChildArgs) -> Exit {
     let result = run_child(
         &planned.scenario,
         &planned.file,
-        &args.out,
-        &Signals::listen().stop,
+        &args.output_dir,
+        &Signals::install().stop,
         BufReader::new(io::stdin()),
         io::stdout(),
     );

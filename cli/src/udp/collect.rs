@@ -3,11 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use cluster::{RecordingFile, consistency_error, create_run_directory, merge_recordings, read_all};
+use cluster::{
+    RecordingFile, consistency_error, create_run_directory, merge_recordings, read_recordings,
+};
 use scenarios::format::Sources;
 use scenarios::json;
 use scenarios::registry::Registry;
-use scenarios::run::{Keys, Panicked, evaluate_outcome};
+use scenarios::run::{Keys, ProtocolPanic, evaluate_outcome};
 use sim_core::kernel::property::Moment;
 use sim_core::sim::StopReason;
 
@@ -16,7 +18,7 @@ use super::key_args::KeyArgs;
 use super::report::{FinishedRun, simulate};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::plan::quoted;
+use crate::plan::shell_quote;
 
 /// Arguments of `stormglass udp collect`.
 #[derive(Clone, Debug, Args)]
@@ -26,22 +28,22 @@ pub struct CollectArgs {
     pub recordings: Vec<PathBuf>,
     /// Keys and peer list of the run, if it used keys
     #[command(flatten)]
-    pub keyed: KeyArgs,
+    pub key_args: KeyArgs,
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
-    /// Directory of the run directories
-    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
-    pub out: PathBuf,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
 }
 
 /// Merges and checks the recordings.
 pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
     let mut recordings: Vec<RecordingFile> = Vec::new();
     for path in &args.recordings {
-        match read_all(path) {
-            Ok((read, notes)) => {
-                recordings.extend(read);
+        match read_recordings(path) {
+            Ok((files, notes)) => {
+                recordings.extend(files);
                 for note in notes {
                     out.note(format_args!("note: {note}"));
                 }
@@ -53,14 +55,14 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
         }
     }
     let first = &recordings[0];
-    let other = recordings
+    let mismatch = recordings
         .iter()
-        .find(|recording| recording.recorded.header.scenario != first.recorded.header.scenario);
-    if let Some(other) = other {
+        .find(|recording| recording.contents.header.scenario != first.contents.header.scenario);
+    if let Some(mismatch) = mismatch {
         out.eprintln(format_args!(
             "error: {} and {} belong to different scenarios; collect one run at a time",
             first.path.display(),
-            other.path.display()
+            mismatch.path.display()
         ));
         return Exit::Usage;
     }
@@ -78,8 +80,8 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
     }
     let headers = recordings
         .iter()
-        .map(|recording| &recording.recorded.header);
-    let keys = headers.map(|header| args.keyed.keys_for(&scenario, header));
+        .map(|recording| &recording.contents.header);
+    let keys = headers.map(|header| args.key_args.keys_for(&scenario, header));
     let keys = match keys.collect::<Result<Vec<Keys>, String>>() {
         Ok(keys) => keys,
         Err(error) => {
@@ -95,46 +97,46 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
         }
     };
     let simulated = simulate(&scenario);
-    let at = Moment {
-        at: outcome.at,
+    let end = Moment {
+        at: outcome.end_time,
         event: outcome.events,
     };
     let panicked = (outcome.stop_reason == StopReason::Panicked)
-        .then(|| Panicked::new(at, "from a recording".to_owned()));
+        .then(|| ProtocolPanic::new(end, "from a recording".to_owned()));
     let run = evaluate_outcome(&scenario, outcome, panicked, simulated.metrics.steps);
-    let path = |path: &PathBuf| quoted(&path.to_string_lossy());
+    let path = |path: &PathBuf| shell_quote(&path.to_string_lossy());
     let mut arguments: Vec<String> = args.recordings.iter().map(path).collect();
-    if let Some(peers) = &args.keyed.peers {
+    if let Some(peers) = &args.key_args.peers {
         arguments.extend(["--peers".to_owned(), path(peers)]);
     }
-    for key in &args.keyed.key {
+    for key in &args.key_args.key {
         arguments.extend(["--key".to_owned(), path(key)]);
     }
-    let (id, dir) = match create_run_directory(&args.out, &scenario.name) {
+    let (id, dir) = match create_run_directory(&args.runs_dir, &scenario.name) {
         Ok(dir) => dir,
         Err(error) => {
             out.eprintln(format_args!("error: {error}"));
             return Exit::Io;
         }
     };
-    let finished = FinishedRun {
+    let finished_run = FinishedRun {
         sources: &sources,
         scenario: &scenario,
         run: &run,
         simulated: &simulated,
-        counts: &[],
+        loop_stats: &[],
         deployment: &format!("{} recordings merged", recordings.len()),
         separate_processes: true,
         reproduce_command: &format!(
             "{} udp collect {}",
-            crate::plan::program(),
+            crate::plan::program_name(),
             arguments.join(" ")
         ),
         id: &id,
-        root: &args.out,
+        runs_dir: &args.runs_dir,
     };
-    let document = finished.to_json();
-    if let Err(error) = finished.save(out, &document, 0) {
+    let document = finished_run.to_json();
+    if let Err(error) = finished_run.save(out, &document, 0) {
         out.eprintln(format_args!("error: {error}"));
         return Exit::Io;
     }
@@ -143,7 +145,7 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
         let text = serde_json::to_string_pretty(&text).unwrap_or_default();
         out.print(format_args!("{text}\n"));
     } else {
-        out.print(finished.render(out, None));
+        out.print(finished_run.render(out, None));
         out.print(format_args!("saved      {}\n", dir.display()));
     }
     run.verdict.into()

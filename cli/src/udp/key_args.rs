@@ -8,7 +8,7 @@ use scenarios::format::Scenario;
 use scenarios::run::Keys;
 use udp::recording::Header;
 
-/// Keys that were not derived from the seed.
+/// Key options for a run whose keys were not derived from the seed.
 #[derive(Clone, Debug, Args)]
 pub struct KeyArgs {
     /// Key file from `stormglass keygen`; repeat for each recorded node

@@ -12,14 +12,14 @@ use udp::peers::Peers;
 use crate::args::parse_integer;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::plan::quoted;
+use crate::plan::shell_quote;
 
 /// Arguments of `stormglass keygen`.
 #[derive(Clone, Debug, Args)]
 pub struct KeygenArgs {
     /// Directory to create
     #[arg(value_name = "DIR")]
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// Number of nodes
     #[arg(short = 'n', long = "count", value_name = "N", value_parser = parse_integer::<u32>)]
     pub nodes: u32,
@@ -38,7 +38,7 @@ pub fn keygen(out: Console, args: &KeygenArgs) -> Exit {
         out.eprintln("error: --count must be between 1 and 10000");
         return Exit::Usage;
     }
-    let node_keys = match keys::generate(&args.folder, &nodes) {
+    let node_keys = match keys::generate(&args.directory, &nodes) {
         Ok(node_keys) => node_keys,
         Err(error @ KeyError::Exists { .. }) => {
             out.eprintln(format_args!("error: {error}"));
@@ -60,15 +60,15 @@ pub fn keygen(out: Console, args: &KeygenArgs) -> Exit {
             return Exit::Usage;
         }
     };
-    let path = args.folder.join("peers.ron");
+    let path = args.directory.join("peers.ron");
     let mut options = OpenOptions::new();
     let file = options.write(true).create_new(true).open(&path);
-    let written = file.and_then(|mut file| file.write_all(peers.to_string().as_bytes()));
-    if let Err(error) = written {
+    let result = file.and_then(|mut file| file.write_all(peers.to_string().as_bytes()));
+    if let Err(error) = result {
         out.eprintln(format_args!("error: {}: {error}", path.display()));
         return Exit::Io;
     }
-    let dir = quoted(&args.folder.to_string_lossy());
+    let dir = shell_quote(&args.directory.to_string_lossy());
     out.print(format_args!(
         "created  {} keys ({dir}/node-0.key, ...); copy each key only to its node's host\n\
          created  {dir}/peers.ron; fill in the real addresses, then copy it to every host\n\

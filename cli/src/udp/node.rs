@@ -11,9 +11,9 @@ use scenarios::registry::Registry;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::{Counters, StopReason};
-use udp::counts::LoopStats;
 use udp::event_loop::{Listener, LoopCommand, LoopError, LoopStatus};
 use udp::peers::Peers;
+use udp::stats::LoopStats;
 use udp::store::OpenMode;
 
 use super::key_args::key_error_message;
@@ -38,37 +38,37 @@ pub struct NodeArgs {
     /// Key file of this node, if the peers have keys
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
-    /// Database for the node's persistent state; create it with --fresh
+    /// Database for the node's persistent state. Create it with `--fresh`.
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,
-    /// Start the first incarnation, with a new database
+    /// Start the node for the first time, with a new database
     #[arg(long)]
     pub fresh: bool,
     /// Restart with a new database after the old one was lost
-    #[arg(long, conflicts_with = "fresh")]
+    #[arg(long = "state-lost", conflicts_with = "fresh")]
     pub lost: bool,
     /// Overrides, the same for all nodes
     #[command(flatten)]
-    pub overriding: OverrideArgs,
+    pub overrides: OverrideArgs,
     /// Do not inject delay, loss, duplication or corruption; node faults still apply
-    #[arg(long)]
+    #[arg(long = "real-network")]
     pub own_network: bool,
     /// Time to keep running after SIGTERM or Ctrl-C
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
     pub drain: SimDuration,
-    /// Scenario time at which this incarnation starts
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_duration)]
+    /// When restarting a node: the time elapsed since the scenario began
+    #[arg(long = "start-time", value_name = "TIME", default_value = "0s", value_parser = parse_duration)]
     pub since: SimDuration,
     /// Output directory for the recording
     #[arg(short = 'o', long = "output", value_name = "DIR")]
     #[arg(default_value = "runs/node")]
-    pub out: PathBuf,
+    pub output_dir: PathBuf,
 }
 
 /// Runs one node.
 pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Exit {
     let files = std::slice::from_ref(&args.file);
-    let planned = match plan::plan(out, registry, files, &args.overriding) {
+    let planned = match plan::plan_runs(out, registry, files, &args.overrides) {
         Ok((_, planned)) => planned,
         Err(exit) => return exit,
     };
@@ -116,13 +116,16 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Exit {
         );
     }
     let id = NodeId(args.id);
-    if let Some((other, _)) = keys.fingerprints.iter().find(|(owner, _)| *owner != id) {
+    if let Some((key_owner, _)) = keys.fingerprints.iter().find(|(owner, _)| *owner != id) {
         return usage_error(&format_args!(
-            "--key belongs to {other}, but this node is {id}"
+            "--key belongs to {key_owner}, but this node is {id}"
         ));
     }
-    if let Err(error) = fs::create_dir_all(&args.out) {
-        out.eprintln(format_args!("error: {}: {error}", args.out.display()));
+    if let Err(error) = fs::create_dir_all(&args.output_dir) {
+        out.eprintln(format_args!(
+            "error: {}: {error}",
+            args.output_dir.display()
+        ));
         return Exit::Io;
     }
     let state = args.state.clone();
@@ -130,23 +133,23 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Exit {
         scenario,
         file: &planned.file,
         local_nodes: BTreeSet::from([id]),
-        first: id,
+        first_node: id,
         cluster: peers.cluster().to_owned(),
         addresses: peers.addresses(),
         group: peers.multicast(),
         keys: keys.keys,
         key_fingerprints: keys.fingerprints,
-        state: state.unwrap_or_else(|| args.out.join(format!("{id}.redb"))),
+        state_path: state.unwrap_or_else(|| args.output_dir.join(format!("{id}.redb"))),
         open_mode: match (args.fresh, args.lost) {
             (true, _) => OpenMode::Fresh,
             (_, true) => OpenMode::Lost,
             _ => OpenMode::Existing,
         },
-        directory: args.out.clone(),
+        directory: args.output_dir.clone(),
         name: id.to_string(),
         own_network: args.own_network,
     };
-    let signals = Signals::listen();
+    let signals = Signals::install();
     match run_standalone(out, deployment, args, &signals) {
         Ok(exit) => exit,
         Err(failure) => {
@@ -163,30 +166,30 @@ fn run_standalone(
     args: &NodeArgs,
     signals: &Signals,
 ) -> Result<Exit, LoopError> {
-    let (id, scenario) = (deployment.first, deployment.scenario);
+    let (id, scenario) = (deployment.first_node, deployment.scenario);
     out.note(format_args!(
         "{id} of {} at {}, cluster {:?}; recording in {}",
         deployment.addresses.len(),
         deployment.addresses[id.index()],
         deployment.cluster,
-        args.out.display()
+        args.output_dir.display()
     ));
-    let since = SimTime::ZERO.after(args.since);
+    let start_time = SimTime::ZERO.after(args.since);
     let start = if args.fresh {
         StartConditions {
-            since,
-            ..StartConditions::now()
+            start_time,
+            ..StartConditions::first_start()
         }
     } else {
-        StartConditions::restart(scenario, since)
+        StartConditions::restart(scenario, start_time)
     };
-    let mut standalone = Standalone {
+    let mut listener = StandaloneListener {
         supervisor: Supervisor::new(&deployment, &signals.stop, args.drain)?,
         out,
-        now: since,
+        now: start_time,
     };
-    let outcome = deployment.run(&mut standalone, |_| Ok(start))?;
-    let (counters, counts) = (&outcome.outcome.counters, &outcome.ran.counts);
+    let outcome = deployment.run(&mut listener, |_| Ok(start))?;
+    let (counters, counts) = (&outcome.outcome.counters, &outcome.loop_outcome.stats);
     out.print(format_args!(
         "{id}: {} messages sent, {} received, {} indications; {} datagrams sent, {} received\n",
         counters.messages,
@@ -195,23 +198,25 @@ fn run_standalone(
         counts.sockets.sent,
         counts.sockets.received
     ));
-    standalone.supervisor.finish()?;
-    Ok(match (signals.requested_exit(), outcome.ran.stop_reason) {
-        (Some(exit), _) => exit,
-        (None, StopReason::Panicked) => Exit::Panicked,
-        (None, StopReason::Events | StopReason::Memory) => Exit::Inconclusive,
-        (None, _) => Exit::Success,
-    })
+    listener.supervisor.finish()?;
+    Ok(
+        match (signals.requested_exit(), outcome.loop_outcome.stop_reason) {
+            (Some(exit), _) => exit,
+            (None, StopReason::Panicked) => Exit::Panicked,
+            (None, StopReason::Events | StopReason::Memory) => Exit::Inconclusive,
+            (None, _) => Exit::Success,
+        },
+    )
 }
 
-/// A node that was started by hand.
-struct Standalone {
+/// The event loop listener of a node that was started by hand.
+struct StandaloneListener {
     supervisor: Supervisor,
     out: Console,
     now: SimTime,
 }
 
-impl Listener for Standalone {
+impl Listener for StandaloneListener {
     fn command(&mut self, status: &LoopStatus) -> LoopCommand {
         self.now = status.now;
         self.supervisor.command(status)
@@ -219,7 +224,7 @@ impl Listener for Standalone {
 
     fn on_crash(&mut self, node: NodeId, fault: u32, restart: Option<(SimTime, bool)>) {
         self.out.note(format_args!(
-            "{node} crashes now (faults[{fault}]); restart it without --fresh and with --since {}ms",
+            "{node} crashes now (faults[{fault}]); restart it without --fresh and with --start-time {}ms",
             restart.map_or(self.now, |(at, _)| at)
         ));
         udp::platform::crash();

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use cluster::read_all;
+use cluster::read_recordings;
 use scenarios::bundle::{has_recordings, is_bundle, unpack};
 use scenarios::format::Sources;
 use scenarios::registry::Registry;
@@ -23,17 +23,17 @@ pub struct ReplayArgs {
     pub run: String,
     /// Keys and peer list of the run, if it used keys
     #[command(flatten)]
-    pub keyed: KeyArgs,
-    /// Directory of the run directories
-    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
-    pub out: PathBuf,
+    pub key_args: KeyArgs,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
 }
 
 /// Re-executes a simulated run from a bundle.
 fn replay_simulated(out: Console, registry: &Registry, dir: &Path) -> Exit {
     let fingerprint = rerun_fingerprint(registry, dir);
     if report_fingerprint_match(out, dir, fingerprint.as_deref()) {
-        out.print("SAME   the simulated run was reproduced\n");
+        out.print("SAME   the simulation matches the bundled run\n");
         return Exit::Success;
     }
     out.print("DIFFERENT   the run may have been made by another build\n");
@@ -43,12 +43,12 @@ fn replay_simulated(out: Console, registry: &Registry, dir: &Path) -> Exit {
 /// Replays a run and compares every output.
 pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Exit {
     let mut path = if args.run == "latest" {
-        scenarios::run_directory::latest(&args.out)
+        scenarios::run_directory::latest(&args.runs_dir)
     } else {
         PathBuf::from(&args.run)
     };
     if is_bundle(&path) {
-        path = match unpack(&args.out, &path) {
+        path = match unpack(&args.runs_dir, &path) {
             Ok(dir) => dir,
             Err(error) => {
                 out.eprintln(format_args!("error: {error}"));
@@ -60,8 +60,8 @@ pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Exit {
             return replay_simulated(out, registry, &path);
         }
     }
-    let (recordings, notes) = match read_all(&path) {
-        Ok(read) => read,
+    let (recordings, notes) = match read_recordings(&path) {
+        Ok(loaded) => loaded,
         Err(error) => {
             out.eprintln(format_args!("error: {error}"));
             if error.kind() == std::io::ErrorKind::NotFound {
@@ -83,44 +83,51 @@ pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Exit {
                 return Exit::Io;
             }
         };
-        let part = &recording.recorded.header.part;
-        if let Some(node) = part.here.iter().find(|node| node.0 >= scenario.nodes) {
+        let part = &recording.contents.header.instance;
+        if let Some(node) = part
+            .local_nodes
+            .iter()
+            .find(|node| node.0 >= scenario.nodes)
+        {
             let path = recording.path.display();
             out.eprintln(format_args!(
                 "error: {path}: the recorded scenario has no {node}"
             ));
             return Exit::Io;
         }
-        let keys = match args.keyed.keys_for(&scenario, &recording.recorded.header) {
+        let keys = match args
+            .key_args
+            .keys_for(&scenario, &recording.contents.header)
+        {
             Ok(keys) => keys,
             Err(error) => {
                 out.eprintln(format_args!("error: {error}"));
                 return Exit::Usage;
             }
         };
-        let replayed = recording.replay(&scenario, keys, None);
-        if let Some(divergence) = replayed.divergence {
+        let replay_result = recording.replay(&scenario, keys, None);
+        if let Some(divergence) = replay_result.divergence {
             note_if_other_build(out, &recording.path);
             out.print(format_args!("{}: {divergence}\n", recording.path.display()));
             out.print("NONDETERMINISM   the replay differs from the recording\n");
             return Exit::Nondeterminism;
         }
-        inputs += replayed.inputs;
-        outputs += replayed.outputs;
-        if recording.recorded.torn {
+        inputs += replay_result.inputs;
+        outputs += replay_result.outputs;
+        if recording.contents.is_truncated {
             out.note(format_args!(
                 "note: {} ends with a partial entry, because its process was killed",
                 recording.path.display()
             ));
         }
     }
-    let plural = if recordings.len() == 1 {
+    let noun = if recordings.len() == 1 {
         "recording"
     } else {
         "recordings"
     };
     out.print(format_args!(
-        "SAME   {} {plural}: {inputs} inputs gave the same {outputs} outputs, byte for byte\n",
+        "SAME   {} {noun}: {inputs} inputs gave the same {outputs} outputs, byte for byte\n",
         recordings.len()
     ));
     Exit::Success

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use clap::Args;
-use cluster::{NODES_MAX, RealRun, addresses, create_run_directory, multicast_group};
+use cluster::{NODES_MAX, RealRun, bind_addresses, create_run_directory, multicast_group};
 use scenarios::format::Sources;
 use scenarios::json;
 use scenarios::registry::Registry;
@@ -34,12 +34,12 @@ pub struct UdpRunArgs {
     pub files: Vec<PathBuf>,
     /// Overrides
     #[command(flatten)]
-    pub overriding: OverrideArgs,
+    pub overrides: OverrideArgs,
     /// Run each node in its own process; a crash kills that process
     #[arg(long)]
     pub processes: bool,
     /// Do not inject delay, loss, duplication or corruption; node faults still apply
-    #[arg(long)]
+    #[arg(long = "real-network")]
     pub own_network: bool,
     /// IPv4 or IPv6 address to bind
     #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
@@ -48,7 +48,7 @@ pub struct UdpRunArgs {
     #[arg(long, value_name = "PORT")]
     pub port: Option<u16>,
     /// Skip scenarios that take longer than this in virtual time
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    #[arg(long = "max-duration", value_name = "TIME", value_parser = parse_duration)]
     pub longest: Option<SimDuration>,
     /// Time to keep running after SIGTERM or Ctrl-C
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
@@ -56,25 +56,25 @@ pub struct UdpRunArgs {
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
-    /// Directory of the run directories
-    #[arg(long = "runs", value_name = "DIR", default_value = "runs")]
-    pub out: PathBuf,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
     /// Succeed if there is nothing to run
     #[arg(long)]
     pub allow_empty: bool,
 }
 
-/// Duration, in seconds, above which a note announces the length of a run.
+/// If a run is expected to take at least this many seconds, its duration is printed before it starts.
 const LONG_RUN_SECONDS: u64 = 3;
 
 /// Runs scenarios on real sockets.
 pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
-    let (sources, planned) = match plan::plan(out, registry, &args.files, &args.overriding) {
+    let (sources, planned) = match plan::plan_runs(out, registry, &args.files, &args.overrides) {
         Ok(planned) => planned,
         Err(exit) => return exit,
     };
     let has_scenarios = !planned.is_empty();
-    let mut chosen = Vec::new();
+    let mut selected = Vec::new();
     for planned in planned {
         let nodes = planned.scenario.nodes;
         if args.processes && nodes > NODES_MAX {
@@ -88,17 +88,17 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
         let simulated = simulate(&planned.scenario);
         let duration = SimDuration::from_nanos(simulated.metrics.virtual_time_ns);
         if args.longest.is_none_or(|longest| duration <= longest) {
-            chosen.push((planned, simulated));
+            selected.push((planned, simulated));
         } else {
             out.note(format_args!(
-                "note: {} takes {} and is skipped (--longest)",
+                "note: {} takes {} and is skipped (--max-duration)",
                 planned.scenario.name,
                 duration.rounded()
             ));
         }
     }
-    if chosen.is_empty() {
-        let nothing = if has_scenarios {
+    if selected.is_empty() {
+        let message = if has_scenarios {
             "nothing to run: all scenarios were skipped".to_owned()
         } else {
             format!(
@@ -107,7 +107,7 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
             )
         };
         out.eprintln(format_args!(
-            "{nothing} (use --allow-empty to treat this as success)"
+            "{message} (use --allow-empty to treat this as success)"
         ));
         return if args.allow_empty {
             Exit::Success
@@ -117,37 +117,37 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
     }
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
-    let signals = Signals::listen();
-    let mut worst = Exit::Success;
+    let signals = Signals::install();
+    let mut worst_exit = Exit::Success;
     let mut documents = Vec::new();
     let mut counts = run_report::VerdictCounts::default();
-    let names = chosen
+    let names = selected
         .iter()
         .map(|(planned, _)| planned.scenario.name.chars().count());
-    let name_width = names.max().filter(|_| chosen.len() > 1);
-    let mut progress = Progress::new(chosen.len(), args.json || out.is_quiet());
-    for (planned, simulated) in &chosen {
+    let name_width = names.max().filter(|_| selected.len() > 1);
+    let mut progress = Progress::new(selected.len(), args.json || out.is_quiet());
+    for (planned, simulated) in &selected {
         progress.set_message(&planned.scenario.name);
         let duration = simulated.metrics.virtual_time_ns / 1_000_000_000;
         if duration >= LONG_RUN_SECONDS && name_width.is_none() {
             out.note(format_args!("this run takes about {duration} s"));
         }
-        let mut shown = String::new();
-        let real = RunCommand {
+        let mut output = String::new();
+        let udp_run = RunCommand {
             out,
             args,
             sources: &sources,
             signals: &signals,
             name_width,
         };
-        match real.run(planned, simulated) {
+        match udp_run.run(planned, simulated) {
             Ok((verdict, text, document)) => {
                 if counts.last_was_one_line() && verdict != Verdict::Pass {
-                    shown.push('\n');
+                    output.push('\n');
                 }
-                shown.push_str(&text);
+                output.push_str(&text);
                 counts.add(verdict);
-                worst = worst.worst(verdict.into());
+                worst_exit = worst_exit.worst(verdict.into());
                 documents.push(document);
             }
             Err(failure) => {
@@ -155,18 +155,18 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
                     out.eprintln(format_args!("error: {}: {failure}", planned.scenario.name));
                 });
                 let usage_error = matches!(&failure, LoopError::Io(error) if error.kind() == io::ErrorKind::InvalidInput);
-                worst = worst.worst(if usage_error { Exit::Usage } else { Exit::Io });
+                worst_exit = worst_exit.worst(if usage_error { Exit::Usage } else { Exit::Io });
             }
         }
         progress.suspend(|| {
             if !args.json {
-                out.print(shown);
+                out.print(output);
             }
         });
         progress.increment();
         if let Some(exit) = signals.requested_exit() {
             out.eprintln("interrupted: this run was stopped, and the rest were skipped");
-            worst = exit;
+            worst_exit = exit;
             break;
         }
     }
@@ -177,7 +177,7 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
     } else if name_width.is_some() {
         out.print(counts.summary_line(out));
     }
-    worst
+    worst_exit
 }
 
 /// The context that all runs of a command share.
@@ -208,8 +208,8 @@ impl RunCommand<'_> {
             let text = "--processes needs a file: standard input cannot be read by every node";
             return Err(usage_error(text.to_owned()));
         }
-        let (id, dir) = create_run_directory(&args.out, &scenario.name)?;
-        let addresses = addresses(args.bind, args.port, scenario.nodes);
+        let (id, dir) = create_run_directory(&args.runs_dir, &scenario.name)?;
+        let addresses = bind_addresses(args.bind, args.port, scenario.nodes);
         let addresses = addresses.map_err(|error| match error.kind() {
             io::ErrorKind::InvalidInput => usage_error(format!("--port {error}")),
             _ => LoopError::Io(error),
@@ -229,7 +229,7 @@ impl RunCommand<'_> {
                 "the scenario's network and faults are applied at the sockets, on top of the real network"
             }
         );
-        let real = RealRun {
+        let udp_run = RealRun {
             scenario,
             file: &planned.file,
             directory: &dir,
@@ -239,14 +239,14 @@ impl RunCommand<'_> {
             drain: args.drain,
             stop: &signals.stop,
         };
-        let words = plan::arguments(planned, &args.overriding);
-        let started = Instant::now();
+        let arguments = plan::reproduce_arguments(planned, &args.overrides);
+        let start_time = Instant::now();
         let result = if args.processes {
-            real.in_processes(&|| child_command(&words, &dir))?
+            udp_run.in_processes(&|| child_command(&arguments, &dir))?
         } else {
-            real.in_one_process()?
+            udp_run.in_one_process()?
         };
-        let wall = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let wall_ms = u64::try_from(start_time.elapsed().as_millis()).unwrap_or(u64::MAX);
         let mut run = evaluate_outcome(
             scenario,
             result.outcome,
@@ -256,32 +256,39 @@ impl RunCommand<'_> {
         if signals.requested_exit().is_some() && run.verdict == Verdict::Pass {
             run.verdict = Verdict::Inconclusive;
         }
-        let mut reproduce = format!("{} udp run {}", plan::program(), plan::shell_join(&words));
-        for (flag, given) in [
+        let mut reproduce = format!(
+            "{} udp run {}",
+            plan::program_name(),
+            plan::shell_join(&arguments)
+        );
+        for (flag, is_set) in [
             (" --processes", args.processes),
-            (" --own-network", args.own_network),
+            (" --real-network", args.own_network),
         ] {
-            if given {
+            if is_set {
                 reproduce.push_str(flag);
             }
         }
-        let finished = FinishedRun {
+        let finished_run = FinishedRun {
             sources,
             scenario,
             run: &run,
             simulated,
-            counts: &result.counts,
+            loop_stats: &result.counts,
             deployment: &deployment,
             separate_processes: args.processes,
             reproduce_command: &reproduce,
             id: &id,
-            root: &args.out,
+            runs_dir: &args.runs_dir,
         };
-        let document = finished.to_json();
-        finished.save(out, &document, wall)?;
-        let mut text = finished.render(out, name_width);
+        let document = finished_run.to_json();
+        finished_run.save(out, &document, wall_ms)?;
+        let mut text = finished_run.render(out, name_width);
         if name_width.is_none() {
-            let (flag, program) = (run_report::runs_flag(&args.out), crate::plan::program());
+            let (flag, program) = (
+                run_report::runs_flag(&args.runs_dir),
+                crate::plan::program_name(),
+            );
             text.push_str(&format!(
                 "view       {program} trace latest{flag}\n\
                  replay     {program} replay latest{flag}\n\
@@ -301,7 +308,7 @@ fn child_command(arguments: &[String], dir: &Path) -> io::Result<Command> {
     Ok(command)
 }
 
-/// Reports a usage error.
+/// Wraps a message in an error that the caller reports as a usage error.
 fn usage_error(text: String) -> LoopError {
     io::Error::new(io::ErrorKind::InvalidInput, text).into()
 }

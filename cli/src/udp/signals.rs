@@ -19,13 +19,13 @@ pub struct Signals {
 
 impl Signals {
     /// Installs the handlers.
-    pub fn listen() -> Signals {
+    pub fn install() -> Signals {
         let signals = Signals::default();
         for (signal, number) in [(SIGINT, 2), (SIGTERM, 15)] {
             let code = 128 + signal;
             let stop = || StopFlag::clone(&signals.stop);
-            // Without a handler, a signal keeps its default behavior. This order of registration lets the second
-            // signal see the first.
+            // If registration fails, the signal keeps its default behavior. The shutdown handler runs before the one
+            // that sets the stop flag, so it exits only on the second signal.
             let _ = signal_hook::flag::register_conditional_shutdown(signal, code, stop());
             let _ =
                 signal_hook::flag::register_usize(signal, Arc::clone(&signals.received), number);

@@ -9,7 +9,7 @@ use stormglass::protocols::multicast::{Broadcast, Deliver, Multicast, Reliable};
 pub fn registry() -> Registry {
     Registry::new()
         .with::<Protocol0>()
-        .and(stormglass::shipped())
+        .and(stormglass::builtin_registry())
 }
 
 /// The state of one node.
@@ -62,7 +62,7 @@ pub struct Protocol0 {
 }
 
 impl ProtocolSpec for Protocol0 {
-    const ABOUT: ProtocolInfo = ProtocolInfo {
+    const INFO: ProtocolInfo = ProtocolInfo {
         name: "Protocol0",
         description: "Reliable broadcast by relaying each new message",
         messages: MessageComplexity::Approximate("n*(n-1)"),

@@ -12,17 +12,19 @@ pub fn add_library(directory: &Path) {
         return;
     }
     // Creating a symbolic link on Windows requires privileges.
-    copy(&library, &target);
+    copy_dir(&library, &target);
 }
 
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir(to).expect("a new directory");
-    for entry in fs::read_dir(from).expect("a directory") {
-        let name = entry.expect("an entry").file_name();
+fn copy_dir(from: &Path, to: &Path) {
+    fs::create_dir(to).expect("creating the directory should succeed");
+    for entry in fs::read_dir(from).expect("the directory should be readable") {
+        let name = entry
+            .expect("the directory entry should be readable")
+            .file_name();
         if from.join(&name).is_file() {
-            fs::copy(from.join(&name), to.join(&name)).expect("a copy");
+            fs::copy(from.join(&name), to.join(&name)).expect("copying the file should succeed");
         } else if name != "src" {
-            copy(&from.join(&name), &to.join(&name));
+            copy_dir(&from.join(&name), &to.join(&name));
         }
     }
 }

@@ -9,21 +9,22 @@ use tempfile::TempDir;
 use crate::stormglass;
 
 /// Returns a directory with a copy of `tests/inputs`.
-fn inputs() -> TempDir {
-    let directory = TempDir::new().expect("a directory");
+fn copy_inputs() -> TempDir {
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/inputs");
-    for entry in fs::read_dir(source).expect("the inputs exist") {
-        let entry = entry.expect("an entry");
-        fs::copy(entry.path(), directory.path().join(entry.file_name())).expect("a copy");
+    for entry in fs::read_dir(source).expect("`tests/inputs` should be readable") {
+        let entry = entry.expect("the directory entry should be readable");
+        fs::copy(entry.path(), directory.path().join(entry.file_name()))
+            .expect("copying the file should succeed");
     }
     directory
 }
 
 /// Runs a command whose words are separated by spaces. Asserts its exit code and a part of its output.
 #[track_caller]
-fn expect(directory: &TempDir, command: &str, code: i32, fragment: &str) -> String {
-    let words: Vec<&str> = command.split(' ').collect();
-    let (text, actual) = stormglass(directory.path(), &words);
+fn assert_command(directory: &TempDir, command: &str, code: i32, fragment: &str) -> String {
+    let arguments: Vec<&str> = command.split(' ').collect();
+    let (text, actual) = stormglass(directory.path(), &arguments);
     assert!(
         actual == Some(code) && text.contains(fragment),
         "{command}: {actual:?}\n{text}"
@@ -33,7 +34,7 @@ fn expect(directory: &TempDir, command: &str, code: i32, fragment: &str) -> Stri
 
 #[test]
 fn histories_are_parsed_correctly() {
-    let directory = inputs();
+    let directory = copy_inputs();
     for (arguments, code, fragment) in [
         ("nemesis-without-time.edn", 1, "read → nil"),
         ("pair-value-lost.edn", 1, "read → nil"),
@@ -52,7 +53,7 @@ fn histories_are_parsed_correctly() {
             "--memory",
         ),
     ] {
-        expect(
+        assert_command(
             &directory,
             &format!("check-history {arguments}"),
             code,
@@ -62,23 +63,26 @@ fn histories_are_parsed_correctly() {
 }
 
 #[test]
-fn graph_files_have_the_nodes_that_they_name() {
-    let directory = inputs();
+fn graph_files_yield_the_correct_node_count() {
+    let directory = copy_inputs();
     for file in ["quoted-comma.csv", "subgraph.dot", "hash-in-name.csv"] {
         let scenario = format!(
             r#"Scenario(name: "g", nodes: 3, topology: File("{file}"), routing: Flooding, protocol: BestEffortMulticast,
                 workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["deliveries == 3"], stop: (at: "1s", when: Never))"#
         );
-        fs::write(directory.path().join("g.ron"), scenario).expect("a file");
-        expect(&directory, "run g.ron", 0, "PASS");
+        fs::write(directory.path().join("g.ron"), scenario)
+            .expect("writing the file should succeed");
+        assert_command(&directory, "run g.ron", 0, "PASS");
     }
 }
 
 #[test]
 fn a_latency_table_may_lack_a_header_or_unused_entries() {
-    let directory = inputs();
-    fs::write(directory.path().join("bare.csv"), "0,170\n171,0\n").expect("a file");
-    fs::write(directory.path().join("rows.csv"), "a,0,170\nb,171,0\n").expect("a file");
+    let directory = copy_inputs();
+    fs::write(directory.path().join("bare.csv"), "0,170\n171,0\n")
+        .expect("writing the file should succeed");
+    fs::write(directory.path().join("rows.csv"), "a,0,170\nb,171,0\n")
+        .expect("writing the file should succeed");
     for (regions, code, fragment) in [
         (
             r#""sparse-latencies.csv", of: ["alpha", "beta"]"#,
@@ -98,16 +102,17 @@ fn a_latency_table_may_lack_a_header_or_unused_entries() {
                 protocol: BestEffortMulticast, links: Assumed(Reliable),
                 workload: [(at: "0s", node: 0, do: Multicast("x"))], expect: ["virtual_time == 171ms"])"#
         );
-        fs::write(directory.path().join("r.ron"), scenario).expect("a file");
-        expect(&directory, "run r.ron", code, fragment);
+        fs::write(directory.path().join("r.ron"), scenario)
+            .expect("writing the file should succeed");
+        assert_command(&directory, "run r.ron", code, fragment);
     }
 }
 
 #[test]
 fn a_forged_report_is_replaced_by_a_reexecution() {
     for command in ["explain", "show"] {
-        let text = expect(
-            &inputs(),
+        let text = assert_command(
+            &copy_inputs(),
             &format!("{command} forged-report.zip"),
             0,
             "FAIL",
@@ -118,9 +123,10 @@ fn a_forged_report_is_replaced_by_a_reexecution() {
 
 #[test]
 fn a_bundle_cannot_read_files_outside_itself() {
-    let directory = inputs();
-    fs::write(directory.path().join("secret.txt"), "0 1\n").expect("a file");
-    expect(
+    let directory = copy_inputs();
+    fs::write(directory.path().join("secret.txt"), "0 1\n")
+        .expect("writing the file should succeed");
+    assert_command(
         &directory,
         "run reads-outside-file.zip",
         2,
@@ -130,7 +136,7 @@ fn a_bundle_cannot_read_files_outside_itself() {
 
 #[test]
 fn a_search_that_checks_too_little_does_not_pass() {
-    let directory = TempDir::new().expect("a directory");
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let mostly_idle = "check best-effort --seeds 40 --chaos crashes";
     for (command, code, fragment) in [
         ("check eager --seeds 3", 0, "3 runs, 0 inconclusive (0%)"),
@@ -152,18 +158,18 @@ fn a_search_that_checks_too_little_does_not_pass() {
         ),
         (&format!("{mostly_idle} --max-inconclusive 99"), 0, "PASS"),
     ] {
-        let text = expect(&directory, command, code, fragment);
+        let text = assert_command(&directory, command, code, fragment);
         assert!(code == 0 || !text.contains("PASS"), "{text}");
     }
 }
 
 #[test]
-fn explicit_restarts_reach_a_protocol_that_persists_nothing() {
-    let directory = TempDir::new().expect("a directory");
-    expect(&directory, "check eager --seeds 1 --chaos -q", 0, "PASS");
-    expect(
+fn explicit_restarts_apply_to_protocols_without_persistence() {
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    assert_command(&directory, "check eager --seeds 1 --chaos -q", 0, "PASS");
+    assert_command(
         &directory,
-        "check eager --seeds 200 --first --chaos restarts",
+        "check eager --seeds 200 --fail-fast --chaos restarts",
         1,
         "Crash(",
     );
@@ -171,8 +177,8 @@ fn explicit_restarts_reach_a_protocol_that_persists_nothing() {
 
 #[test]
 fn a_failing_run_fails_even_if_standard_output_is_closed() {
-    let directory = TempDir::new().expect("a directory");
-    let (reader, writer) = std::io::pipe().expect("a pipe");
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let (reader, writer) = std::io::pipe().expect("creating a pipe should succeed");
     drop(reader);
     let status = Command::new(env!("CARGO_BIN_EXE_stormglass"))
         .args([
@@ -185,20 +191,20 @@ fn a_failing_run_fails_even_if_standard_output_is_closed() {
         .stdout(writer)
         .stderr(Stdio::null())
         .status();
-    assert_eq!(status.expect("the command runs").code(), Some(1));
+    assert_eq!(status.expect("the command should start").code(), Some(1));
 }
 
 #[test]
 fn explanations_name_the_cause() {
-    let directory = inputs();
+    let directory = copy_inputs();
     for (command, fragment) in [
         ("run why-poll-overdue.ron", "did not poll within `poll_max`"),
         (
-            "check why-visibility-timeout.ron --first",
+            "check why-visibility-timeout.ron --fail-fast",
             "visibility timeout (`visibility`) expired",
         ),
         (
-            "check why-visibility-timeout.ron --first -o other",
+            "check why-visibility-timeout.ron --fail-fast -o other",
             r#"visibility: "30s""#,
         ),
         (
@@ -206,7 +212,7 @@ fn explanations_name_the_cause() {
             "a broker truncated records",
         ),
         (
-            "run two-halves --variant two-crashes --no-expect-violation",
+            "run split-brain --variant two-crashes --no-expect-violation",
             "the same violation occurs without faults[0]",
         ),
         (
@@ -214,39 +220,44 @@ fn explanations_name_the_cause() {
             "unknown_calls ",
         ),
     ] {
-        expect(&directory, command, 1, fragment);
+        assert_command(&directory, command, 1, fragment);
     }
 }
 
 #[test]
 fn the_memory_limit_covers_checkers() {
     let command = "run checker-memory.ron --trace off --set stop.memory=\"8MiB\"";
-    expect(&inputs(), command, 3, "and the checkers take about");
+    assert_command(&copy_inputs(), command, 3, "and the checkers take about");
 }
 
 #[test]
 fn a_failure_keeps_the_sampled_settings_that_it_needs() {
-    let directory = TempDir::new().expect("a directory");
-    // The default of 10 ms meets this deadline, and a sampled `stay` of 50 ms does not.
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    // The default of 10 ms meets this deadline, and a sampled `hold_time` of 50 ms does not.
     let scenario = r#"Scenario(name: "s", nodes: 2, protocol: RicartAgrawala, links: Assumed(Reliable),
         workload: [(at: "0s", node: All, do: Enter)], expect: ["eventually eventual_grant within 45ms"])"#;
-    fs::write(directory.path().join("s.ron"), scenario).expect("a file");
+    fs::write(directory.path().join("s.ron"), scenario).expect("writing the file should succeed");
     let search = "check s.ron --chaos clocks --seeds 200";
-    expect(&directory, search, 0, "PASS");
-    let pinned = format!(r#"{search} --vary-settings --set protocol.stay="10ms""#);
-    expect(&directory, &pinned, 0, "no settings to vary");
+    assert_command(&directory, search, 0, "PASS");
+    let fixed_setting = format!(r#"{search} --vary-settings --set protocol.hold_time="10ms""#);
+    assert_command(&directory, &fixed_setting, 0, "no settings to vary");
     let varied = format!("{search} --vary-settings");
-    expect(&directory, &varied, 1, r#"RicartAgrawala(stay: "50ms")"#);
-    expect(&directory, search, 1, "still fails");
+    assert_command(
+        &directory,
+        &varied,
+        1,
+        r#"RicartAgrawala(hold_time: "50ms")"#,
+    );
+    assert_command(&directory, search, 1, "still fails");
 }
 
 #[test]
-fn a_search_samples_no_more_faulty_nodes_than_may_fail() {
-    let directory = TempDir::new().expect("a directory");
+fn search_stays_within_fault_tolerance() {
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let scenario = r#"Scenario(name: "s", nodes: 3, protocol: LeaseManager(manager: 1),
         workload: [(at: "0s", node: 0, do: Acquire)], expect: ["always mutual_exclusion"])"#;
-    fs::write(directory.path().join("s.ron"), scenario).expect("a file");
-    expect(
+    fs::write(directory.path().join("s.ron"), scenario).expect("writing the file should succeed");
+    assert_command(
         &directory,
         "check s.ron --chaos --seeds 100 --max-inconclusive 99",
         0,
@@ -256,7 +267,7 @@ fn a_search_samples_no_more_faulty_nodes_than_may_fail() {
 
 #[test]
 fn explain_finds_common_terms() {
-    let directory = TempDir::new().expect("a directory");
+    let directory = TempDir::new().expect("the temporary directory should be created");
     for (term, fragment) in [
         ("consensus", "Paxos"),
         ("broadcast", "EagerMulticast"),
@@ -274,14 +285,14 @@ fn explain_finds_common_terms() {
         ("retry", "retry"),
         ("fuzz", "chaos"),
     ] {
-        expect(&directory, &format!("explain {term}"), 0, fragment);
+        assert_command(&directory, &format!("explain {term}"), 0, fragment);
     }
-    expect(&directory, "explain xylophone", 2, "nothing matches");
+    assert_command(&directory, "explain xylophone", 2, "nothing matches");
 }
 
 #[test]
 fn values_are_compared_exactly_or_rejected() {
-    let directory = TempDir::new().expect("a directory");
+    let directory = TempDir::new().expect("the temporary directory should be created");
     for (function, written, read, code, fragment) in [
         ("write", "#{1 2}", "#{2 1}", 0, "PASS"),
         (
@@ -300,8 +311,9 @@ fn values_are_compared_exactly_or_rejected() {
              {{:process 0 :type :invoke :f :read :value nil}}
              {{:process 0 :type :ok :f :read :value {read}}}"
         );
-        fs::write(directory.path().join("h.edn"), history).expect("a file");
-        expect(
+        fs::write(directory.path().join("h.edn"), history)
+            .expect("writing the file should succeed");
+        assert_command(
             &directory,
             "check-history h.edn --pairs value",
             code,
@@ -312,10 +324,10 @@ fn values_are_compared_exactly_or_rejected() {
 
 #[test]
 fn dot_weights_are_valid_or_rejected() {
-    let directory = TempDir::new().expect("a directory");
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let scenario = r#"Scenario(name: "g", nodes: 2, topology: File("g.dot", "1ms"), protocol: BestEffortMulticast,
         workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["deliveries == 2"])"#;
-    fs::write(directory.path().join("g.ron"), scenario).expect("a file");
+    fs::write(directory.path().join("g.ron"), scenario).expect("writing the file should succeed");
     let comment = format!("// {}\n", "x".repeat(20_000));
     for (attributes, code, fragment) in [
         ("weight=7", 0, "PASS"),
@@ -324,7 +336,7 @@ fn dot_weights_are_valid_or_rejected() {
         ("weight=abc", 2, "not a valid weight"),
     ] {
         let graph = format!("{comment}graph {{ a -- b [{attributes}] }}");
-        fs::write(directory.path().join("g.dot"), graph).expect("a file");
-        expect(&directory, "run g.ron", code, fragment);
+        fs::write(directory.path().join("g.dot"), graph).expect("writing the file should succeed");
+        assert_command(&directory, "run g.ron", code, fragment);
     }
 }

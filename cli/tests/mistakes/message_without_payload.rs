@@ -1,5 +1,5 @@
 use stormglass::prelude::*;
-use stormglass::protocols::multicast::{BestEffort, Cast, Deliver, Multicast};
+use stormglass::protocols::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 
 struct Message(Text);
 
@@ -16,5 +16,5 @@ impl Protocol for Process {
 }
 
 fn main() {
-    let _ = |Cast(text): Cast<Text>| Deliver { origin: NodeId(0), payload: text };
+    let _ = |Broadcast(text): Broadcast<Text>| Deliver { origin: NodeId(0), payload: text };
 }

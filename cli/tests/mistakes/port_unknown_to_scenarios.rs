@@ -24,7 +24,7 @@ impl Protocol for Process {
 struct Dispenser;
 
 impl ProtocolSpec for Dispenser {
-    const ABOUT: About = About { name: "Dispenser", what: "", messages: Messages::Approximate(""), source: "", layers: &[] };
+    const INFO: ProtocolInfo = ProtocolInfo { name: "Dispenser", description: "", messages: MessageComplexity::Approximate(""), source: "", layers: &[] };
     type Port = Tickets;
     type Message = Text;
     type Links = Perfect;

@@ -1,7 +1,7 @@
 //! An on-path attacker against two nodes that exchange ten thousand messages each way over authenticated links.
 //!
-//! The attacker can also tag datagrams with the nodes' keys, which exercises the checks behind the transport's
-//! authentication. It never computes the tags of the link layer.
+//! The attacker also has the nodes' datagram keys, so it can pass the transport's authentication and exercise the later
+//! checks. It never computes the link layer's authentication tags.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,7 +12,8 @@ use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant};
 
 use crate::pair::{
-    EACH_WAY, LINKS, assert_exactly_once, figure, first_run, link, scenario, stormglass,
+    LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
+    scenario_path, stormglass,
 };
 use rand::seq::{IndexedMutRandom, IndexedRandom};
 use rand::{Rng, RngExt, SeedableRng};
@@ -24,17 +25,17 @@ use sim_core::kernel::time::{SimDuration, SimTime};
 use tempfile::TempDir;
 use udp::keys::SecretKey;
 use udp::peers::Peers;
-use udp::wire::{Bounds, Cluster, DATAGRAM_MAX, Decoder, Encoder, Message, Recipients};
+use udp::wire::{Cluster, DATAGRAM_MAX, Decoder, Encoder, Message, Recipients, WireLimits};
 
-/// Numbers of hostile datagrams to send during legitimate traffic and to idle nodes.
-const BUSY: u64 = 60_000;
-const IDLE: u64 = 40_000;
+/// Number of hostile datagrams to send while the nodes exchange messages, and after they have become idle.
+const DATAGRAMS_WHILE_BUSY: u64 = 60_000;
+const DATAGRAMS_WHILE_IDLE: u64 = 40_000;
 /// Number of hostile datagrams between two polls for legitimate traffic.
 const BURST: u64 = 32;
 /// Maximum number of captured datagrams that the attacker keeps.
-const SEEN_MAX: usize = 4_096;
+const CAPTURED_MAX: usize = 4_096;
 /// The maximum payload of a UDP datagram over IPv4.
-const LONGEST: usize = 65_507;
+const UDP_PAYLOAD_MAX: usize = 65_507;
 /// Timeout that only a hung test reaches.
 const TIMEOUT: Duration = Duration::from_secs(100);
 const CLUSTER: &str = "besieged";
@@ -42,14 +43,14 @@ const CLUSTER: &str = "besieged";
 /// A node in a separate process, which is killed when the test ends.
 struct Node {
     child: Child,
-    folder: PathBuf,
+    directory: PathBuf,
     name: String,
 }
 
 impl Node {
-    fn start(id: usize, peers: &Path, folder: &Path) -> Node {
-        let said =
-            fs::File::create(folder.with_extension("said")).expect("the log file can be created");
+    fn start(id: usize, peers: &Path, directory: &Path) -> Node {
+        let log = fs::File::create(directory.with_extension("said"))
+            .expect("the log file can be created");
         let child = stormglass()
             .args(["udp", "node", "--fresh", "--drain", "10s", "--id"])
             .arg(id.to_string())
@@ -57,50 +58,50 @@ impl Node {
             .arg(peers)
             .arg("--key")
             .arg(peers.with_file_name(format!("keys/node-{id}.key")))
-            .args(link(LINKS[2]))
+            .args(link_args(LINKS[2]))
             // Nodes in separate processes cannot detect quiescence, so the test stops them.
             .args(["--set", "stop.when=Never", "-o"])
-            .arg(folder)
-            .arg(scenario())
-            .stdout(said.try_clone().expect("the file handle can be cloned"))
-            .stderr(said)
+            .arg(directory)
+            .arg(scenario_path())
+            .stdout(log.try_clone().expect("the file handle can be cloned"))
+            .stderr(log)
             .spawn()
-            .expect("the command can be run");
+            .expect("the command should start");
         Node {
             child,
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             name: format!("n{id}"),
         }
     }
 
     /// Returns the node's latest metrics line.
-    fn figures(&self) -> Option<Value> {
-        let path = self.folder.join(format!("{}.metrics.jsonl", self.name));
+    fn metrics(&self) -> Option<Value> {
+        let path = self.directory.join(format!("{}.metrics.jsonl", self.name));
         let text = fs::read_to_string(path).ok()?;
-        let whole = text.rsplit_once('\n')?.0;
-        serde_json::from_str(whole.lines().last()?).ok()
+        let complete_lines = text.rsplit_once('\n')?.0;
+        serde_json::from_str(complete_lines.lines().last()?).ok()
     }
 
     /// Returns the node's resident memory in bytes.
-    fn resident(&self) -> u64 {
+    fn resident_bytes(&self) -> u64 {
         let path = format!("/proc/{}/statm", self.child.id());
         let text = fs::read_to_string(path).expect("the node is running");
         let pages = text.split(' ').nth(1).and_then(|pages| pages.parse().ok());
         pages.unwrap_or(0_u64) * rustix::param::page_size() as u64
     }
 
-    fn is_over(&mut self) -> bool {
+    fn has_exited(&mut self) -> bool {
         self.child.try_wait().is_ok_and(|status| status.is_some())
     }
 
-    fn end(&mut self) -> ExitStatus {
+    fn terminate(&mut self) -> ExitStatus {
         let pid = Pid::from_child(&self.child);
         kill_process(pid, Signal::TERM).expect("the node is running");
         self.child.wait().expect("waiting for the node succeeds")
     }
 
-    fn said(&self) -> String {
-        fs::read_to_string(self.folder.with_extension("said")).unwrap_or_default()
+    fn log(&self) -> String {
+        fs::read_to_string(self.directory.with_extension("said")).unwrap_or_default()
     }
 }
 
@@ -112,38 +113,38 @@ impl Drop for Node {
 }
 
 /// Returns `length` random bytes.
-fn noise(random: &mut ChaCha8Rng, length: usize) -> Vec<u8> {
+fn random_bytes(rng: &mut ChaCha8Rng, length: usize) -> Vec<u8> {
     let mut bytes = vec![0; length];
-    random.fill_bytes(&mut bytes);
+    rng.fill_bytes(&mut bytes);
     bytes
 }
 
 /// The traffic sent to one node.
 #[derive(Default)]
-struct Sent {
+struct TrafficStats {
     datagrams: u64,
     bytes: u64,
 }
 
 /// An on-path attacker that forwards all traffic between the nodes and injects its own datagrams.
 struct Attacker {
-    /// `path[i]` is the socket that node i uses as its peer's address.
-    path: [UdpSocket; 2],
+    /// `path_sockets[i]` is the socket that node i uses as its peer's address.
+    path_sockets: [UdpSocket; 2],
     nodes: [SocketAddr; 2],
     /// The socket that sends hostile datagrams.
-    own: UdpSocket,
-    random: ChaCha8Rng,
+    attack_socket: UdpSocket,
+    rng: ChaCha8Rng,
     /// The datagram keys of each node.
     members: [Cluster; 2],
     /// Captured legitimate datagrams and their senders.
-    seen: Vec<(usize, Vec<u8>)>,
-    passed: u64,
-    passed_bytes: u64,
+    captured: Vec<(usize, Vec<u8>)>,
+    forwarded: u64,
+    forwarded_bytes: u64,
     /// Hostile and legitimate traffic sent to each node.
-    sent: [Sent; 2],
-    hostile: BTreeMap<&'static str, u64>,
+    sent: [TrafficStats; 2],
+    hostile_by_kind: BTreeMap<&'static str, u64>,
     hostile_bytes: u64,
-    number: u64,
+    hostile_count: u64,
     buffer: Vec<u8>,
 }
 
@@ -152,58 +153,62 @@ impl Attacker {
     fn new(members: [Cluster; 2]) -> (Attacker, [UdpSocket; 2]) {
         // Use an address that no other test uses, because these ports are briefly free before the nodes bind them.
         let socket = || UdpSocket::bind("127.77.0.1:0").expect("the socket can be bound");
-        let held = [socket(), socket()];
-        let nodes = [0, 1].map(|node: usize| held[node].local_addr().expect("the socket is bound"));
-        let path = [socket(), socket()];
-        let own = socket();
-        for socket in &path {
+        let reserved = [socket(), socket()];
+        let nodes =
+            [0, 1].map(|node: usize| reserved[node].local_addr().expect("the socket is bound"));
+        let path_sockets = [socket(), socket()];
+        let attack_socket = socket();
+        for socket in &path_sockets {
             socket
                 .set_nonblocking(true)
                 .expect("the socket can be made non-blocking");
         }
-        let moment = Some(Duration::from_millis(1));
-        own.set_read_timeout(moment)
+        let read_timeout = Some(Duration::from_millis(1));
+        attack_socket
+            .set_read_timeout(read_timeout)
             .expect("the timeout can be set");
         let attacker = Attacker {
-            path,
+            path_sockets,
             nodes,
-            own,
+            attack_socket,
             members,
-            random: ChaCha8Rng::seed_from_u64(7),
-            seen: Vec::new(),
-            passed: 0,
-            passed_bytes: 0,
+            rng: ChaCha8Rng::seed_from_u64(7),
+            captured: Vec::new(),
+            forwarded: 0,
+            forwarded_bytes: 0,
             sent: Default::default(),
-            hostile: BTreeMap::new(),
+            hostile_by_kind: BTreeMap::new(),
             hostile_bytes: 0,
-            number: 0,
+            hostile_count: 0,
             buffer: vec![0; 2 * DATAGRAM_MAX],
         };
-        (attacker, held)
+        (attacker, reserved)
     }
 
-    fn peers(&self, of: usize, keys: &str) -> String {
-        let at = |node: usize| {
-            if node == of {
+    fn peer_list(&self, owner: usize, keys: &str) -> String {
+        let address_of = |node: usize| {
+            if node == owner {
                 self.nodes[node]
             } else {
-                self.path[of].local_addr().expect("the socket is bound")
+                self.path_sockets[owner]
+                    .local_addr()
+                    .expect("the socket is bound")
             }
         };
         // Replace the addresses from `keygen` with the on-path addresses.
-        keys.replace("127.0.0.1:41000", &at(0).to_string())
-            .replace("127.0.0.1:41001", &at(1).to_string())
+        keys.replace("127.0.0.1:41000", &address_of(0).to_string())
+            .replace("127.0.0.1:41001", &address_of(1).to_string())
     }
 
-    /// Forwards the received datagrams and returns their number.
+    /// Forwards the received datagrams and returns how many there were.
     fn forward(&mut self) -> u64 {
-        let before = self.passed;
+        let before = self.forwarded;
         for from in [0, 1] {
             for _ in 0..BURST {
-                let (length, source) = match self.path[from].recv_from(&mut self.buffer) {
+                let (length, source) = match self.path_sockets[from].recv_from(&mut self.buffer) {
                     Ok(received) => received,
                     Err(error) => {
-                        assert!(is_empty(&error), "{error}");
+                        assert!(is_transient(&error), "{error}");
                         break;
                     }
                 };
@@ -212,118 +217,118 @@ impl Attacker {
                     "only the node sends to this socket"
                 );
                 let datagram = self.buffer[..length].to_vec();
-                self.passed += 1;
-                self.passed_bytes += length as u64;
-                let (other, socket) = (1 - from, &self.path[1 - from]);
+                self.forwarded += 1;
+                self.forwarded_bytes += length as u64;
+                let (other, socket) = (1 - from, &self.path_sockets[1 - from]);
                 send(socket, self.nodes[other], &datagram, &mut self.sent[other]);
-                if self.seen.len() < SEEN_MAX {
-                    self.seen.push((from, datagram));
+                if self.captured.len() < CAPTURED_MAX {
+                    self.captured.push((from, datagram));
                 } else {
-                    let place = self.random.random_range(0..SEEN_MAX);
-                    self.seen[place] = (from, datagram);
+                    let index = self.rng.random_range(0..CAPTURED_MAX);
+                    self.captured[index] = (from, datagram);
                 }
             }
         }
-        self.passed - before
+        self.forwarded - before
     }
 
     /// Waits briefly and checks that no node sends to the attacker.
     fn pause(&mut self) {
-        let heard = self.own.recv_from(&mut self.buffer);
+        let response = self.attack_socket.recv_from(&mut self.buffer);
         assert!(
-            heard.is_err(),
-            "a node responded to the attacker: {heard:?}"
+            response.is_err(),
+            "a node responded to the attacker: {response:?}"
         );
     }
 
     /// Sends a burst of hostile datagrams, pausing occasionally so that the nodes can keep up.
-    fn burst(&mut self, sealed: bool) {
+    fn burst(&mut self, with_valid_tags: bool) {
         for _ in 0..BURST {
-            self.attack(sealed);
+            self.attack(with_valid_tags);
         }
-        if self.number.is_multiple_of(4 * BURST) {
+        if self.hostile_count.is_multiple_of(4 * BURST) {
             self.pause();
         }
     }
 
     /// Sends one hostile datagram. If `with_valid_tags` is set, some datagrams have a valid transport authentication
     /// tag.
-    fn attack(&mut self, sealed: bool) {
-        self.number += 1;
-        let (kind, target, datagram) = self.hostile_one(sealed);
-        *self.hostile.entry(kind).or_default() += 1;
+    fn attack(&mut self, with_valid_tags: bool) {
+        self.hostile_count += 1;
+        let (kind, target, datagram) = self.next_hostile_datagram(with_valid_tags);
+        *self.hostile_by_kind.entry(kind).or_default() += 1;
         self.hostile_bytes += datagram.len() as u64;
         let to = self.nodes[target];
-        send(&self.own, to, &datagram, &mut self.sent[target]);
+        send(&self.attack_socket, to, &datagram, &mut self.sent[target]);
     }
 
-    fn hostile_one(&mut self, sealed: bool) -> (&'static str, usize, Vec<u8>) {
-        let (number, random) = (self.number, &mut self.random);
-        let victim = random.random_range(0..2);
-        let (sender, mut good) = match self.seen.len() {
-            0 => (0, noise(random, 64)),
-            some => self.seen[random.random_range(0..some)].clone(),
+    fn next_hostile_datagram(&mut self, with_valid_tags: bool) -> (&'static str, usize, Vec<u8>) {
+        let (number, rng) = (self.hostile_count, &mut self.rng);
+        let victim = rng.random_range(0..2);
+        let (sender, mut legitimate) = match self.captured.len() {
+            0 => (0, random_bytes(rng, 64)),
+            count => self.captured[rng.random_range(0..count)].clone(),
         };
         let round = usize::try_from(number / 10 % 1_501).expect("the value fits in a usize");
-        match number % if sealed { 10 } else { 5 } {
+        match number % if with_valid_tags { 10 } else { 5 } {
             0 => {
-                let length = random.random_range(0..1_501);
-                ("random", victim, noise(random, length))
+                let length = rng.random_range(0..1_501);
+                ("random", victim, random_bytes(rng, length))
             }
             1 => {
-                // Every length, with a valid-looking header.
-                let mut bytes = noise(random, round);
+                // Cycle through all lengths, each with a valid-looking header.
+                let mut bytes = random_bytes(rng, round);
                 let header = [0x6D, 1, 0, 0];
-                let known = round.min(4);
-                bytes[..known].copy_from_slice(&header[..known]);
+                let header_len = round.min(4);
+                bytes[..header_len].copy_from_slice(&header[..header_len]);
                 ("every length", victim, bytes)
             }
             2 => {
-                let place = random.random_range(0..good.len());
-                match random.random_range(0..3) {
-                    0 => good[place] ^= 1 << random.random_range(0..8),
-                    1 => good.truncate(place),
-                    _ => good.push(0),
+                let index = rng.random_range(0..legitimate.len());
+                match rng.random_range(0..3) {
+                    0 => legitimate[index] ^= 1 << rng.random_range(0..8),
+                    1 => legitimate.truncate(index),
+                    _ => legitimate.push(0),
                 }
-                ("mutated", 1 - sender, good)
+                ("mutated", 1 - sender, legitimate)
             }
             3 => {
-                let messages = opened(&self.members[1 - sender], &good);
-                let datagram = packed(&Cluster::new(CLUSTER), messages, random);
+                let messages = decode_messages(&self.members[1 - sender], &legitimate);
+                let datagram = encode_first_datagram(&Cluster::new(CLUSTER), messages, rng);
                 ("without keys", 1 - sender, datagram)
             }
             4 => match number % 100 {
-                4 => ("oversize", victim, noise(random, LONGEST)),
+                4 => ("oversize", victim, random_bytes(rng, UDP_PAYLOAD_MAX)),
                 _ => {
-                    let length = DATAGRAM_MAX + random.random_range(1..=1_000);
-                    ("too long", victim, noise(random, length))
+                    let length = DATAGRAM_MAX + rng.random_range(1..=1_000);
+                    ("too long", victim, random_bytes(rng, length))
                 }
             },
-            5 => ("replayed", 1 - sender, good),
-            6 => ("reflected", sender, good),
+            5 => ("replayed", 1 - sender, legitimate),
+            6 => ("reflected", sender, legitimate),
             7 => {
-                let mut messages = opened(&self.members[1 - sender], &good);
+                let mut messages = decode_messages(&self.members[1 - sender], &legitimate);
                 for message in &mut messages {
-                    forge(message, random);
+                    forge(message, rng);
                 }
                 (
                     "forged",
                     1 - sender,
-                    packed(&self.members[sender], messages, random),
+                    encode_first_datagram(&self.members[sender], messages, rng),
                 )
             }
             8 => {
                 // A valid tag with random frames.
                 let member = &self.members[1 - victim];
                 let mut bytes = [[0x6D, 1], member.signer()].concat();
-                bytes.extend(noise(random, 1 + round % 1_100));
+                bytes.extend(random_bytes(rng, 1 + round % 1_100));
                 let to = NodeId(u32::try_from(victim).expect("the node index fits in a u32"));
                 bytes.extend(member.tag(&bytes, to).expect("the victim is a peer"));
                 ("sealed noise", victim, bytes)
             }
             _ => {
                 // The first fragment of a message that is never completed, from an arbitrary sender.
-                let pick = random.next_u64();
+                let pick = rng.next_u64();
                 let message = Message {
                     from: NodeId(u32::try_from(pick % 10_000).expect("the value fits in a u32")),
                     to: Recipients::One(NodeId(
@@ -335,9 +340,9 @@ impl Attacker {
                     depth: 0,
                     sent: SimTime::ZERO,
                     delay: SimDuration::ZERO,
-                    body: noise(random, 2_000),
+                    body: random_bytes(rng, 2_000),
                 };
-                let first = packed(&self.members[1 - victim], vec![message], random);
+                let first = encode_first_datagram(&self.members[1 - victim], vec![message], rng);
                 ("never finished", victim, first)
             }
         }
@@ -345,32 +350,36 @@ impl Attacker {
 }
 
 /// Decodes the messages in a legitimate datagram.
-fn opened(receiver: &Cluster, datagram: &[u8]) -> Vec<Message> {
-    let mut opener = Decoder::new(receiver, &Bounds::STANDARD);
+fn decode_messages(receiver: &Cluster, datagram: &[u8]) -> Vec<Message> {
+    let mut decoder = Decoder::new(receiver, &WireLimits::DEFAULT);
     let mut messages = Vec::new();
-    let _ = opener.decode(datagram, SimTime::ZERO, |message| {
+    let _ = decoder.decode(datagram, SimTime::ZERO, |message| {
         messages.push(message.clone())
     });
     messages
 }
 
 /// Encodes the messages with the cluster's keys and returns the first datagram.
-fn packed(cluster: &Cluster, messages: Vec<Message>, random: &mut ChaCha8Rng) -> Vec<u8> {
-    let mut packer = Encoder::new(cluster, &Bounds::STANDARD);
+fn encode_first_datagram(
+    cluster: &Cluster,
+    messages: Vec<Message>,
+    rng: &mut ChaCha8Rng,
+) -> Vec<u8> {
+    let mut encoder = Encoder::new(cluster, &WireLimits::DEFAULT);
     let mut first = None;
     let mut keep = |bytes: &[u8]| {
         first.get_or_insert_with(|| bytes.to_vec());
     };
     for message in messages {
-        let _ = packer.push(&message, &mut keep);
+        let _ = encoder.push(&message, &mut keep);
     }
-    packer.flush(&mut keep);
-    first.unwrap_or_else(|| noise(random, 64))
+    encoder.flush(&mut keep);
+    first.unwrap_or_else(|| random_bytes(rng, 64))
 }
 
 /// Tampers with one part of a message.
-fn forge(message: &mut Message, random: &mut ChaCha8Rng) {
-    match random.random_range(0..8) {
+fn forge(message: &mut Message, rng: &mut ChaCha8Rng) {
+    match rng.random_range(0..8) {
         0 => message.from = NodeId(2 + message.from.0),
         1 => message.from = NodeId(u32::MAX),
         // Use the receiver as the sender.
@@ -380,7 +389,7 @@ fn forge(message: &mut Message, random: &mut ChaCha8Rng) {
             }
         }
         3 => message.delay = SimDuration::MAX,
-        4 => message.body = noise(random, message.body.len()),
+        4 => message.body = random_bytes(rng, message.body.len()),
         5 => message.body.clear(),
         // An old message with invalid metadata that makes it look new.
         6 => {
@@ -389,14 +398,14 @@ fn forge(message: &mut Message, random: &mut ChaCha8Rng) {
             message.incarnation = u32::MAX;
         }
         _ => {
-            if let Some(byte) = message.body.choose_mut(random) {
-                *byte ^= 1 << random.random_range(0..8);
+            if let Some(byte) = message.body.choose_mut(rng) {
+                *byte ^= 1 << rng.random_range(0..8);
             }
         }
     }
 }
 
-fn is_empty(error: &io::Error) -> bool {
+fn is_transient(error: &io::Error) -> bool {
     // Timeouts, and errors caused by a node that has exited.
     use io::ErrorKind::{ConnectionRefused, Interrupted, TimedOut, WouldBlock};
     matches!(
@@ -405,37 +414,37 @@ fn is_empty(error: &io::Error) -> bool {
     )
 }
 
-fn send(socket: &UdpSocket, to: SocketAddr, datagram: &[u8], sent: &mut Sent) {
+fn send(socket: &UdpSocket, to: SocketAddr, datagram: &[u8], sent: &mut TrafficStats) {
     if socket.send_to(datagram, to).is_ok() {
         sent.datagrams += 1;
         sent.bytes += datagram.len() as u64;
     }
 }
 
-/// Forwards traffic until the condition holds for both nodes.
-fn until(
-    what: &str,
+/// Forwards traffic until `done` returns true for the metrics of both nodes.
+fn forward_until(
+    phase: &str,
     attacker: &mut Attacker,
     nodes: &mut [Node; 2],
     done: impl Fn(&Value, usize) -> bool,
 ) {
-    let begun = Instant::now();
+    let start_time = Instant::now();
     loop {
         for _ in 0..20 {
             if attacker.forward() == 0 {
                 attacker.pause();
             }
         }
-        let figures = [0, 1].map(|node: usize| nodes[node].figures());
-        let is_done = |node: usize| figures[node].as_ref().is_some_and(|now| done(now, node));
+        let metrics = [0, 1].map(|node: usize| nodes[node].metrics());
+        let is_done = |node: usize| metrics[node].as_ref().is_some_and(|now| done(now, node));
         if is_done(0) && is_done(1) {
             return;
         }
         assert!(
-            begun.elapsed() < TIMEOUT && !nodes.iter_mut().any(Node::is_over),
-            "{what}: {figures:?}\n{}\n{}",
-            nodes[0].said(),
-            nodes[1].said()
+            start_time.elapsed() < TIMEOUT && !nodes.iter_mut().any(Node::has_exited),
+            "{phase}: {metrics:?}\n{}\n{}",
+            nodes[0].log(),
+            nodes[1].log()
         );
     }
 }
@@ -443,194 +452,209 @@ fn until(
 /// Sends 100,000 hostile datagrams during and after an exchange of 10,000 messages in each direction.
 #[test]
 fn hostile_datagrams_cause_no_delivery_response_or_memory_growth() {
-    let folder = TempDir::new().expect("a temporary directory can be created");
-    let keys = folder.path().join("keys");
-    let made = stormglass()
+    let directory = TempDir::new().expect("a temporary directory can be created");
+    let keys = directory.path().join("keys");
+    let keygen = stormglass()
         .args(["keygen", "-n", "2", "--cluster", CLUSTER])
         .arg(&keys)
         .output()
-        .expect("the command can be run");
-    assert!(made.status.success(), "{made:?}");
-    let secret = |id: usize| folder.path().join(format!("keys/node-{id}.key"));
+        .expect("the command should start");
+    assert!(keygen.status.success(), "{keygen:?}");
+    let secret = |id: usize| directory.path().join(format!("keys/node-{id}.key"));
     let list = keys.join("peers.ron");
     let keys = fs::read_to_string(&list).expect("keygen wrote the peer list");
     let public = Peers::read(&list).expect("the peer list is valid").keys();
     let members = [0, 1].map(|id: u32| {
         let secret = SecretKey::read(&secret(id as usize)).expect("keygen wrote the secret key");
-        let ring = secret.derive_keyring(CLUSTER, NodeId(id), public.as_deref().expect("keys"));
-        Cluster::new(CLUSTER).with_keys(ring.expect("the keys match"))
+        let keyring = secret.derive_keyring(
+            CLUSTER,
+            NodeId(id),
+            public.as_deref().expect("the peer list should have keys"),
+        );
+        Cluster::new(CLUSTER).with_keys(keyring.expect("the keys match"))
     });
-    let (mut attacker, held) = Attacker::new(members);
+    let (mut attacker, reserved) = Attacker::new(members);
     let start = |id: usize| {
-        let peers = folder.path().join(format!("peers-{id}.ron"));
-        fs::write(&peers, attacker.peers(id, &keys)).expect("the peer list can be written");
-        Node::start(id, &peers, &folder.path().join(format!("n{id}")))
+        let peers = directory.path().join(format!("peers-{id}.ron"));
+        fs::write(&peers, attacker.peer_list(id, &keys)).expect("the peer list can be written");
+        Node::start(id, &peers, &directory.path().join(format!("n{id}")))
     };
-    drop(held);
+    drop(reserved);
     let mut nodes = [start(0), start(1)];
 
-    // Datagrams sent before a node is listening are not counted.
-    let begun = Instant::now();
+    // Wait until both nodes are listening, because they would not count datagrams that were sent earlier.
+    let start_time = Instant::now();
     while nodes
         .iter()
-        .any(|node| !node.said().contains(" at 127.77.0.1:"))
+        .any(|node| !node.log().contains(" at 127.77.0.1:"))
     {
-        assert!(begun.elapsed() < TIMEOUT, "{}", nodes[0].said());
+        assert!(start_time.elapsed() < TIMEOUT, "{}", nodes[0].log());
         attacker.pause();
     }
 
     // Attack during legitimate traffic. Wait for the first legitimate datagrams so that there is something to mutate.
-    while attacker.seen.len() < 8 {
+    while attacker.captured.len() < 8 {
         attacker.forward();
-        assert!(begun.elapsed() < TIMEOUT, "{}", nodes[0].said());
+        assert!(start_time.elapsed() < TIMEOUT, "{}", nodes[0].log());
     }
-    let mut with_news = 0;
-    while attacker.number < BUSY {
-        with_news += u64::from(attacker.forward() > 0);
+    let mut polls_with_traffic = 0;
+    while attacker.hostile_count < DATAGRAMS_WHILE_BUSY {
+        polls_with_traffic += u64::from(attacker.forward() > 0);
         attacker.burst(true);
     }
-    let took =
-        |now: &Value| figure(now, "/counts/sockets/received") + figure(now, "/counts/kernel_drops");
-    until(
+    let datagrams_read = |now: &Value| {
+        number_at(now, "/counts/sockets/received") + number_at(now, "/counts/kernel_drops")
+    };
+    forward_until(
         "waiting for all deliveries",
         &mut attacker,
         &mut nodes,
-        |now, _| figure(now, "/indications") >= EACH_WAY,
+        |now, _| number_at(now, "/indications") >= MESSAGES_PER_DIRECTION,
     );
-    let so_far = |attacker: &Attacker| [0, 1].map(|node: usize| attacker.sent[node].datagrams);
-    let wanted = so_far(&attacker);
-    until(
+    let datagrams_sent =
+        |attacker: &Attacker| [0, 1].map(|node: usize| attacker.sent[node].datagrams);
+    let expected = datagrams_sent(&attacker);
+    forward_until(
         "waiting for the nodes to read all datagrams",
         &mut attacker,
         &mut nodes,
-        |now, node| took(now) >= wanted[node],
+        |now, node| datagrams_read(now) >= expected[node],
     );
-    let answered = attacker.passed_bytes;
+    let bytes_before_idle = attacker.forwarded_bytes;
 
     // Replay datagrams to idle nodes. Their responses go only to each other and are no larger than the replayed
     // traffic.
-    let (before, caused) = (attacker.passed_bytes, attacker.hostile_bytes);
+    let (before, hostile_bytes_before) = (attacker.forwarded_bytes, attacker.hostile_bytes);
     for _ in 0..100 {
         let (sender, datagram) = attacker
-            .seen
-            .choose(&mut attacker.random)
+            .captured
+            .choose(&mut attacker.rng)
             .expect("legitimate datagrams were captured")
             .clone();
         attacker.hostile_bytes += datagram.len() as u64;
-        *attacker.hostile.entry("replayed, at rest").or_default() += 1;
+        *attacker
+            .hostile_by_kind
+            .entry("replayed, at rest")
+            .or_default() += 1;
         let to = attacker.nodes[1 - sender];
-        send(&attacker.own, to, &datagram, &mut attacker.sent[1 - sender]);
+        send(
+            &attacker.attack_socket,
+            to,
+            &datagram,
+            &mut attacker.sent[1 - sender],
+        );
         attacker.forward();
     }
-    let wanted = so_far(&attacker);
-    until(
+    let expected = datagrams_sent(&attacker);
+    forward_until(
         "waiting for the nodes to read the replayed datagrams",
         &mut attacker,
         &mut nodes,
-        |now, node| took(now) >= wanted[node],
+        |now, node| datagrams_read(now) >= expected[node],
     );
-    let (replies, causes) = (
-        attacker.passed_bytes - before,
-        attacker.hostile_bytes - caused,
+    let (response_bytes, replayed_bytes) = (
+        attacker.forwarded_bytes - before,
+        attacker.hostile_bytes - hostile_bytes_before,
     );
     assert!(
-        replies <= causes,
-        "{causes} B of replayed datagrams caused {replies} B of responses"
+        response_bytes <= replayed_bytes,
+        "{replayed_bytes} B of replayed datagrams caused {response_bytes} B of responses"
     );
 
     // Unauthenticated datagrams cause no response and use no memory.
-    let memory = [0, 1].map(|node: usize| nodes[node].resident());
-    let quiet = attacker.passed;
-    let end = attacker.number + IDLE;
-    while attacker.number < end {
+    let memory = [0, 1].map(|node: usize| nodes[node].resident_bytes());
+    let forwarded_before = attacker.forwarded;
+    let end = attacker.hostile_count + DATAGRAMS_WHILE_IDLE;
+    while attacker.hostile_count < end {
         attacker.burst(false);
         attacker.forward();
     }
-    let wanted = so_far(&attacker);
-    until(
+    let expected = datagrams_sent(&attacker);
+    forward_until(
         "waiting for the nodes to read the unauthenticated datagrams",
         &mut attacker,
         &mut nodes,
-        |now, node| took(now) >= wanted[node],
+        |now, node| datagrams_read(now) >= expected[node],
     );
     assert_eq!(
-        attacker.passed, quiet,
+        attacker.forwarded, forwarded_before,
         "a node responded to an unauthenticated datagram"
     );
-    let grown = [0, 1].map(|node: usize| nodes[node].resident().saturating_sub(memory[node]));
+    let growth =
+        [0, 1].map(|node: usize| nodes[node].resident_bytes().saturating_sub(memory[node]));
     assert!(
-        grown.iter().all(|bytes| *bytes <= 2 << 20),
-        "memory grew by {grown:?} bytes"
+        growth.iter().all(|bytes| *bytes <= 2 << 20),
+        "memory grew by {growth:?} bytes"
     );
 
     for node in &mut nodes {
-        let status = node.end();
+        let status = node.terminate();
         assert_eq!(
             status.code(),
             Some(143),
             "the node should exit because of SIGTERM: {}",
-            node.said()
+            node.log()
         );
     }
     let mut dropped = 0;
     for (node, sent) in nodes.iter().zip(&attacker.sent) {
-        let figures = node.figures().expect("the node wrote its metrics");
-        let count = |path: &str| figure(&figures, &format!("/counts/{path}"));
-        assert_eq!(figure(&figures, "/indications"), EACH_WAY);
+        let metrics = node.metrics().expect("the node wrote its metrics");
+        let count = |path: &str| number_at(&metrics, &format!("/counts/{path}"));
+        assert_eq!(number_at(&metrics, "/indications"), MESSAGES_PER_DIRECTION);
         // Every datagram and every message is counted exactly once. The node itself asserts the invariants between the
         // counters.
         dropped += count("kernel_drops");
         assert_eq!(
             count("sockets/received") + count("kernel_drops"),
             sent.datagrams,
-            "{figures}"
+            "{metrics}"
         );
         assert_eq!(
             count("sockets/received"),
             count("datagrams/datagrams") + count("sockets/truncated")
         );
-        for refused in ["too_short", "too_long", "bad_magic", "bad_tag", "malformed"] {
+        for reason in ["too_short", "too_long", "bad_magic", "bad_tag", "malformed"] {
             assert!(
-                count(&format!("datagrams/{refused}")) > 0,
-                "{refused}: {figures}"
+                count(&format!("datagrams/{reason}")) > 0,
+                "{reason}: {metrics}"
             );
         }
-        for refused in ["too_late", "strangers", "unreadable"] {
+        for reason in ["delay_too_long", "unknown_sender", "malformed"] {
             assert!(
-                count(&format!("messages/{refused}")) > 0,
-                "{refused}: {figures}"
+                count(&format!("messages/{reason}")) > 0,
+                "{reason}: {metrics}"
             );
         }
-        assert!(count("sockets/truncated") > 0, "{figures}");
+        assert!(count("sockets/truncated") > 0, "{metrics}");
         assert!(
-            count("table_bytes") <= Bounds::STANDARD.table_bytes_max,
-            "{figures}"
+            count("reassembly_bytes") <= WireLimits::DEFAULT.table_bytes_max,
+            "{metrics}"
         );
     }
     let collected = stormglass()
-        .args(["udp", "collect", "--json", "--runs"])
-        .arg(folder.path().join("runs"))
-        .args([&nodes[0].folder, &nodes[1].folder])
+        .args(["udp", "collect", "--json", "--runs-dir"])
+        .arg(directory.path().join("runs"))
+        .args([&nodes[0].directory, &nodes[1].directory])
         .args(["--peers".as_ref(), list.as_os_str()])
         .args(["--key".as_ref(), secret(0).as_os_str()])
         .args(["--key".as_ref(), secret(1).as_os_str()])
         .output()
-        .expect("the command can be run");
+        .expect("the command should start");
     let run = first_run(&collected);
     assert_exactly_once(&run, "besieged");
-    assert!(run["marks"]["forged_refused"]["count"].as_u64() > Some(0));
-    tell(&format!(
-        "{:?}; {} legitimate datagrams; legitimate traffic in {with_news} of {} polls; {dropped} dropped by the \
-            kernel; {answered} B sent before going idle; {causes} B replayed to idle nodes caused {replies} B of \
-            responses; memory grew by {grown:?} B",
-        attacker.hostile,
-        attacker.passed,
-        BUSY / BURST,
+    assert!(run["marks"]["forgery_rejected"]["count"].as_u64() > Some(0));
+    print_statistics(&format!(
+        "{:?}; {} legitimate datagrams; legitimate traffic in {polls_with_traffic} of {} polls; {dropped} dropped by the \
+            kernel; {bytes_before_idle} B sent before going idle; {replayed_bytes} B replayed to idle nodes caused {response_bytes} B of \
+            responses; memory grew by {growth:?} B",
+        attacker.hostile_by_kind,
+        attacker.forwarded,
+        DATAGRAMS_WHILE_BUSY / BURST,
     ));
 }
 
 /// Prints statistics, which are visible with `--nocapture`.
 #[expect(clippy::print_stderr, reason = "the test harness captures the output")]
-fn tell(text: &str) {
+fn print_statistics(text: &str) {
     eprintln!("{text}");
 }

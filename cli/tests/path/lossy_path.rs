@@ -3,7 +3,8 @@
 use std::net::UdpSocket;
 
 use crate::pair::{
-    EACH_WAY, LINKS, assert_exactly_once, figure, first_run, link, scenario, stormglass,
+    LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
+    scenario_path, stormglass,
 };
 use serde_json::Value;
 use tempfile::TempDir;
@@ -13,65 +14,78 @@ const LOSSES: [f64; 4] = [0.0, 0.1, 0.3, 0.5];
 const DUPLICATIONS: [f64; 2] = [0.0, 0.1];
 
 /// Runs the pair on real sockets with this loss and duplication.
-fn run(loss: f64, dup: f64, words: &[String], wanted: i32) -> Value {
-    let folder = TempDir::new().expect("a folder");
+fn run(loss: f64, duplication: f64, arguments: &[String], expected_code: i32) -> Value {
+    let directory = TempDir::new().expect("the temporary directory should be created");
     let output = stormglass()
         .args(["udp", "run", "--json", "-p"])
         .arg(format!("loss={loss}"))
         .arg("-p")
-        .arg(format!("dup={dup}"))
-        .args(words)
-        .arg("--runs")
-        .arg(folder.path())
-        .arg(scenario())
+        .arg(format!("dup={duplication}"))
+        .args(arguments)
+        .arg("--runs-dir")
+        .arg(directory.path())
+        .arg(scenario_path())
         .output()
-        .expect("the command can be run");
+        .expect("the command should start");
     assert_eq!(
         output.status.code(),
-        Some(wanted),
-        "{words:?} {}",
+        Some(expected_code),
+        "{arguments:?} {}",
         String::from_utf8_lossy(&output.stderr)
     );
     first_run(&output)
 }
 
 /// Asserts that loss and duplication match the scenario, and that every transmitted copy is accounted for.
-fn assert_path(run: &Value, loss: f64, dup: f64, what: &str) {
-    let metric = |name: &str| figure(run, &format!("/metrics/{name}"));
-    let (messages, lost, doubled) = (metric("messages"), metric("lost"), metric("duplicated"));
-    // The draws are seeded, so these rates cannot exceed their bounds by chance.
-    let share = lost as f64 / messages as f64;
+fn assert_path_statistics(run: &Value, loss: f64, duplication: f64, context: &str) {
+    let metric = |name: &str| number_at(run, &format!("/metrics/{name}"));
+    let (messages, lost, duplicated) = (metric("messages"), metric("lost"), metric("duplicated"));
+    // The random draws are seeded, so these assertions are not flaky.
+    let rate = lost as f64 / messages as f64;
     assert!(
-        (share - loss).abs() < 0.02,
-        "{what}: lost {lost} of {messages}"
+        (rate - loss).abs() < 0.02,
+        "{context}: lost {lost} of {messages}"
     );
-    let share = doubled as f64 / messages as f64;
+    let rate = duplicated as f64 / messages as f64;
     assert!(
-        (share - dup * (1.0 - loss)).abs() < 0.02,
-        "{what}: doubled {doubled} of {messages}"
+        (rate - duplication * (1.0 - loss)).abs() < 0.02,
+        "{context}: duplicated {duplicated} of {messages}"
     );
-    let parts = run["datagrams"].as_array().expect("a list");
+    let parts = run["datagrams"]
+        .as_array()
+        .expect("`datagrams` should be an array");
     let sum = |name: &str| -> u64 {
-        let counts = parts.iter().map(|part| figure(part, name));
+        let counts = parts.iter().map(|part| number_at(part, name));
         counts.sum()
     };
     assert_eq!(
         sum("/messages/sent"),
-        messages + doubled - lost,
-        "{what}: what was sent and not lost has left"
+        messages + duplicated - lost,
+        "{context}: every copy that was not lost should be transmitted"
     );
-    let refused = sum("/messages/came") - sum("/messages/taken");
-    assert_eq!(refused, 0, "{what}: what came was taken");
+    let rejected = sum("/messages/received") - sum("/messages/accepted");
+    assert_eq!(
+        rejected, 0,
+        "{context}: every received message should be accepted"
+    );
 }
 
 /// Tests one point of the grid.
-fn cell(loss: f64, dup: f64, link_of: (&str, Option<&str>), more: &[&str]) {
-    let mut words = link(link_of);
-    words.extend(more.iter().map(|word| (*word).to_owned()));
-    let what = format!("{} loss {loss} duplication {dup} {more:?}", link_of.0);
-    let run = run(loss, dup, &words, 0);
-    assert_exactly_once(&run, &what);
-    assert_path(&run, loss, dup, &what);
+fn test_grid_point(
+    loss: f64,
+    duplication: f64,
+    link_spec: (&str, Option<&str>),
+    extra_args: &[&str],
+) {
+    let mut arguments = link_args(link_spec);
+    arguments.extend(extra_args.iter().map(|word| (*word).to_owned()));
+    let context = format!(
+        "{} loss {loss} duplication {duplication} {extra_args:?}",
+        link_spec.0
+    );
+    let run = run(loss, duplication, &arguments, 0);
+    assert_exactly_once(&run, &context);
+    assert_path_statistics(&run, loss, duplication, &context);
 }
 
 fn has_ipv6() -> bool {
@@ -81,38 +95,40 @@ fn has_ipv6() -> bool {
 /// Tests the worst grid point with every link, in one and two processes, over IPv4 and IPv6.
 #[test]
 fn links_deliver_exactly_once_over_a_lossy_path() {
-    cell(0.5, 0.1, LINKS[0], &[]);
-    cell(0.3, 0.1, LINKS[1], &["--processes"]);
+    test_grid_point(0.5, 0.1, LINKS[0], &[]);
+    test_grid_point(0.3, 0.1, LINKS[1], &["--processes"]);
     let bind = if has_ipv6() { "::1" } else { "127.0.0.1" };
-    cell(0.1, 0.1, LINKS[2], &["--bind", bind]);
+    test_grid_point(0.1, 0.1, LINKS[2], &["--bind", bind]);
 }
 
 /// Negative control: the raw network fails the same test.
 #[test]
 fn raw_network_loses_and_duplicates_messages() {
-    let bare = ["--set".to_owned(), "links=Weaker(FairLoss)".to_owned()];
-    let run = run(0.3, 0.1, &bare, 1);
+    let raw_link_args = ["--set".to_owned(), "links=Weaker(FairLoss)".to_owned()];
+    let run = run(0.3, 0.1, &raw_link_args, 1);
     let verdict = |name: &str| {
-        let properties = run["properties"].as_array().expect("a list");
+        let properties = run["properties"]
+            .as_array()
+            .expect("`properties` should be an array");
         let found = properties.iter().find(|property| property["name"] == name);
         found.map(|property| property["verdict"].clone())
     };
     assert_eq!(verdict("reliable_delivery"), Some("violated".into()));
     assert_eq!(verdict("no_duplication"), Some("violated".into()));
     assert_eq!(verdict("no_creation"), Some("held".into()));
-    assert!(figure(&run, "/metrics/deliveries") < 2 * EACH_WAY);
+    assert!(number_at(&run, "/metrics/deliveries") < 2 * MESSAGES_PER_DIRECTION);
 }
 
 /// Tests the whole grid with every link, alternating between one and two processes. Takes minutes.
 #[test]
-#[ignore = "minutes: cargo test --release -p stormglass --test path lossy_path -- --ignored"]
+#[ignore = "slow: cargo test --release -p stormglass --test path lossy_path -- --ignored"]
 fn links_deliver_exactly_once_at_all_fault_rates() {
-    let mut together = [&[][..], &["--processes"][..]].into_iter().cycle();
+    let mut process_modes = [&[][..], &["--processes"][..]].into_iter().cycle();
     for loss in LOSSES {
-        for dup in DUPLICATIONS {
+        for duplication in DUPLICATIONS {
             for link in LINKS {
-                let sites = together.next().expect("it begins again");
-                cell(loss, dup, link, sites);
+                let process_mode = process_modes.next().expect("a cycle should never end");
+                test_grid_point(loss, duplication, link, process_mode);
             }
         }
     }

@@ -10,13 +10,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use crate::pair::{
-    EACH_WAY, LINKS, assert_exactly_once, figure, first_run, link, scenario, stormglass,
+    LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
+    scenario_path, stormglass,
 };
 use serde_json::Value;
 use tempfile::TempDir;
 
 /// Exit code of `path.sh` if it cannot set up the path.
-const CANNOT: i32 = 77;
+const EXIT_SETUP_FAILED: i32 = 77;
 
 /// A path between two namespaces.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +26,7 @@ struct FaultyPath {
     kind: &'static str,
     /// Loss rate in percent.
     loss: u64,
-    dup: u64,
+    duplication: u64,
 }
 
 /// The collected results of a run over a path.
@@ -33,11 +34,11 @@ struct PathResult {
     run: Value,
     code: Option<i32>,
     /// The statistics that the path reported.
-    path: String,
+    path_stats: String,
 }
 
 /// Runs a command in new namespaces. The command is their init process, so all other processes exit with it.
-fn apart(command: &[&std::ffi::OsStr]) -> Option<Output> {
+fn run_in_namespaces(command: &[&std::ffi::OsStr]) -> Option<Output> {
     // Try as root first, then in a user namespace.
     for flags in ["-nmpf", "-Urnmpf"] {
         let mut unshare = Command::new("unshare");
@@ -46,50 +47,60 @@ fn apart(command: &[&std::ffi::OsStr]) -> Option<Output> {
             .args([flags, "--mount-proc", "--", "true"])
             .output();
         if probe.is_ok_and(|output| output.status.success()) {
-            return Some(unshare.args(command).output().expect("it was just there"));
+            return Some(
+                unshare
+                    .args(command)
+                    .output()
+                    .expect("`unshare` should start, because the probe succeeded"),
+            );
         }
     }
     None
 }
 
 /// Prints a skip notice, bypassing the test harness's output capture.
-fn skip(what: &str, why: &str) {
+fn print_skip_notice(context: &str, reason: &str) {
     let mut line = String::new();
-    let _ = writeln!(line, "\nNOT CHECKED: {what}\n        why: {why}");
+    let _ = writeln!(line, "\nNOT CHECKED: {context}\n        why: {reason}");
     let _ = io::stderr().write_all(line.as_bytes());
 }
 
 /// Generates keys and a peers file. Returns the file's path.
-fn peers(folder: &Path) -> PathBuf {
-    let keys = folder.join("keys");
-    let made = stormglass()
+fn generate_peers(directory: &Path) -> PathBuf {
+    let keys = directory.join("keys");
+    let keygen = stormglass()
         .args(["keygen", "-n", "2"])
         .arg(&keys)
         .output()
-        .expect("the command can be run");
-    assert!(made.status.success(), "{made:?}");
+        .expect("the command should start");
+    assert!(keygen.status.success(), "{keygen:?}");
     let file = keys.join("peers.ron");
-    let text = fs::read_to_string(&file).expect("it was made");
+    let text = fs::read_to_string(&file).expect("keygen should have written the peer list");
     let text = text
         .replace("127.0.0.1:41000", "10.98.0.1:9000")
         .replace("127.0.0.1:41001", "10.98.0.2:9000");
-    fs::write(&file, text).expect("it can be written");
+    fs::write(&file, text).expect("writing the file should succeed");
     file
 }
 
 /// Exchanges 10,000 messages in each direction over this path. Prints a notice and returns `None` if the path is
 /// unavailable.
-fn go(bad: FaultyPath, words: &[String]) -> Option<PathResult> {
-    let folder = TempDir::new().expect("a folder");
-    let at = folder.path();
-    let peers = peers(at);
+fn run_over_path(faulty_path: FaultyPath, arguments: &[String]) -> Option<PathResult> {
+    let directory = TempDir::new().expect("the temporary directory should be created");
+    let root = directory.path();
+    let peers = generate_peers(root);
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/path/path.sh");
-    let numbers = [bad.loss, bad.dup, EACH_WAY].map(|number| number.to_string());
-    let scenario = scenario();
-    let key = at.join("keys/node-{i}.key");
-    let mut command = vec![script.as_os_str(), bad.kind.as_ref()];
+    let numbers = [
+        faulty_path.loss,
+        faulty_path.duplication,
+        MESSAGES_PER_DIRECTION,
+    ]
+    .map(|number| number.to_string());
+    let scenario = scenario_path();
+    let key = root.join("keys/node-{i}.key");
+    let mut command = vec![script.as_os_str(), faulty_path.kind.as_ref()];
     command.extend([numbers[0].as_ref(), numbers[1].as_ref()] as [&std::ffi::OsStr; 2]);
-    command.extend([env!("CARGO_BIN_EXE_stormglass").as_ref(), at.as_os_str()]);
+    command.extend([env!("CARGO_BIN_EXE_stormglass").as_ref(), root.as_os_str()]);
     command.extend([numbers[2].as_ref(), scenario.as_os_str()]);
     command.extend(["--peers".as_ref(), peers.as_os_str()]);
     command.extend(["--key".as_ref(), key.as_os_str()]);
@@ -97,24 +108,25 @@ fn go(bad: FaultyPath, words: &[String]) -> Option<PathResult> {
     for set in ["network.latency=Fixed(\"0s\")", "stop.when=Never"] {
         command.extend(["--set".as_ref(), set.as_ref()] as [&std::ffi::OsStr; 2]);
     }
-    command.extend(words.iter().map(std::ffi::OsStr::new));
-    let what = format!("{bad:?} {words:?}, {EACH_WAY} messages each way");
-    let Some(output) = apart(&command) else {
-        skip(
-            &what,
-            "no namespaces: unshare is not there or not permitted",
+    command.extend(arguments.iter().map(std::ffi::OsStr::new));
+    let context =
+        format!("{faulty_path:?} {arguments:?}, {MESSAGES_PER_DIRECTION} messages each way");
+    let Some(output) = run_in_namespaces(&command) else {
+        print_skip_notice(
+            &context,
+            "cannot create namespaces: `unshare` is missing or not permitted",
         );
         return None;
     };
-    let said = String::from_utf8_lossy(&output.stdout);
-    if output.status.code() == Some(CANNOT) {
-        skip(&what, said.trim());
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    if output.status.code() == Some(EXIT_SETUP_FAILED) {
+        print_skip_notice(&context, stdout.trim());
         return None;
     }
-    let read = |name: &str| fs::read_to_string(at.join(name)).unwrap_or_default();
+    let read = |name: &str| fs::read_to_string(root.join(name)).unwrap_or_default();
     assert!(
         output.status.success(),
-        "{what}: {said}\n{}\n{}\n{}",
+        "{context}: {stdout}\n{}\n{}\n{}",
         String::from_utf8_lossy(&output.stderr),
         read("said-0"),
         read("said-1")
@@ -123,61 +135,67 @@ fn go(bad: FaultyPath, words: &[String]) -> Option<PathResult> {
         .args(["udp", "collect", "--json", "--peers"])
         .arg(&peers)
         .arg("--key")
-        .arg(at.join("keys/node-0.key"))
+        .arg(root.join("keys/node-0.key"))
         .arg("--key")
-        .arg(at.join("keys/node-1.key"))
-        .arg("--runs")
-        .arg(at.join("runs"))
-        .args([at.join("n0"), at.join("n1")])
+        .arg(root.join("keys/node-1.key"))
+        .arg("--runs-dir")
+        .arg(root.join("runs"))
+        .args([root.join("n0"), root.join("n1")])
         .output()
-        .expect("the command can be run");
+        .expect("the command should start");
     Some(PathResult {
         run: first_run(&collected),
         code: collected.status.code(),
-        path: read("path"),
+        path_stats: read("path"),
     })
 }
 
 /// Returns the sum of the numbers that follow `word` in the path's statistics.
-fn did(path: &str, word: &str) -> u64 {
+fn sum_after(path: &str, word: &str) -> u64 {
     let lines = path.lines().filter(|line| line.contains(word));
-    let figures = lines.map(|line| {
+    let numbers = lines.map(|line| {
         let tail = line.split(word).nth(1).unwrap_or_default();
         let digits: String = tail.chars().take_while(char::is_ascii_digit).collect();
         digits.parse::<u64>().unwrap_or_default()
     });
-    figures.sum()
+    numbers.sum()
 }
 
 /// Asserts that every message was delivered exactly once and that the path injected its faults.
-fn assert_once(bad: FaultyPath, link_of: (&str, Option<&str>)) {
-    let Some(went) = go(bad, &link(link_of)) else {
+fn assert_exactly_once_over(faulty_path: FaultyPath, link_spec: (&str, Option<&str>)) {
+    let Some(result) = run_over_path(faulty_path, &link_args(link_spec)) else {
         return;
     };
-    let what = format!("{} over {bad:?}: {}", link_of.0, went.path);
-    assert_exactly_once(&went.run, &what);
-    assert_eq!(went.code, Some(0), "{what}");
-    let (lost, doubled) = match bad.kind {
-        "tun" => (did(&went.path, "lost="), did(&went.path, "doubled=")),
+    let context = format!(
+        "{} over {faulty_path:?}: {}",
+        link_spec.0, result.path_stats
+    );
+    assert_exactly_once(&result.run, &context);
+    assert_eq!(result.code, Some(0), "{context}");
+    let (lost, duplicated) = match faulty_path.kind {
+        "tun" => (
+            sum_after(&result.path_stats, "lost="),
+            sum_after(&result.path_stats, "doubled="),
+        ),
         _ => {
-            let of = |end: &str| -> u64 {
-                let lines = went.path.lines().filter(|line| line.contains(end));
-                lines.map(|line| did(line, "counter packets ")).sum()
+            let count_packets = |end: &str| -> u64 {
+                let lines = result.path_stats.lines().filter(|line| line.contains(end));
+                lines.map(|line| sum_after(line, "counter packets ")).sum()
             };
-            (of(" drop"), of(" dup to"))
+            (count_packets(" drop"), count_packets(" dup to"))
         }
     };
     assert_eq!(
-        (lost > 0, doubled > 0),
-        (bad.loss > 0, bad.dup > 0),
-        "{what}"
+        (lost > 0, duplicated > 0),
+        (faulty_path.loss > 0, faulty_path.duplication > 0),
+        "{context}"
     );
 }
 
 const VETH: FaultyPath = FaultyPath {
     kind: "veth",
     loss: 30,
-    dup: 10,
+    duplication: 10,
 };
 const TUN: FaultyPath = FaultyPath {
     kind: "tun",
@@ -187,51 +205,60 @@ const TUN: FaultyPath = FaultyPath {
 /// The kernel drops and duplicates packets.
 #[test]
 fn links_deliver_exactly_once_over_lossy_devices() {
-    assert_once(VETH, LINKS[2]);
+    assert_exactly_once_over(VETH, LINKS[2]);
 }
 
 /// A router drops, duplicates and reorders packets.
 #[test]
 fn links_deliver_exactly_once_in_order_through_a_reordering_router() {
-    assert_once(TUN, LINKS[1]);
+    assert_exactly_once_over(TUN, LINKS[1]);
 }
 
 /// Negative control: the raw network fails the same test.
 #[test]
 fn raw_network_loses_and_duplicates_messages() {
-    let words = ["links=Weaker(FairLoss)", "stop.at=4s"];
-    let mut words: Vec<String> = words
+    let arguments = ["links=Weaker(FairLoss)", "stop.at=4s"];
+    let mut arguments: Vec<String> = arguments
         .iter()
         .flat_map(|word| ["--set".to_owned(), (*word).to_owned()])
         .collect();
     // Use the link that needs no key.
-    words.extend(link(LINKS[0]));
-    let Some(went) = go(VETH, &words) else {
+    arguments.extend(link_args(LINKS[0]));
+    let Some(result) = run_over_path(VETH, &arguments) else {
         return;
     };
-    let properties = went.run["properties"].as_array().expect("a list");
-    let twice = properties
+    let properties = result.run["properties"]
+        .as_array()
+        .expect("`properties` should be an array");
+    let no_duplication = properties
         .iter()
         .find(|property| property["name"] == "no_duplication");
     assert_eq!(
-        twice.map(|property| &property["verdict"]),
+        no_duplication.map(|property| &property["verdict"]),
         Some(&"violated".into()),
         "{}",
-        went.path
+        result.path_stats
     );
-    assert!(figure(&went.run, "/metrics/deliveries") < 2 * EACH_WAY);
+    assert!(number_at(&result.run, "/metrics/deliveries") < 2 * MESSAGES_PER_DIRECTION);
 }
 
 /// Tests every loss and duplication rate, rotating through the links. Takes minutes.
 #[test]
-#[ignore = "minutes: cargo test --release -p stormglass --test path netns -- --ignored"]
+#[ignore = "slow: cargo test --release -p stormglass --test path netns -- --ignored"]
 fn links_deliver_exactly_once_at_all_fault_rates() {
     let mut links = LINKS.into_iter().cycle();
     for kind in ["veth", "tun"] {
         for loss in [0, 10, 30, 50] {
-            for dup in [0, 10] {
-                let link = links.next().expect("it begins again");
-                assert_once(FaultyPath { kind, loss, dup }, link);
+            for duplication in [0, 10] {
+                let link = links.next().expect("a cycle should never end");
+                assert_exactly_once_over(
+                    FaultyPath {
+                        kind,
+                        loss,
+                        duplication,
+                    },
+                    link,
+                );
             }
         }
     }

@@ -6,7 +6,7 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 
 /// Number of messages in each direction.
-pub const EACH_WAY: u64 = 10_000;
+pub const MESSAGES_PER_DIRECTION: u64 = 10_000;
 
 /// Each link and the property that it guarantees in addition to exactly-once delivery.
 pub const LINKS: [(&str, Option<&str>); 3] = [
@@ -16,7 +16,7 @@ pub const LINKS: [(&str, Option<&str>); 3] = [
 ];
 
 /// Returns the path of the scenario file.
-pub fn scenario() -> PathBuf {
+pub fn scenario_path() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/path/pair.ron")
 }
 
@@ -28,44 +28,48 @@ pub fn stormglass() -> Command {
 }
 
 /// Returns the arguments that select this link.
-pub fn link((protocol, promise): (&str, Option<&str>)) -> Vec<String> {
-    let mut words = vec!["--set".to_owned(), format!("protocol={protocol}")];
-    if let Some(promise) = promise {
-        words.extend(["--expect".to_owned(), promise.to_owned()]);
+pub fn link_args((protocol, assertion): (&str, Option<&str>)) -> Vec<String> {
+    let mut arguments = vec!["--set".to_owned(), format!("protocol={protocol}")];
+    if let Some(assertion) = assertion {
+        arguments.extend(["--expect".to_owned(), assertion.to_owned()]);
     }
-    words
+    arguments
 }
 
 /// Returns the first run in the JSON output.
 pub fn first_run(output: &Output) -> Value {
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     let text = String::from_utf8_lossy(&output.stdout);
     let document: Value =
-        serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error} in {text}\n{said}"));
+        serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error} in {text}\n{stderr}"));
     document["runs"][0].clone()
 }
 
 /// Returns the number at `path` in a JSON document.
-pub fn figure(document: &Value, path: &str) -> u64 {
-    let found = document.pointer(path).and_then(Value::as_u64);
-    found.unwrap_or_else(|| panic!("{path} is a figure of {document}"))
+pub fn number_at(document: &Value, path: &str) -> u64 {
+    let number = document.pointer(path).and_then(Value::as_u64);
+    number.unwrap_or_else(|| panic!("{path} should be a number in {document}"))
 }
 
 /// Asserts that every property held and every message was delivered.
-pub fn assert_exactly_once(run: &Value, what: &str) {
-    let broken: Vec<String> = run["properties"]
+pub fn assert_exactly_once(run: &Value, context: &str) {
+    let unmet: Vec<String> = run["properties"]
         .as_array()
-        .unwrap_or_else(|| panic!("{what}: a list of properties"))
+        .unwrap_or_else(|| panic!("{context}: `properties` should be an array"))
         .iter()
-        .filter(|property| property["fine"] != true)
+        .filter(|property| property["as_expected"] != true)
         .map(|property| format!("{} {}", property["expect"], property["detail"]))
         .collect();
     assert_eq!(
-        (run["verdict"].as_str(), broken.as_slice()),
+        (run["verdict"].as_str(), unmet.as_slice()),
         (Some("pass"), [].as_slice()),
-        "{what}"
+        "{context}"
     );
-    let asked = figure(run, "/metrics/requests");
-    let delivered = figure(run, "/metrics/deliveries");
-    assert_eq!((asked, delivered), (2 * EACH_WAY, 2 * EACH_WAY), "{what}");
+    let requests = number_at(run, "/metrics/requests");
+    let delivered = number_at(run, "/metrics/deliveries");
+    assert_eq!(
+        (requests, delivered),
+        (2 * MESSAGES_PER_DIRECTION, 2 * MESSAGES_PER_DIRECTION),
+        "{context}"
+    );
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::kill::kill_repeatedly;
-use crate::stage::{LIMIT, pause};
+use crate::workspace::{COMMAND_TIMEOUT, pause};
 
 const BROKER: u32 = 0;
 const CONSUMER: u32 = 1;
@@ -21,7 +21,7 @@ fn scenario(seconds: u32) -> String {
     name: "kept",
     nodes: 3,
     protocol: PartitionedLog(
-        partitions: 2, commit: WithResult, session: "600ms", retry: "200ms", in_flight: 1, work: Fixed("2ms"),
+        partitions: 2, commit: WithResult, session: "600ms", retry: "200ms", in_flight: 1, processing: Fixed("2ms"),
         batching: (messages: 10, linger: "5ms"),
     ),
     workload: [
@@ -39,40 +39,40 @@ fn scenario(seconds: u32) -> String {
     )
 }
 
-fn lives_through(kills: u32, seconds: u32) {
+fn assert_survives_kills(kills: u32, seconds: u32) {
     let cluster = Cluster::new(&scenario(seconds), 3);
-    let others = [PRODUCER, CONSUMER].map(|node| cluster.start(node, true));
+    let clients = [PRODUCER, CONSUMER].map(|node| cluster.start(node, true));
     let mut broker = cluster.start(BROKER, true);
     kill_repeatedly(&cluster, BROKER, kills, &mut broker);
     // Stop the producer first so that the whole log can be processed.
-    for node in others {
+    for node in clients {
         node.signal(Signal::TERM);
-        let came = node.end(LIMIT);
-        assert_eq!(came.code, Some(143), "{came:?}");
+        let output = node.wait(COMMAND_TIMEOUT);
+        assert_eq!(output.code, Some(143), "{output:?}");
         pause(Duration::from_secs(2));
     }
     broker.signal(Signal::TERM);
-    let came = broker.end(LIMIT);
-    assert_eq!(came.code, Some(143), "{came:?}");
-    let came = cluster.stage.run(&["udp", "collect", "out", "--json"]);
-    assert_eq!(came.code, Some(0), "{came:?}");
-    let document: Value = serde_json::from_str(&came.out).expect("it is JSON");
+    let output = broker.wait(COMMAND_TIMEOUT);
+    assert_eq!(output.code, Some(143), "{output:?}");
+    let output = cluster.workspace.run(&["udp", "collect", "out", "--json"]);
+    assert_eq!(output.code, Some(0), "{output:?}");
+    let document: Value = serde_json::from_str(&output.stdout).expect("the output should be JSON");
     let run = &document["runs"][0];
     assert_eq!(run["verdict"], "pass", "{run}");
     assert!(run["metrics"]["writes"].as_u64() > Some(20), "{run}");
     // Every incarnation replays byte for byte.
-    let replay = cluster.stage.run(&["replay", "out"]);
+    let replay = cluster.workspace.run(&["replay", "out"]);
     assert_eq!(replay.code, Some(0), "{replay:?}");
 }
 
 #[test]
 fn acknowledged_messages_survive_broker_crashes() {
-    lives_through(10, 60);
+    assert_survives_kills(10, 60);
 }
 
 /// The full-length version, with 50 kills.
 #[test]
-#[ignore = "heavy: fifty kills, for the release suite"]
+#[ignore = "slow: 50 kills; part of the release suite"]
 fn acknowledged_messages_survive_fifty_broker_crashes() {
-    lives_through(50, 300);
+    assert_survives_kills(50, 300);
 }

@@ -3,46 +3,46 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use crate::stage::{Running, Stage, loopback};
+use crate::workspace::{RunningCommand, TestWorkspace, loopback_peers};
 
 /// A cluster's scenario and the directory for its nodes' recordings.
 pub struct Cluster {
-    pub stage: Stage,
-    since: Instant,
+    pub workspace: TestWorkspace,
+    start_time: Instant,
 }
 
 impl Cluster {
     /// Creates a cluster of `nodes` nodes without starting them.
     pub fn new(scenario: &str, nodes: u32) -> Cluster {
-        let stage = Stage::new();
-        stage.write("cluster.ron", scenario);
-        stage.write("peers.ron", &loopback("cluster", nodes));
+        let workspace = TestWorkspace::new();
+        workspace.write("cluster.ron", scenario);
+        workspace.write("peers.ron", &loopback_peers("cluster", nodes));
         Cluster {
-            stage,
-            since: Instant::now(),
+            workspace,
+            start_time: Instant::now(),
         }
     }
 
     /// Starts or restarts a node.
-    pub fn start(&self, node: u32, fresh: bool) -> Running {
+    pub fn start(&self, node: u32, fresh: bool) -> RunningCommand {
         let (id, state) = (node.to_string(), format!("state-{node}.redb"));
-        let since = format!("{}ms", self.since.elapsed().as_millis());
-        let mut words = vec!["udp", "node", "cluster.ron", "--peers", "peers.ron"];
-        words.extend(["--id", &id, "--state", &state, "-o", "out", "--drain", "3s"]);
-        words.push("--quiet");
+        let elapsed = format!("{}ms", self.start_time.elapsed().as_millis());
+        let mut arguments = vec!["udp", "node", "cluster.ron", "--peers", "peers.ron"];
+        arguments.extend(["--id", &id, "--state", &state, "-o", "out", "--drain", "3s"]);
+        arguments.push("--quiet");
         if fresh {
-            words.push("--fresh");
+            arguments.push("--fresh");
         } else {
-            words.extend(["--since", &since]);
+            arguments.extend(["--start-time", &elapsed]);
         }
-        self.stage.start(&words)
+        self.workspace.start(&arguments)
     }
 
     /// Returns a node's recordings, one per incarnation. An incarnation that was killed before its first step has none.
     pub fn incarnations(&self, node: u32) -> Vec<(u32, PathBuf)> {
-        let paths = (0..1_000).map(|life| {
-            let name = format!("out/n{node}-{life}.recording");
-            (life, self.stage.path(&name))
+        let paths = (0..1_000).map(|incarnation| {
+            let name = format!("out/n{node}-{incarnation}.recording");
+            (incarnation, self.workspace.path(&name))
         });
         paths.filter(|(_, path)| path.exists()).collect()
     }

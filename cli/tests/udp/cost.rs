@@ -1,10 +1,10 @@
 //! Checks that without faults, a protocol sends exactly as many messages over UDP as in the simulator.
 
 use serde_json::Value;
-use shipped::shipped;
+use shipped::builtin_registry;
 
-use crate::library::{of_each, small_files};
-use crate::stage::{Stage, parallel_map};
+use crate::library::{by_protocol, small_scenarios};
+use crate::workspace::{TestWorkspace, parallel_map};
 
 /// The metrics to compare.
 const METRICS: [&str; 4] = ["messages", "messages_with_self", "deliveries", "received"];
@@ -12,7 +12,7 @@ const METRICS: [&str; 4] = ["messages", "messages_with_self", "deliveries", "rec
 /// Returns arguments that remove the faults from a scenario and raise its timeouts, so that a late acknowledgment on a
 /// busy host causes no retransmission.
 fn without_faults(protocol: &str) -> Vec<&'static str> {
-    let mut words = vec![
+    let mut arguments = vec![
         "--set",
         "faults=[]",
         "--set",
@@ -22,39 +22,39 @@ fn without_faults(protocol: &str) -> Vec<&'static str> {
         "--set",
         "expect_violation=[]",
     ];
-    let patient = match protocol {
+    let long_timeout = match protocol {
         "PerfectLink" => r#"links=Reliable(rto: "5s")"#,
         "LoggedLink" => r#"links=Logged(rto: "5s")"#,
         "FifoLink" => r#"links=Fifo(rto: "5s")"#,
         "AuthenticatedLink" => r#"links=Authenticated(rto: "5s")"#,
-        // Sent twice, with half a period to spare at the end.
+        // The message is sent twice, and the run ends well before a third transmission.
         "StubbornLink" => r#"links=Stubborn(every: "1s")"#,
         "Queue" | "PartitionedLog" | "InSyncReplicas" | "QuorumLog" | "Topics" | "Saga" => {
             r#"protocol.retry="5s""#
         }
-        _ => return words,
+        _ => return arguments,
     };
-    words.extend(["--set", patient]);
+    arguments.extend(["--set", long_timeout]);
     if protocol == "StubbornLink" {
-        words.extend(["--set", r#"stop=(at: "1600ms", when: Never)"#]);
+        arguments.extend(["--set", r#"stop=(at: "1600ms", when: Never)"#]);
     }
-    words
+    arguments
 }
 
-fn figures(metrics: &Value) -> Vec<Option<u64>> {
+fn metric_values(metrics: &Value) -> Vec<Option<u64>> {
     METRICS.iter().map(|name| metrics[*name].as_u64()).collect()
 }
 
 /// Returns whether the scenario alone determines the protocol's message counts. Gossip counts depend on peer selection.
 /// Counts for failure detectors, leader-based protocols and circulating tokens depend on when the run ends. Counts for
 /// consensus, quorums and sagas depend on races.
-fn is_fixed(protocol: &str) -> bool {
-    let mut entries = shipped().entries().iter();
+fn has_fixed_message_count(protocol: &str) -> bool {
+    let mut entries = builtin_registry().entries().iter();
     let entry = entries.find(|entry| entry.info().name == protocol);
-    let promised = entry.expect("it is shipped").properties();
-    let drawn = ["PB", "PFD", "EPFD", "UC", "RC"];
-    let is_drawn = |module: &&str| promised[0].number.starts_with(module);
-    let others = [
+    let properties = entry.expect("the protocol should be built in").properties();
+    let variable_modules = ["PB", "PFD", "EPFD", "UC", "RC"];
+    let is_variable = |module: &&str| properties[0].number.starts_with(module);
+    let variable_protocols = [
         "Raft",
         "Pbft",
         "ReplicatedService",
@@ -64,47 +64,47 @@ fn is_fixed(protocol: &str) -> bool {
         "TokenRing",
         "Maekawa",
     ];
-    !drawn.iter().any(is_drawn) && !others.contains(&protocol)
+    !variable_modules.iter().any(is_variable) && !variable_protocols.contains(&protocol)
 }
 
-/// The published message counts also hold over UDP.
+/// The message counts from the literature also hold over UDP.
 #[test]
 fn fault_free_counts_match_the_simulator() {
-    let mut files = small_files();
-    files.retain(|shipped| shipped.nodes <= 10);
-    let mut chosen = of_each(&files, 1);
-    assert_eq!(chosen.len(), shipped().entries().len());
-    chosen.retain(|protocol, _| is_fixed(protocol));
+    let mut files = small_scenarios();
+    files.retain(|scenario| scenario.nodes <= 10);
+    let mut selected = by_protocol(&files, 1);
+    assert_eq!(selected.len(), builtin_registry().entries().len());
+    selected.retain(|protocol, _| has_fixed_message_count(protocol));
     let mut runs = Vec::new();
-    for (protocol, files) in &chosen {
-        for shipped in files {
-            let mut words = without_faults(protocol);
-            words.push(&shipped.file);
-            runs.push(words.clone());
-            if shipped.nodes <= 6 {
-                words.push("--processes");
-                runs.push(words);
+    for (protocol, files) in &selected {
+        for scenario in files {
+            let mut arguments = without_faults(protocol);
+            arguments.push(&scenario.file);
+            runs.push(arguments.clone());
+            if scenario.nodes <= 6 {
+                arguments.push("--processes");
+                runs.push(arguments);
             }
         }
     }
-    let compared = parallel_map(&runs, |words| {
-        let (code, run) = Stage::new().real(words);
+    let results = parallel_map(&runs, |arguments| {
+        let (code, run) = TestWorkspace::new().run_udp_json(arguments);
         (
             code,
-            figures(&run["metrics"]),
-            figures(&run["simulated"]["metrics"]),
+            metric_values(&run["metrics"]),
+            metric_values(&run["simulated"]["metrics"]),
         )
     });
-    for (words, (code, real, simulated)) in runs.iter().zip(compared) {
-        assert_eq!(code, Some(0), "{words:?}");
-        assert_eq!(real, simulated, "{METRICS:?} of {words:?}");
-        assert!(real[0] > Some(0), "{words:?} sends nothing");
+    for (arguments, (code, real, simulated)) in runs.iter().zip(results) {
+        assert_eq!(code, Some(0), "{arguments:?}");
+        assert_eq!(real, simulated, "{METRICS:?} of {arguments:?}");
+        assert!(real[0] > Some(0), "{arguments:?} should send messages");
     }
 }
 
 /// A protocol, its links, a workload, the message count as a function of the cluster size, and the number of
 /// communication steps.
-type Costing = (
+type CostCase = (
     &'static str,
     &'static str,
     &'static str,
@@ -113,7 +113,7 @@ type Costing = (
 );
 
 /// Theoretical costs of agreement with unanimous proposals, and of an uncontended critical section entry.
-const AGREEMENT: [Costing; 13] = [
+const AGREEMENT_COSTS: [CostCase; 13] = [
     (
         r#"Paxos(timeout: "30s")"#,
         "Assumed(Reliable)",
@@ -157,7 +157,7 @@ const AGREEMENT: [Costing; 13] = [
         4,
     ),
     (
-        "QuorumRegister(one_writer: true)",
+        "QuorumRegister(single_writer: true)",
         "Assumed(Reliable)",
         r#"(at: "1ms", node: 1, do: Write("hello"))"#,
         |n| 2 * (n - 1),
@@ -211,9 +211,9 @@ const AGREEMENT: [Costing; 13] = [
     ),
 ];
 
-fn agreement_costs(sizes: &[u64]) {
+fn assert_agreement_costs(sizes: &[u64]) {
     let mut runs = Vec::new();
-    for (protocol, links, workload, cost, steps) in AGREEMENT {
+    for (protocol, links, workload, cost, steps) in AGREEMENT_COSTS {
         for n in sizes {
             let text = format!(
                 "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), protocol: {protocol}, \
@@ -222,38 +222,38 @@ fn agreement_costs(sizes: &[u64]) {
             runs.push((text, [cost(*n), steps]));
         }
     }
-    let counted = parallel_map(&runs, |(text, _)| {
-        let stage = Stage::new();
-        stage.write("count.ron", text);
-        let (code, run) = stage.real(&["count.ron"]);
+    let measured = parallel_map(&runs, |(text, _)| {
+        let workspace = TestWorkspace::new();
+        workspace.write("count.ron", text);
+        let (code, run) = workspace.run_udp_json(&["count.ron"]);
         (
             code,
             ["messages", "steps"].map(|name| run["metrics"][name].as_u64()),
         )
     });
-    for ((text, cost), counted) in runs.iter().zip(counted) {
-        assert_eq!(counted, (Some(0), cost.map(Some)), "{text}");
+    for ((text, cost), measured) in runs.iter().zip(measured) {
+        assert_eq!(measured, (Some(0), cost.map(Some)), "{text}");
     }
 }
 
 #[test]
 fn agreement_cost_over_udp_matches_formula() {
-    agreement_costs(&[4, 13]);
+    assert_agreement_costs(&[4, 13]);
 }
 
 #[test]
-#[ignore = "release suite: every size up to 13"]
+#[ignore = "slow: every size up to 13; part of the release suite"]
 fn agreement_cost_over_udp_matches_formula_for_all_sizes() {
-    agreement_costs(&(2..=13).collect::<Vec<u64>>());
+    assert_agreement_costs(&(2..=13).collect::<Vec<u64>>());
 }
 
-/// Node 0 times out long before the others. The election, the first entry of its term and one command each cost a round
-/// trip to every follower. The run ends before the first heartbeat.
+/// Node 0 times out long before the others and becomes leader. Three steps each cost a round trip to every follower:
+/// the election, the first entry of the new term, and one command. The run ends before the first heartbeat.
 #[test]
 fn raft_command_cost_over_udp_matches_formula() {
     let runs = [4, 9];
-    let counted = parallel_map(&runs, |n| {
-        let stage = Stage::new();
+    let measured = parallel_map(&runs, |n| {
+        let workspace = TestWorkspace::new();
         let text = format!(
             "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), protocol: Raft(timeout: \"2s\", \
              timeout_max: \"2s\", heartbeat: \"1900ms\", pre_vote: false), faults: [Drift(node: 1..={}, ppm: -700_000)], \
@@ -261,12 +261,12 @@ fn raft_command_cost_over_udp_matches_formula() {
              stop: (at: \"3600ms\", when: Never))",
             n - 1
         );
-        stage.write("count.ron", &text);
-        let (code, run) = stage.real(&["count.ron"]);
-        let of = |run: &Value| ["messages", "steps"].map(|name| run["metrics"][name].as_u64());
-        (code, of(&run), of(&run["simulated"]))
+        workspace.write("count.ron", &text);
+        let (code, run) = workspace.run_udp_json(&["count.ron"]);
+        let costs = |run: &Value| ["messages", "steps"].map(|name| run["metrics"][name].as_u64());
+        (code, costs(&run), costs(&run["simulated"]))
     });
-    for (n, (code, real, simulated)) in runs.iter().zip(counted) {
+    for (n, (code, real, simulated)) in runs.iter().zip(measured) {
         assert_eq!((code, real), (Some(0), simulated), "n={n}");
         assert_eq!(real[0], Some(6 * (n - 1)), "n={n}");
     }

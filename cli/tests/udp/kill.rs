@@ -12,7 +12,7 @@ use sim_core::sim::Output;
 use udp::recording::{Entry, ParsedRecording, read};
 
 use crate::cluster::Cluster;
-use crate::stage::{LIMIT, Running, pause, until};
+use crate::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
 
 /// The node that is killed.
 const VICTIM: u32 = 2;
@@ -41,12 +41,12 @@ fn scenario(seconds: u32) -> String {
 /// Returns whether the node has received input in an incarnation later than `before`.
 fn has_recovered(cluster: &Cluster, node: u32, before: Option<u32>) -> bool {
     let last = cluster.incarnations(node).pop();
-    last.is_some_and(|(life, path)| {
-        let came = |recorded: ParsedRecording| {
-            let mut entries = recorded.entries.iter();
-            entries.any(|entry| matches!(entry, Entry::Came(..)))
+    last.is_some_and(|(incarnation, path)| {
+        let shows_recovery = |recording: ParsedRecording| {
+            let mut entries = recording.entries.iter();
+            entries.any(|entry| matches!(entry, Entry::Received(..)))
         };
-        Some(life) > before && read(&path).is_ok_and(came)
+        Some(incarnation) > before && read(&path).is_ok_and(shows_recovery)
     })
 }
 
@@ -55,157 +55,180 @@ pub(crate) fn kill_repeatedly(
     cluster: &Cluster,
     node: u32,
     kills: u32,
-    victim: &mut Running,
+    victim: &mut RunningCommand,
 ) -> Duration {
-    let mut random = ChaCha8Rng::seed_from_u64(1);
-    let mut longest = Duration::ZERO;
-    let began = until(LIMIT, || {
-        has_recovered(cluster, node, None) || victim.is_over()
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    let mut longest_recovery = Duration::ZERO;
+    let has_started = wait_until(COMMAND_TIMEOUT, || {
+        has_recovered(cluster, node, None) || victim.has_exited()
     });
-    if !began || victim.is_over() {
-        panic!("it never began: {:?}", victim.end_now());
+    if !has_started || victim.has_exited() {
+        panic!("the node did not start: {:?}", victim.kill_and_wait());
     }
     for kill in 1..=kills {
-        let early = kill % 5 == 0;
-        let wait = random.random_range(0..if early { 40 } else { 400 });
-        if early {
+        let during_startup = kill % 5 == 0;
+        let wait = rng.random_range(0..if during_startup { 40 } else { 400 });
+        if during_startup {
             *victim = cluster.start(node, false);
         }
         pause(Duration::from_millis(wait));
         victim.signal(Signal::KILL);
-        assert!(until(LIMIT, || victim.is_over()));
+        assert!(wait_until(COMMAND_TIMEOUT, || victim.has_exited()));
         if kill % 5 == 4 {
             continue;
         }
-        let before = cluster.incarnations(node).pop().map(|(life, _)| life);
-        let since = Instant::now();
+        let before = cluster
+            .incarnations(node)
+            .pop()
+            .map(|(incarnation, _)| incarnation);
+        let start_time = Instant::now();
         *victim = cluster.start(node, false);
-        let back = until(LIMIT, || {
-            has_recovered(cluster, node, before) || victim.is_over()
+        let has_restarted = wait_until(COMMAND_TIMEOUT, || {
+            has_recovered(cluster, node, before) || victim.has_exited()
         });
         assert!(
-            back && !victim.is_over(),
-            "it is not back after {kill} kills"
+            has_restarted && !victim.has_exited(),
+            "the node did not recover after {kill} kills"
         );
-        longest = longest.max(since.elapsed());
+        longest_recovery = longest_recovery.max(start_time.elapsed());
     }
     if kills % 5 == 4 {
         *victim = cluster.start(node, false);
     }
-    longest
+    longest_recovery
 }
 
 /// The indications and disk writes of one incarnation.
 #[derive(Default)]
-struct Told {
-    said: Vec<Vec<u8>>,
-    wrote: Vec<Vec<u8>>,
+struct IncarnationOutputs {
+    indications: Vec<Vec<u8>>,
+    writes: Vec<Vec<u8>>,
 }
 
-fn told(recorded: &ParsedRecording) -> Told {
-    let mut told = Told::default();
-    for entry in &recorded.entries {
-        let Entry::Did(outputs) = entry else { continue };
+fn collect_outputs(recording: &ParsedRecording) -> IncarnationOutputs {
+    let mut collected = IncarnationOutputs::default();
+    for entry in &recording.entries {
+        let Entry::Outputs(outputs) = entry else {
+            continue;
+        };
         for output in outputs {
             match output {
-                Output::Said(_, bytes) => told.said.push(bytes.clone()),
-                Output::Wrote(_, bytes) => told.wrote.push(bytes.clone()),
+                Output::Indicated(_, bytes) => collected.indications.push(bytes.clone()),
+                Output::Wrote(_, bytes) => collected.writes.push(bytes.clone()),
                 _ => (),
             }
         }
     }
-    told
+    collected
 }
 
 /// Checks that each incarnation recovers the writes of the previous one, and that no message is delivered twice.
-fn check_incarnations(lives: &[(u32, PathBuf)]) {
-    let mut known: Vec<Vec<u8>> = Vec::new();
-    let mut heard: BTreeSet<Vec<u8>> = BTreeSet::new();
+fn check_incarnations(incarnations: &[(u32, PathBuf)]) {
+    let mut durable_writes: Vec<Vec<u8>> = Vec::new();
+    let mut delivered: BTreeSet<Vec<u8>> = BTreeSet::new();
     let mut last = None;
-    for (life, path) in lives {
-        let Ok(recorded) = read(path) else { continue };
-        let found = recorded.entries.iter().find_map(|entry| match entry {
-            Entry::Started(lives) => lives.first(),
+    for (incarnation, path) in incarnations {
+        let Ok(recording) = read(path) else { continue };
+        let boot_state = recording.entries.iter().find_map(|entry| match entry {
+            Entry::Started(incarnations) => incarnations.first(),
             _ => None,
         });
-        let Some(found) = found else { continue };
+        let Some(boot_state) = boot_state else {
+            continue;
+        };
         assert!(
-            last < Some(found.incarnation),
-            "no life has the number of another"
+            last < Some(boot_state.incarnation),
+            "incarnation numbers should increase"
         );
-        last = Some(found.incarnation);
-        assert_eq!(found.snapshot, None, "so few writes are not put together");
-        // The node may recover more: writes that were durable but not yet recorded when it was killed.
+        last = Some(boot_state.incarnation);
+        assert_eq!(
+            boot_state.snapshot, None,
+            "this few writes should not trigger a snapshot"
+        );
+        // The node may recover additional writes, which were durable but not yet in the recording when it was killed.
         assert!(
-            found.writes.starts_with(&known),
-            "life {life} finds {} writes, and {} were acknowledged before",
-            found.writes.len(),
-            known.len()
+            boot_state.writes.starts_with(&durable_writes),
+            "incarnation {incarnation} recovered {} writes, but {} were acknowledged earlier",
+            boot_state.writes.len(),
+            durable_writes.len()
         );
-        let Told { said, wrote } = told(&recorded);
-        known.clone_from(&found.writes);
-        known.extend(wrote);
-        for (place, said) in said.into_iter().enumerate() {
-            // The node reports its last log entry again, because it cannot know whether it did so before the crash.
-            let is_new = heard.insert(said);
+        let IncarnationOutputs {
+            indications,
+            writes,
+        } = collect_outputs(&recording);
+        durable_writes.clone_from(&boot_state.writes);
+        durable_writes.extend(writes);
+        for (index, indications) in indications.into_iter().enumerate() {
+            // After a restart, the node delivers its last logged message again, because it cannot know whether it
+            // delivered that message before the crash.
+            let is_new = delivered.insert(indications);
             assert!(
-                is_new || place == 0 && *life > 0,
-                "life {life} says twice what came"
+                is_new || index == 0 && *incarnation > 0,
+                "incarnation {incarnation} delivered a message twice"
             );
         }
         assert!(
-            heard.len() <= known.len(),
-            "what was said was written first"
+            delivered.len() <= durable_writes.len(),
+            "every delivery should be persisted first"
         );
     }
-    assert!(heard.len() > 20, "{} deliveries", heard.len());
+    assert!(
+        delivered.len() > 20,
+        "too few deliveries: {}",
+        delivered.len()
+    );
 }
 
-fn lives_through(kills: u32, seconds: u32, back_within: Duration) {
+fn assert_survives_kills(kills: u32, seconds: u32, recovery_limit: Duration) {
     let cluster = Cluster::new(&scenario(seconds), 3);
-    let others = [0, 1].map(|node| cluster.start(node, true));
+    let senders = [0, 1].map(|node| cluster.start(node, true));
     let mut victim = cluster.start(VICTIM, true);
-    let longest = kill_repeatedly(&cluster, VICTIM, kills, &mut victim);
+    let longest_recovery = kill_repeatedly(&cluster, VICTIM, kills, &mut victim);
     // Stop the senders first so that all of their messages can arrive.
-    for other in &others {
-        other.signal(Signal::TERM);
+    for sender in &senders {
+        sender.signal(Signal::TERM);
     }
-    for other in others {
-        let came = other.end(LIMIT);
-        assert_eq!(came.code, Some(143), "{came:?}");
+    for sender in senders {
+        let output = sender.wait(COMMAND_TIMEOUT);
+        assert_eq!(output.code, Some(143), "{output:?}");
     }
     victim.signal(Signal::TERM);
-    let came = victim.end(LIMIT);
-    assert_eq!(came.code, Some(143), "{came:?}");
+    let output = victim.wait(COMMAND_TIMEOUT);
+    assert_eq!(output.code, Some(143), "{output:?}");
 
-    let lives = cluster.incarnations(VICTIM);
+    let incarnations = cluster.incarnations(VICTIM);
     // Incarnations that were killed during startup may have no recording.
-    let least = usize::try_from(kills - kills / 5).expect("it is small");
-    assert!(lives.len() > least, "{} lives", lives.len());
-    check_incarnations(&lives);
-    let came = cluster.stage.run(&["udp", "collect", "out", "--json"]);
-    assert_eq!(came.code, Some(0), "{came:?}");
-    let document: Value = serde_json::from_str(&came.out).expect("it is JSON");
+    let min_incarnations =
+        usize::try_from(kills - kills / 5).expect("the value should fit in the target type");
+    assert!(
+        incarnations.len() > min_incarnations,
+        "too few incarnations: {}",
+        incarnations.len()
+    );
+    check_incarnations(&incarnations);
+    let output = cluster.workspace.run(&["udp", "collect", "out", "--json"]);
+    assert_eq!(output.code, Some(0), "{output:?}");
+    let document: Value = serde_json::from_str(&output.stdout).expect("the output should be JSON");
     let run = &document["runs"][0];
     assert_eq!(run["verdict"], "pass", "{run}");
     assert!(run["metrics"]["deliveries"].as_u64() > Some(20), "{run}");
-    let replay = cluster.stage.run(&["replay", "out"]);
+    let replay = cluster.workspace.run(&["replay", "out"]);
     assert_eq!(replay.code, Some(0), "{replay:?}");
     assert!(
-        longest < back_within,
-        "{longest:?} until it was back from a kill"
+        longest_recovery < recovery_limit,
+        "recovery took too long: {longest_recovery:?}"
     );
 }
 
 /// Kills the node ten times. Only the release suite checks the recovery time, because that needs an idle host.
 #[test]
 fn killed_node_keeps_durable_state() {
-    lives_through(10, 60, Duration::from_secs(30));
+    assert_survives_kills(10, 60, Duration::from_secs(30));
 }
 
 /// The full-length version, with 50 kills.
 #[test]
-#[ignore = "heavy: fifty kills, for the release suite"]
+#[ignore = "slow: 50 kills; part of the release suite"]
 fn node_killed_fifty_times_keeps_state_and_recovers_quickly() {
-    lives_through(50, 120, Duration::from_secs(2));
+    assert_survives_kills(50, 120, Duration::from_secs(2));
 }

@@ -10,7 +10,7 @@ use sim_core::sim::Output;
 use udp::recording::{Entry, read};
 
 use crate::cluster::Cluster;
-use crate::stage::{LIMIT, Running, pause, until};
+use crate::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
 
 const SERVERS: u32 = 3;
 const CLIENTS: u32 = 2;
@@ -42,84 +42,90 @@ fn scenario(seconds: u32) -> String {
 }
 
 /// Returns the number of indications of each server in its current incarnation. Only a leader emits indications.
-fn said(cluster: &Cluster) -> [usize; SERVERS as usize] {
-    let of_entry = |entry: &Entry| match entry {
-        Entry::Did(outputs) => {
-            let said = |output: &&Output| matches!(output, Output::Said(..));
-            outputs.iter().filter(said).count()
+fn indication_counts(cluster: &Cluster) -> [usize; SERVERS as usize] {
+    let count_in_entry = |entry: &Entry| match entry {
+        Entry::Outputs(outputs) => {
+            let is_indication = |output: &&Output| matches!(output, Output::Indicated(..));
+            outputs.iter().filter(is_indication).count()
         }
         _ => 0,
     };
     std::array::from_fn(|server| {
         let last = cluster
-            .incarnations(u32::try_from(server).expect("it is small"))
+            .incarnations(u32::try_from(server).expect("the value should fit in the target type"))
             .pop();
-        let recorded = last.and_then(|(_, path)| read(&path).ok());
-        recorded.map_or(0, |recorded| recorded.entries.iter().map(of_entry).sum())
+        let recording = last.and_then(|(_, path)| read(&path).ok());
+        recording.map_or(0, |recording| {
+            recording.entries.iter().map(count_in_entry).sum()
+        })
     })
 }
 
 /// Returns the server that currently executes calls.
-fn leader(cluster: &Cluster) -> usize {
-    let before = said(cluster);
+fn wait_for_leader(cluster: &Cluster) -> usize {
+    let before = indication_counts(cluster);
     let mut leader = None;
-    let leads = until(LIMIT, || {
+    let has_leader = wait_until(COMMAND_TIMEOUT, || {
         pause(Duration::from_millis(100));
-        let now = said(cluster);
+        let now = indication_counts(cluster);
         leader = (0..now.len()).find(|server| now[*server] > before[*server]);
         leader.is_some()
     });
-    assert!(leads, "nobody carries out any call");
-    leader.expect("somebody leads")
+    assert!(has_leader, "no server executed a call");
+    leader.expect("a leader should have been found")
 }
 
-fn lives_through(kills: u32, seconds: u32) {
+fn assert_survives_kills(kills: u32, seconds: u32) {
     let cluster = Cluster::new(&scenario(seconds), SERVERS + CLIENTS);
-    let mut nodes: Vec<Running> = (0..SERVERS + CLIENTS)
+    let mut nodes: Vec<RunningCommand> = (0..SERVERS + CLIENTS)
         .map(|node| cluster.start(node, true))
         .collect();
-    let mut random = ChaCha8Rng::seed_from_u64(1);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
     for _ in 0..kills {
-        let leader = leader(&cluster);
-        pause(Duration::from_millis(random.random_range(0..200)));
+        let leader = wait_for_leader(&cluster);
+        pause(Duration::from_millis(rng.random_range(0..200)));
         nodes[leader].signal(Signal::KILL);
-        assert!(until(LIMIT, || nodes[leader].is_over()));
+        assert!(wait_until(COMMAND_TIMEOUT, || nodes[leader].has_exited()));
         // Some servers stay down long enough that the entries they missed are compacted into a snapshot.
-        pause(Duration::from_millis(random.random_range(0..1_000)));
-        nodes[leader] = cluster.start(u32::try_from(leader).expect("it is small"), false);
+        pause(Duration::from_millis(rng.random_range(0..1_000)));
+        nodes[leader] = cluster.start(
+            u32::try_from(leader).expect("the value should fit in the target type"),
+            false,
+        );
     }
-    leader(&cluster);
+    wait_for_leader(&cluster);
     // Stop the clients first so that they receive their responses.
     for node in nodes.into_iter().rev() {
         node.signal(Signal::TERM);
-        let came = node.end(LIMIT);
-        assert_eq!(came.code, Some(143), "{came:?}");
+        let output = node.wait(COMMAND_TIMEOUT);
+        assert_eq!(output.code, Some(143), "{output:?}");
     }
-    let came = cluster.stage.run(&["udp", "collect", "out", "--json"]);
-    let document: Value = serde_json::from_str(&came.out).expect("it is JSON");
-    let promises = document["runs"][0]["properties"]
+    let output = cluster.workspace.run(&["udp", "collect", "out", "--json"]);
+    let document: Value = serde_json::from_str(&output.stdout).expect("the output should be JSON");
+    let properties = document["runs"][0]["properties"]
         .as_array()
-        .expect("promises");
-    assert_eq!(promises.len(), 4, "{document}");
-    for promise in promises {
-        // A call can be in flight when its client stops. It was not acknowledged, so it may have no effect.
-        let may_be_open = promise["name"] == "exactly_once_effect";
-        let verdict = &promise["verdict"];
-        let is_kept = verdict == "held" || may_be_open && verdict == "pending";
-        assert!(is_kept, "{promise}");
+        .expect("`properties` should be an array");
+    assert_eq!(properties.len(), 4, "{document}");
+    for property in properties {
+        // A call can still be in flight when its client stops. Such a call was never acknowledged, so it need not take
+        // effect.
+        let may_be_pending = property["name"] == "exactly_once_effect";
+        let verdict = &property["verdict"];
+        let is_acceptable = verdict == "held" || may_be_pending && verdict == "pending";
+        assert!(is_acceptable, "{property}");
     }
-    let replay = cluster.stage.run(&["replay", "out"]);
+    let replay = cluster.workspace.run(&["replay", "out"]);
     assert_eq!(replay.code, Some(0), "{replay:?}");
 }
 
 #[test]
 fn acknowledged_calls_survive_leader_crashes() {
-    lives_through(5, 120);
+    assert_survives_kills(5, 120);
 }
 
 /// The full-length version, with 50 kills.
 #[test]
-#[ignore = "heavy: fifty kills, for the release suite"]
+#[ignore = "slow: 50 kills; part of the release suite"]
 fn acknowledged_calls_survive_fifty_leader_crashes() {
-    lives_through(50, 600);
+    assert_survives_kills(50, 600);
 }

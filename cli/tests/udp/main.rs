@@ -6,11 +6,11 @@ mod common;
 mod cost;
 mod library;
 mod metrics;
-mod recorded;
+mod pause;
+mod replay;
 mod restart;
-mod stage;
 mod state;
-mod wakes;
+mod workspace;
 
 // These tests stop nodes with signals.
 #[cfg(unix)]
@@ -18,8 +18,8 @@ mod broker;
 #[cfg(unix)]
 mod cluster;
 #[cfg(unix)]
-mod end;
-#[cfg(unix)]
 mod kill;
 #[cfg(unix)]
 mod leader;
+#[cfg(unix)]
+mod shutdown;

@@ -4,64 +4,67 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use udp::counts::LoopStats;
+use udp::stats::LoopStats;
 
-use crate::stage::Stage;
+use crate::workspace::TestWorkspace;
 
 /// Reads a metrics file and returns each line with its counters.
-fn lines(path: &Path) -> Vec<(Value, LoopStats)> {
-    let text = fs::read_to_string(path).expect("it is there");
-    assert!(text.ends_with('\n'), "whole lines");
+fn read_metrics(path: &Path) -> Vec<(Value, LoopStats)> {
+    let text = fs::read_to_string(path).expect("the file should be readable");
+    assert!(
+        text.ends_with('\n'),
+        "the file should end with a complete line"
+    );
     let lines = text.lines().map(|line| {
-        let line: Value = serde_json::from_str(line).expect("a line is JSON");
+        let line: Value = serde_json::from_str(line).expect("each line should be JSON");
         let counts = serde_json::from_value(line["counts"].clone());
-        (line, counts.expect("it has counts"))
+        (line, counts.expect("each line should have valid counters"))
     });
     lines.collect()
 }
 
 /// Checks that each line is consistent and that no counter decreases.
-fn check(lines: &[(Value, LoopStats)]) {
+fn assert_consistent(lines: &[(Value, LoopStats)]) {
     assert!(!lines.is_empty());
     for (line, counts) in lines {
         assert_eq!(counts.violated_invariant(), None, "{line}");
         let messages = &counts.messages;
-        let refused = [
-            messages.not_here,
-            messages.strangers,
-            messages.too_late,
-            messages.unreadable,
+        let rejected = [
+            messages.not_local,
+            messages.unknown_sender,
+            messages.delay_too_long,
+            messages.malformed,
             messages.inbox_full,
         ];
-        let fates = messages.taken + refused.iter().sum::<u64>();
-        assert_eq!(messages.came, fates, "{line}");
+        let accounted = messages.accepted + rejected.iter().sum::<u64>();
+        assert_eq!(messages.received, accounted, "{line}");
         assert!(line["memory_bytes"].as_u64() > Some(0), "{line}");
     }
-    let of = |pick: fn(&(Value, LoopStats)) -> u64| lines.iter().map(pick).collect::<Vec<_>>();
-    for grows in [
-        of(|(line, _)| line["at_ns"].as_u64().unwrap_or_default()),
-        of(|(line, _)| line["messages"].as_u64().unwrap_or_default()),
-        of(|(_, counts)| counts.sockets.received),
-        of(|(_, counts)| counts.messages.sent),
+    let series = |pick: fn(&(Value, LoopStats)) -> u64| lines.iter().map(pick).collect::<Vec<_>>();
+    for counter in [
+        series(|(line, _)| line["at_ns"].as_u64().unwrap_or_default()),
+        series(|(line, _)| line["messages"].as_u64().unwrap_or_default()),
+        series(|(_, counts)| counts.sockets.received),
+        series(|(_, counts)| counts.messages.sent),
     ] {
-        assert!(grows.is_sorted(), "{grows:?}");
+        assert!(counter.is_sorted(), "{counter:?}");
     }
 }
 
 /// A run of more than a second writes several lines, and the last one matches its result.
 #[test]
 fn metrics_are_consistent() {
-    let stage = Stage::new();
-    let words = [
+    let workspace = TestWorkspace::new();
+    let arguments = [
         "scenarios/links/stubborn.ron",
         "--set",
         r#"stop.at="2200ms""#,
     ];
-    let (code, run) = stage.real(&words);
+    let (code, run) = workspace.run_udp_json(&arguments);
     assert_eq!(code, Some(0), "{run}");
-    let lines = lines(&stage.latest("all.metrics.jsonl"));
-    assert!(lines.len() >= 3, "{} lines", lines.len());
-    check(&lines);
+    let lines = read_metrics(&workspace.latest_path("all.metrics.jsonl"));
+    assert!(lines.len() >= 3, "too few lines: {}", lines.len());
+    assert_consistent(&lines);
     let (last, _) = &lines[lines.len() - 1];
     assert_eq!(last["counts"], run["datagrams"][0]);
     for name in ["messages", "received", "indications", "writes"] {
@@ -72,18 +75,21 @@ fn metrics_are_consistent() {
 /// Each process writes its own metrics. Nothing is lost here, so the sent and received totals match.
 #[test]
 fn per_process_metrics_sum_to_run_totals() {
-    let stage = Stage::new();
-    let (code, run) = stage.real(&["scenarios/multicast/eager.ron", "-p", "n=4", "--processes"]);
+    let workspace = TestWorkspace::new();
+    let (code, run) =
+        workspace.run_udp_json(&["scenarios/multicast/eager.ron", "-p", "n=4", "--processes"]);
     assert_eq!(code, Some(0), "{run}");
-    let (mut messages, mut sent, mut came) = (0, 0, 0);
+    let (mut messages, mut sent, mut received) = (0, 0, 0);
     for node in 0..4 {
-        let lines = lines(&stage.latest(&format!("n{node}.metrics.jsonl")));
-        check(&lines);
+        let lines = read_metrics(&workspace.latest_path(&format!("n{node}.metrics.jsonl")));
+        assert_consistent(&lines);
         let (last, counts) = &lines[lines.len() - 1];
-        messages += last["messages"].as_u64().expect("a number");
+        messages += last["messages"]
+            .as_u64()
+            .expect("`messages` should be a number");
         sent += counts.messages.sent;
-        came += counts.messages.came;
+        received += counts.messages.received;
     }
     assert_eq!(Some(messages), run["metrics"]["messages"].as_u64());
-    assert_eq!((sent, came), (messages, messages));
+    assert_eq!((sent, received), (messages, messages));
 }

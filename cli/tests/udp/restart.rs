@@ -1,6 +1,6 @@
 //! Node processes that crash and restart, with both the native and the portable event loop.
 
-use crate::stage::Stage;
+use crate::workspace::TestWorkspace;
 
 /// A scenario without retransmission, so that a message sent to a node's previous port is lost.
 const RESTARTS: &str = r#"Scenario(
@@ -19,11 +19,11 @@ const RESTARTS: &str = r#"Scenario(
 
 #[test]
 fn restarted_nodes_are_reachable_on_their_new_ports() {
-    for stage in [Stage::new(), Stage::portable()] {
-        stage.write("restarts.ron", RESTARTS);
-        let result = stage.run(&["udp", "run", "--processes", "restarts.ron"]);
+    for workspace in [TestWorkspace::new(), TestWorkspace::portable()] {
+        workspace.write("restarts.ron", RESTARTS);
+        let result = workspace.run(&["udp", "run", "--processes", "restarts.ron"]);
         assert_eq!(result.code, Some(0), "{result:?}");
-        let replay = stage.run(&["replay", "latest"]);
+        let replay = workspace.run(&["replay", "latest"]);
         assert_eq!(replay.code, Some(0), "{replay:?}");
     }
 }
@@ -31,8 +31,8 @@ fn restarted_nodes_are_reachable_on_their_new_ports() {
 #[test]
 fn ip_multicast_works_with_the_portable_event_loop() {
     for mode in [&[][..], &["--processes"]] {
-        let words = [&["udp", "run", "scenarios/overlays/bus.ron"], mode].concat();
-        let result = Stage::portable().run(&words);
+        let arguments = [&["udp", "run", "scenarios/overlays/bus.ron"], mode].concat();
+        let result = TestWorkspace::portable().run(&arguments);
         assert_eq!(result.code, Some(0), "{result:?}");
     }
 }

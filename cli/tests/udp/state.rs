@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::stage::{CommandOutput, Stage, loopback};
+use crate::workspace::{CommandOutput, TestWorkspace, loopback_peers};
 
 /// A short scenario.
-const BRIEF: &str = r#"Scenario(
+const SHORT_SCENARIO: &str = r#"Scenario(
     name: "brief",
     nodes: 3,
     protocol: LoggedLink,
@@ -16,57 +16,66 @@ const BRIEF: &str = r#"Scenario(
 )"#;
 
 struct Node {
-    stage: Stage,
+    workspace: TestWorkspace,
 }
 
 impl Node {
     fn new() -> Node {
-        let stage = Stage::new();
-        stage.write("brief.ron", BRIEF);
-        stage.write("peers.ron", &loopback("brief", 3));
-        Node { stage }
+        let workspace = TestWorkspace::new();
+        workspace.write("brief.ron", SHORT_SCENARIO);
+        workspace.write("peers.ron", &loopback_peers("brief", 3));
+        Node { workspace }
     }
 
     /// Returns a node that has run once and has its state in `state.redb`.
     fn with_state() -> Node {
         let node = Node::new();
-        let came = node.run(&["--fresh"]);
-        assert_eq!(came.code, Some(0), "{came:?}");
+        let output = node.run(&["--fresh"]);
+        assert_eq!(output.code, Some(0), "{output:?}");
         node
     }
 
-    fn state(&self) -> PathBuf {
-        self.stage.path("state.redb")
+    fn state_path(&self) -> PathBuf {
+        self.workspace.path("state.redb")
     }
 
     /// Runs node 0, unless the arguments select another node.
-    fn run(&self, more: &[&str]) -> CommandOutput {
-        let mut words = vec!["udp", "node", "-o", "out"];
+    fn run(&self, extra_args: &[&str]) -> CommandOutput {
+        let mut arguments = vec!["udp", "node", "-o", "out"];
         for (flag, value) in [
             ("--peers", "peers.ron"),
             ("--id", "0"),
             ("--state", "state.redb"),
         ] {
-            if !more.contains(&flag) {
-                words.extend([flag, value]);
+            if !extra_args.contains(&flag) {
+                arguments.extend([flag, value]);
             }
         }
-        if !more.iter().any(|word| word.ends_with("brief.ron")) {
-            words.push("brief.ron");
+        if !extra_args.iter().any(|word| word.ends_with("brief.ron")) {
+            arguments.push("brief.ron");
         }
-        words.extend(more);
-        self.stage.run(&words)
+        arguments.extend(extra_args);
+        self.workspace.run(&arguments)
     }
 
     /// Asserts that the node exits with `code` for these arguments and prints the given strings.
-    fn refuses(&self, more: &[&str], code: i32, said: &[&str]) {
-        let came = self.run(more);
-        assert_eq!(came.code, Some(code), "{more:?}: {came:?}");
-        for said in said {
-            assert!(came.err.contains(said), "{said:?} for {more:?}: {came:?}");
+    fn assert_fails(&self, extra_args: &[&str], code: i32, expected: &[&str]) {
+        let output = self.run(extra_args);
+        assert_eq!(output.code, Some(code), "{extra_args:?}: {output:?}");
+        for expected in expected {
+            assert!(
+                output.stderr.contains(expected),
+                "{expected:?} is missing for {extra_args:?}: {output:?}"
+            );
         }
-        assert!(!came.err.contains("panicked"), "{more:?}: {came:?}");
-        assert_eq!(came.out, "", "{more:?}: it ran");
+        assert!(
+            !output.stderr.contains("panicked"),
+            "{extra_args:?}: {output:?}"
+        );
+        assert_eq!(
+            output.stdout, "",
+            "{extra_args:?}: the node should not have run"
+        );
     }
 }
 
@@ -74,54 +83,66 @@ impl Node {
 #[test]
 fn missing_or_existing_state_is_reported() {
     let node = Node::new();
-    node.refuses(&[], 74, &["state.redb", "no stable storage", "--fresh"]);
-    assert!(!node.state().exists(), "none was made");
-    let came = node.run(&["--fresh"]);
-    assert_eq!(came.code, Some(0), "{came:?}");
-    let before = fs::read(node.state()).expect("it was made");
-    node.refuses(&["--fresh"], 74, &["state.redb", "already", "rm "]);
-    assert_eq!(fs::read(node.state()).expect("it is there"), before);
-    let came = node.run(&[]);
-    assert_eq!(came.code, Some(0), "{came:?}");
+    node.assert_fails(&[], 74, &["state.redb", "no stable storage", "--fresh"]);
+    assert!(
+        !node.state_path().exists(),
+        "no state file should be created"
+    );
+    let output = node.run(&["--fresh"]);
+    assert_eq!(output.code, Some(0), "{output:?}");
+    let before = fs::read(node.state_path()).expect("the file should be readable");
+    node.assert_fails(&["--fresh"], 74, &["state.redb", "already", "rm "]);
+    assert_eq!(
+        fs::read(node.state_path()).expect("the file should be readable"),
+        before
+    );
+    let output = node.run(&[]);
+    assert_eq!(output.code, Some(0), "{output:?}");
 }
 
 /// Covers state files that are truncated at various offsets or replaced by other content.
 #[test]
 fn corrupt_state_is_rejected() {
     let node = Node::with_state();
-    let whole = fs::read(node.state()).expect("it was made");
-    let cuts = [0, 1, 100, 4_096, whole.len() / 2, whole.len() - 1];
+    let original = fs::read(node.state_path()).expect("the file should be readable");
+    let cuts = [0, 1, 100, 4_096, original.len() / 2, original.len() - 1];
     for cut in cuts {
-        fs::write(node.state(), &whole[..cut]).expect("there is room");
-        node.refuses(&[], 74, &["state.redb", "is corrupt", "from a backup"]);
-        let found = fs::read(node.state()).expect("it is there");
-        assert_eq!(found, &whole[..cut], "it stays as it was found");
+        fs::write(node.state_path(), &original[..cut]).expect("writing the file should succeed");
+        node.assert_fails(&[], 74, &["state.redb", "is corrupt", "from a backup"]);
+        let content = fs::read(node.state_path()).expect("the file should be readable");
+        assert_eq!(
+            content,
+            &original[..cut],
+            "the corrupt file should be left unchanged"
+        );
     }
-    fs::write(node.state(), vec![b'x'; whole.len()]).expect("there is room");
-    node.refuses(&[], 74, &["state.redb", "is corrupt", "not a database"]);
-    fs::write(node.state(), whole).expect("there is room");
-    let came = node.run(&[]);
-    assert_eq!(came.code, Some(0), "{came:?}");
+    fs::write(node.state_path(), vec![b'x'; original.len()])
+        .expect("writing the file should succeed");
+    node.assert_fails(&[], 74, &["state.redb", "is corrupt", "not a database"]);
+    fs::write(node.state_path(), original).expect("writing the file should succeed");
+    let output = node.run(&[]);
+    assert_eq!(output.code, Some(0), "{output:?}");
 }
 
 /// State written by another node, cluster or protocol is rejected.
 #[test]
 fn foreign_state_is_rejected() {
     let node = Node::with_state();
-    node.refuses(
+    node.assert_fails(
         &["--id", "1"],
         74,
         &["different set of nodes", "`n0`", "`n1`"],
     );
-    node.stage.write("others.ron", &loopback("others", 3));
-    node.refuses(
+    node.workspace
+        .write("others.ron", &loopback_peers("others", 3));
+    node.assert_fails(
         &["--peers", "others.ron"],
         74,
         &["different cluster", "`brief`", "`others`"],
     );
-    let other = BRIEF.replace("LoggedLink", "PerfectLink");
-    node.stage.write("other-brief.ron", &other);
-    node.refuses(
+    let other = SHORT_SCENARIO.replace("LoggedLink", "PerfectLink");
+    node.workspace.write("other-brief.ron", &other);
+    node.assert_fails(
         &["other-brief.ron"],
         74,
         &["different program", "PerfectLink"],
@@ -132,9 +153,9 @@ fn foreign_state_is_rejected() {
 #[test]
 fn second_instance_of_a_node_is_rejected() {
     let node = Node::new();
-    let long = BRIEF.replace("50ms", "60s");
-    node.stage.write("long-brief.ron", &long);
-    let words = [
+    let long = SHORT_SCENARIO.replace("50ms", "60s");
+    node.workspace.write("long-brief.ron", &long);
+    let arguments = [
         "udp",
         "node",
         "long-brief.ron",
@@ -143,19 +164,23 @@ fn second_instance_of_a_node_is_rejected() {
         "--peers",
         "peers.ron",
     ];
-    let running = node.stage.start(
+    let running = node.workspace.start(
         &[
-            &words[..],
+            &arguments[..],
             &["--state", "state.redb", "--fresh", "-o", "out"],
         ]
         .concat(),
     );
-    let recording = node.stage.path("out/n0-0.recording");
-    assert!(crate::stage::until(crate::stage::LIMIT, || recording.exists()));
-    node.refuses(&[], 74, &["127.", ":4000", "in use"]);
+    let recording = node.workspace.path("out/n0-0.recording");
+    assert!(crate::workspace::wait_until(
+        crate::workspace::COMMAND_TIMEOUT,
+        || recording.exists()
+    ));
+    node.assert_fails(&[], 74, &["127.", ":4000", "in use"]);
     // Use the same state file with a different address.
-    node.stage.write("elsewhere.ron", &loopback("brief", 3));
-    node.refuses(
+    node.workspace
+        .write("elsewhere.ron", &loopback_peers("brief", 3));
+    node.assert_fails(
         &["--peers", "elsewhere.ron"],
         74,
         &["state.redb", "locked by another process"],
@@ -168,46 +193,53 @@ fn second_instance_of_a_node_is_rejected() {
 fn invalid_peers_are_rejected() {
     let node = Node::new();
     let fresh = |peers: &'static str| ["--fresh", "--peers", peers];
-    node.refuses(&fresh("nowhere.ron"), 2, &["nowhere.ron", "(os error 2)"]);
-    node.stage.write("words.ron", "peers: everybody");
-    node.refuses(&fresh("words.ron"), 2, &["words.ron:1:"]);
-    node.stage.write("two.ron", &loopback("brief", 2));
-    node.refuses(&fresh("two.ron"), 2, &["two.ron lists 2 peers", "3 nodes"]);
+    node.assert_fails(&fresh("nowhere.ron"), 2, &["nowhere.ron", "(os error 2)"]);
+    node.workspace.write("words.ron", "peers: everybody");
+    node.assert_fails(&fresh("words.ron"), 2, &["words.ron:1:"]);
+    node.workspace.write("two.ron", &loopback_peers("brief", 2));
+    node.assert_fails(&fresh("two.ron"), 2, &["two.ron lists 2 peers", "3 nodes"]);
     let peers = [0, 1, 2].map(|id| format!(r#"(id: {id}, address: "127.0.0.1:4000")"#));
-    let same = format!(r#"(cluster: "brief", peers: [{}])"#, peers.join(", "));
-    node.stage.write("same.ron", &same);
-    node.refuses(&fresh("same.ron"), 2, &["same.ron", "peers[1].address"]);
-    node.refuses(&["--fresh", "--id", "3"], 2, &["--id 3", "0 to 2"]);
-    node.refuses(&["--fresh", "--id", "all"], 2, &["--id"]);
-    assert!(!node.state().exists(), "none of them began");
+    let duplicate_addresses = format!(r#"(cluster: "brief", peers: [{}])"#, peers.join(", "));
+    node.workspace.write("same.ron", &duplicate_addresses);
+    node.assert_fails(&fresh("same.ron"), 2, &["same.ron", "peers[1].address"]);
+    node.assert_fails(&["--fresh", "--id", "3"], 2, &["--id 3", "0 to 2"]);
+    node.assert_fails(&["--fresh", "--id", "all"], 2, &["--id"]);
+    assert!(
+        !node.state_path().exists(),
+        "no state file should be created"
+    );
 }
 
 /// A node is identified by its key.
 #[test]
 fn wrong_keys_are_rejected() {
     let node = Node::new();
-    let came = node
-        .stage
+    let output = node
+        .workspace
         .run(&["keygen", "keys", "--count", "3", "--cluster", "brief"]);
-    assert_eq!(came.code, Some(0), "{came:?}");
-    let came = node
-        .stage
+    assert_eq!(output.code, Some(0), "{output:?}");
+    let output = node
+        .workspace
         .run(&["keygen", "other", "--count", "3", "--cluster", "brief"]);
-    assert_eq!(came.code, Some(0), "{came:?}");
-    let with = |key: &'static str| ["--fresh", "--peers", "keys/peers.ron", "--key", key];
-    node.refuses(
-        &with("keys/node-1.key"),
+    assert_eq!(output.code, Some(0), "{output:?}");
+    let key_args = |key: &'static str| ["--fresh", "--peers", "keys/peers.ron", "--key", key];
+    node.assert_fails(
+        &key_args("keys/node-1.key"),
         2,
         &["belongs to n1", "this node is n0"],
     );
-    node.refuses(
-        &with("other/node-0.key"),
+    node.assert_fails(
+        &key_args("other/node-0.key"),
         2,
         &["other/node-0.key", "no node with this key"],
     );
-    node.refuses(&with("nowhere.key"), 2, &["nowhere.key", "(os error 2)"]);
-    node.refuses(&with("peers.ron"), 2, &["peers.ron"]);
-    node.refuses(
+    node.assert_fails(
+        &key_args("nowhere.key"),
+        2,
+        &["nowhere.key", "(os error 2)"],
+    );
+    node.assert_fails(&key_args("peers.ron"), 2, &["peers.ron"]);
+    node.assert_fails(
         &["--fresh", "--peers", "keys/peers.ron"],
         2,
         &["--key FILE"],
@@ -215,13 +247,17 @@ fn wrong_keys_are_rejected() {
     #[cfg(unix)]
     {
         use std::os::unix::fs::PermissionsExt;
-        let key = node.stage.path("keys/node-0.key");
-        fs::set_permissions(&key, fs::Permissions::from_mode(0o640)).expect("it is ours");
-        node.refuses(
-            &with("keys/node-0.key"),
+        let key = node.workspace.path("keys/node-0.key");
+        fs::set_permissions(&key, fs::Permissions::from_mode(0o640))
+            .expect("changing the permissions should succeed");
+        node.assert_fails(
+            &key_args("keys/node-0.key"),
             2,
             &["readable by other users", "chmod 600"],
         );
     }
-    assert!(!node.state().exists(), "none of them began");
+    assert!(
+        !node.state_path().exists(),
+        "no state file should be created"
+    );
 }

@@ -125,17 +125,17 @@ impl<K: Copy + Ord> SeenSet<K> {
     /// Switches back to the single-origin representation if possible, so that equal sets compare equal.
     fn normalize(&mut self) {
         if let Repr::Many(many) = &self.0
-            && let [only] = &many.0[..]
-            && only.out_of_order.is_empty()
+            && let [origin_state] = &many.0[..]
+            && origin_state.out_of_order.is_empty()
         {
-            let entry = (only.watermark > 0).then_some(only.origin);
-            self.0 = Repr::One(entry, only.watermark);
+            let entry = (origin_state.watermark > 0).then_some(origin_state.origin);
+            self.0 = Repr::One(entry, origin_state.watermark);
         }
     }
 
     /// Inserts like [`SeenSet::insert_from`], but keeps at most `max_out_of_order` sequence numbers above the origin's
-    /// watermark. Beyond that limit, the oldest gap is closed and its sequence numbers count as seen. This bounds
-    /// memory when messages are lost permanently.
+    /// watermark. If the limit is exceeded, the watermark skips the oldest gap, and the missing sequence numbers in
+    /// that gap count as seen. This bounds memory when messages are lost permanently.
     pub fn insert_bounded(&mut self, origin: K, seq: u32, max_out_of_order: usize) -> bool {
         if let Some(inserted) = self.try_insert_fast(origin, seq) {
             return inserted;
@@ -165,7 +165,7 @@ impl<K: Copy + Ord> SeenSet<K> {
             self.0 = Repr::Many(Box::new(Many(entry.into_iter().collect())));
         }
         let Repr::Many(many) = &mut self.0 else {
-            unreachable!("the set was just converted to the multi-origin representation")
+            unreachable!("the set should be in the multi-origin representation")
         };
         let Many(origins) = &mut **many;
         let index = match origins.binary_search_by_key(&origin, |entry| entry.origin) {
@@ -208,15 +208,15 @@ impl<K> OriginState<K> {
 
     /// Advances the watermark past consecutive sequence numbers.
     fn advance_watermark(&mut self) {
-        let consecutive = self
+        let consecutive_count = self
             .out_of_order
             .iter()
             .zip(self.watermark..)
             .take_while(|(seen, next)| **seen == *next)
             .count();
-        self.out_of_order.drain(..consecutive);
-        self.watermark +=
-            u32::try_from(consecutive).expect("the count of sequence numbers fits in u32");
+        self.out_of_order.drain(..consecutive_count);
+        self.watermark += u32::try_from(consecutive_count)
+            .expect("the count of sequence numbers should fit in u32");
     }
 }
 
@@ -302,7 +302,7 @@ mod tests {
         );
         assert!(
             !seen.insert_bounded(NodeId(7), 1, 3),
-            "1 now counts as seen"
+            "sequence number 1 should now count as seen"
         );
         assert!(seen.insert_bounded(NodeId(7), 3, 3));
         let entry = seen.origin_mut(NodeId(7));

@@ -5,8 +5,8 @@
 //! * `Ed25519` (RFC 8032) is a real signature scheme. It is deterministic, so runs are reproducible.
 //! * `Symbolic` is a much faster substitute for simulations: an HMAC under the signer's key. Verifiers hold that key
 //!   too, so the scheme is not secure against a real attacker. It is sufficient for the [`byzantine`](crate::byzantine)
-//!   behaviors, which have no keys and only alter, replay, equivocate on or withhold messages. They forge a valid tag
-//!   with probability 2⁻¹²⁸.
+//!   behaviors, which have no keys and can only equivocate or alter, replay and withhold messages. An altered message
+//!   has a valid tag with probability 2⁻¹²⁸.
 //!
 //! With both schemes, a Byzantine node signs only the statements that the correct algorithm would sign. The built-in
 //! behaviors never sign two conflicting statements.
@@ -65,8 +65,8 @@ enum KeySource {
 impl fmt::Debug for SignatureKeys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.keys {
-            KeySource::Derived { scheme, .. } => write!(f, "Signatures({scheme:?}, ..)"),
-            KeySource::Explicit { .. } => f.write_str("Signatures(agreed, ..)"),
+            KeySource::Derived { scheme, .. } => write!(f, "SignatureKeys({scheme:?}, ..)"),
+            KeySource::Explicit { .. } => f.write_str("SignatureKeys(Explicit, ..)"),
         }
     }
 }
@@ -154,7 +154,7 @@ impl SignatureKeys {
             }
             KeySource::Explicit { public_keys, .. } => {
                 match public_keys.binary_search_by_key(&signer, |(node, _)| *node) {
-                    Ok(at) => public_keys[at].1,
+                    Ok(index) => public_keys[index].1,
                     Err(_) => return false,
                 }
             }
@@ -165,8 +165,8 @@ impl SignatureKeys {
         let signature = ed25519_dalek::Signature::from_components(*r, *s);
         // Strict verification rejects weak keys, for which one signature can be valid for several statements.
         VerifyingKey::from_bytes(&public_keys).is_ok_and(|key| {
-            let checked = key.verify_strict(&signed_bytes(signer, statement), &signature);
-            checked.is_ok()
+            let result = key.verify_strict(&signed_bytes(signer, statement), &signature);
+            result.is_ok()
         })
     }
 }
@@ -182,9 +182,9 @@ fn signed_bytes<T: Serialize>(signer: NodeId, statement: &T) -> Vec<u8> {
 
 fn sign_symbolic<T: Serialize>(secret_key: &[u8; 32], me: NodeId, statement: &T) -> Signature {
     let tag = hmac(secret_key, &signed_bytes(me, statement));
-    let mut short = [0; 16];
-    short.copy_from_slice(&tag[..16]);
-    Signature::Symbolic(short)
+    let mut truncated_tag = [0; 16];
+    truncated_tag.copy_from_slice(&tag[..16]);
+    Signature::Symbolic(truncated_tag)
 }
 
 fn sign_ed25519<T: Serialize>(secret_key: &[u8; 32], me: NodeId, statement: &T) -> Signature {
@@ -199,7 +199,7 @@ fn derive_key(secret: &[u8; 32], node: NodeId) -> [u8; 32] {
 
 fn hmac(key: &[u8; 32], data: &[u8]) -> [u8; 32] {
     let mut tag =
-        <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC accepts keys of any length");
+        <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC should accept keys of any length");
     tag.update(data);
     tag.finalize().into_bytes().into()
 }
@@ -211,7 +211,7 @@ mod tests {
 
     const SCHEMES: [SignatureScheme; 2] = [SignatureScheme::Symbolic, SignatureScheme::Ed25519];
 
-    fn hex(text: &str) -> [u8; 32] {
+    fn decode_hex(text: &str) -> [u8; 32] {
         let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
         core::array::from_fn(|index| byte(2 * index))
     }
@@ -244,12 +244,12 @@ mod tests {
             ),
         ];
         for ([secret, public], message, [r, s]) in cases {
-            let secret = hex(secret);
-            assert_eq!(SignatureKeys::public_key(&secret), hex(public));
+            let secret = decode_hex(secret);
+            assert_eq!(SignatureKeys::public_key(&secret), decode_hex(public));
             let signature = SigningKey::from_bytes(&secret).sign(message);
             assert_eq!(
                 (*signature.r_bytes(), *signature.s_bytes()),
-                (hex(r), hex(s))
+                (decode_hex(r), decode_hex(s))
             );
         }
     }
@@ -302,27 +302,27 @@ mod tests {
     fn explicit_keys_verify_only_known_signers() {
         let secret = |node: u32| [u8::try_from(node).unwrap() + 1; 32];
         let public = |node: u32| (NodeId(node), SignatureKeys::public_key(&secret(node)));
-        let ring = |secret_key: u32, nodes: &[u32]| {
+        let keys_for = |secret_key: u32, nodes: &[u32]| {
             SignatureKeys::from_keys(secret(secret_key), nodes.iter().copied().map(public))
         };
-        let signature = ring(1, &[0, 1, 2]).sign(NodeId(1), &"yes");
-        let other = ring(0, &[2, 1, 0]);
-        assert!(other.verify(NodeId(1), &"yes", &signature));
-        assert!(!other.verify(NodeId(2), &"yes", &signature));
+        let signature = keys_for(1, &[0, 1, 2]).sign(NodeId(1), &"yes");
+        let verifier = keys_for(0, &[2, 1, 0]);
+        assert!(verifier.verify(NodeId(1), &"yes", &signature));
+        assert!(!verifier.verify(NodeId(2), &"yes", &signature));
         assert!(
-            !ring(0, &[0, 2]).verify(NodeId(1), &"yes", &signature),
+            !keys_for(0, &[0, 2]).verify(NodeId(1), &"yes", &signature),
             "the signer's public key is unknown"
         );
         let tag = SignatureKeys::from_dealer_secret(SignatureScheme::Symbolic, [1; 32])
             .sign(NodeId(1), &"yes");
-        assert!(!other.verify(NodeId(1), &"yes", &tag));
+        assert!(!verifier.verify(NodeId(1), &"yes", &tag));
     }
 
     #[test]
     fn debug_output_omits_secrets() {
         let derived = SignatureKeys::from_dealer_secret(SignatureScheme::Symbolic, [1; 32]);
-        assert_eq!(format!("{derived:?}"), "Signatures(Symbolic, ..)");
+        assert_eq!(format!("{derived:?}"), "SignatureKeys(Symbolic, ..)");
         let explicit = SignatureKeys::from_keys([1; 32], []);
-        assert_eq!(format!("{explicit:?}"), "Signatures(agreed, ..)");
+        assert_eq!(format!("{explicit:?}"), "SignatureKeys(Explicit, ..)");
     }
 }

@@ -17,7 +17,7 @@ pub(crate) fn violated_properties<P: Port>(
     observations: &[Observation<'_, P>],
 ) -> Vec<&'static str> {
     let violates = |name: &str| {
-        let mut checker = checker(name).expect("every listed property has a checker");
+        let mut checker = checker(name).expect("every listed property should have a checker");
         for (observation, ms) in observations.iter().zip(1..) {
             let at = SimTime::ZERO.after(SimDuration::from_millis(ms));
             if checker
@@ -39,7 +39,7 @@ pub(crate) fn is_violated<P: Port>(
     checker: Option<Box<dyn Property<P>>>,
     observations: &[(u64, Observation<'_, P>)],
 ) -> bool {
-    let mut checker = checker.expect("the property exists");
+    let mut checker = checker.expect("the property should have a checker");
     let mut end = run_end();
     for ((ms, observation), event) in observations.iter().zip(1..) {
         let at = SimTime::ZERO.after(SimDuration::from_millis(*ms));

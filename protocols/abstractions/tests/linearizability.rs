@@ -3,8 +3,8 @@
 
 use abstractions::rpc::property::{Linearizability, Operation, Response, Verdict, check};
 use abstractions::rpc::{
-    CallEvent, CallOutcome, Counter, CounterReply, CounterRequest, IdempotencyKey as Name,
-    KeyValue, KeyValueReply, KeyValueRequest, Service,
+    CallEvent, CallOutcome, Counter, CounterReply, CounterRequest, IdempotencyKey, KeyValue,
+    KeyValueReply, KeyValueRequest, Service,
 };
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -19,26 +19,26 @@ const MAX_STEPS: u64 = 2_000_000;
 /// A service for which random histories can be generated.
 trait RandomService: Service {
     /// Returns a random request from a small domain.
-    fn request(rng: &mut ChaCha8Rng) -> Self::Request;
+    fn random_request(rng: &mut ChaCha8Rng) -> Self::Request;
     /// Returns a random reply to `request`, which may or may not be correct.
-    fn reply(request: &Self::Request, rng: &mut ChaCha8Rng) -> Self::Reply;
+    fn random_reply(request: &Self::Request, rng: &mut ChaCha8Rng) -> Self::Reply;
 }
 
 impl RandomService for Counter {
-    fn request(rng: &mut ChaCha8Rng) -> CounterRequest {
+    fn random_request(rng: &mut ChaCha8Rng) -> CounterRequest {
         match rng.random_range(0..3) {
             0 => CounterRequest::Read,
             _ => CounterRequest::Add(rng.random_range(1..=2)),
         }
     }
 
-    fn reply(_: &CounterRequest, rng: &mut ChaCha8Rng) -> CounterReply {
-        CounterReply::Is(rng.random_range(0..6))
+    fn random_reply(_: &CounterRequest, rng: &mut ChaCha8Rng) -> CounterReply {
+        CounterReply::Value(rng.random_range(0..6))
     }
 }
 
 impl RandomService for KeyValue {
-    fn request(rng: &mut ChaCha8Rng) -> KeyValueRequest {
+    fn random_request(rng: &mut ChaCha8Rng) -> KeyValueRequest {
         let value = if rng.random() { "a" } else { "b" }.into();
         match rng.random_range(0..4) {
             0 | 1 => KeyValueRequest::Get("k".into()),
@@ -51,12 +51,12 @@ impl RandomService for KeyValue {
         }
     }
 
-    fn reply(request: &KeyValueRequest, rng: &mut ChaCha8Rng) -> KeyValueReply {
+    fn random_reply(request: &KeyValueRequest, rng: &mut ChaCha8Rng) -> KeyValueReply {
         let version = rng.random_range(0..4);
         match request {
             KeyValueRequest::Get(_) if version == 0 => KeyValueReply::Absent,
-            KeyValueRequest::Get(_) => KeyValueReply::Is("a".into(), version),
-            _ if rng.random() => KeyValueReply::Stale(version),
+            KeyValueRequest::Get(_) => KeyValueReply::Value("a".into(), version),
+            _ if rng.random() => KeyValueReply::VersionMismatch(version),
             _ => KeyValueReply::Stored(version),
         }
     }
@@ -85,11 +85,11 @@ impl Service for PlainRegister {
 }
 
 impl RandomService for PlainRegister {
-    fn request(rng: &mut ChaCha8Rng) -> u8 {
+    fn random_request(rng: &mut ChaCha8Rng) -> u8 {
         rng.random_range(0..3)
     }
 
-    fn reply(_: &u8, rng: &mut ChaCha8Rng) -> u8 {
+    fn random_reply(_: &u8, rng: &mut ChaCha8Rng) -> u8 {
         rng.random_range(0..3)
     }
 }
@@ -105,37 +105,41 @@ fn random_history<S: RandomService>(rng: &mut ChaCha8Rng, max_calls: u64) -> Vec
         .map(|pair| (pair[0].min(pair[1]), pair[0].max(pair[1])))
         .collect();
     intervals.sort();
-    let requests: Vec<_> = (0..count).map(|_| S::request(rng)).collect();
+    let requests: Vec<_> = (0..count).map(|_| S::random_request(rng)).collect();
     // Each call has a random linearization point between its invocation and its response.
     let mut order: Vec<(u64, usize)> = intervals
         .iter()
         .enumerate()
-        .map(|(index, (begun, ended))| (rng.random_range(*begun..*ended), index))
+        .map(|(index, (invoked_at, returned_at))| {
+            (rng.random_range(*invoked_at..*returned_at), index)
+        })
         .collect();
     order.sort();
     let (mut state, mut replies) = (S::State::default(), vec![None; requests.len()]);
     for (_, index) in order {
-        let happens = rng.random_range(0..12) > 0;
-        let reply = happens.then(|| S::apply(&mut state, &requests[index], LocalTime::default()));
+        let is_executed = rng.random_range(0..12) > 0;
+        let reply =
+            is_executed.then(|| S::apply(&mut state, &requests[index], LocalTime::default()));
         replies[index] = match rng.random_range(0..8) {
             0 => None,
-            1 => Some(S::reply(&requests[index], rng)),
+            1 => Some(S::random_reply(&requests[index], rng)),
             _ => reply,
         };
     }
-    let operation = |((request, (begun, ended)), reply): ((S::Request, (u64, u64)), Option<_>)| {
-        let not_executed = rng.random_range(0..4) == 0;
-        Operation {
-            request,
-            begun,
-            response: match reply {
-                Some(reply) => Response::Returned(ended, reply),
-                None if not_executed => Response::NotExecuted,
-                None => Response::Pending,
-            },
-            guess: rng.random_range(0..2 * count),
-        }
-    };
+    let operation =
+        |((request, (invoked_at, returned_at)), reply): ((S::Request, (u64, u64)), Option<_>)| {
+            let not_executed = rng.random_range(0..4) == 0;
+            Operation {
+                request,
+                invoked_at,
+                response: match reply {
+                    Some(reply) => Response::Returned(returned_at, reply),
+                    None if not_executed => Response::NotExecuted,
+                    None => Response::Pending,
+                },
+                hint: rng.random_range(0..2 * count),
+            }
+        };
     requests
         .into_iter()
         .zip(intervals)
@@ -165,9 +169,9 @@ fn can_extend<S: Service>(calls: &[&Operation<S>], order: &mut Vec<usize>) -> bo
         return true;
     }
     remaining.iter().any(|next| {
-        let begun = calls[*next].begun;
+        let invoked_at = calls[*next].invoked_at;
         let returned_earlier = |index: &usize| match calls[*index].response {
-            Response::Returned(ended, _) => ended < begun,
+            Response::Returned(returned_at, _) => returned_at < invoked_at,
             Response::Pending | Response::NotExecuted => false,
         };
         if remaining.iter().any(returned_earlier) {
@@ -195,11 +199,11 @@ fn replies_match<S: Service>(calls: &[&Operation<S>], order: &[usize]) -> bool {
 fn prefix_until<S: Service>(history: &[Operation<S>], until: u64) -> Vec<Operation<S>> {
     let mut prefix: Vec<_> = history
         .iter()
-        .filter(|call| call.begun <= until)
+        .filter(|call| call.invoked_at <= until)
         .cloned()
         .collect();
     for call in &mut prefix {
-        if matches!(call.response, Response::Returned(ended, _) if ended > until) {
+        if matches!(call.response, Response::Returned(returned_at, _) if returned_at > until) {
             call.response = Response::Pending;
         }
     }
@@ -208,7 +212,7 @@ fn prefix_until<S: Service>(history: &[Operation<S>], until: u64) -> Vec<Operati
 
 fn response_time<S: Service>(call: &Operation<S>) -> u64 {
     match call.response {
-        Response::Returned(ended, _) => ended,
+        Response::Returned(returned_at, _) => returned_at,
         Response::Pending | Response::NotExecuted => panic!("the call has no response"),
     }
 }
@@ -227,11 +231,11 @@ fn assert_correct_counterexample<S: Service>(
     )));
     let mut prefix = prefix_until(history, until);
     assert!(!is_linearizable_brute_force(&prefix));
-    let begun = history[index].begun;
+    let invoked_at = history[index].invoked_at;
     let index = prefix
         .iter()
-        .position(|call| call.begun == begun)
-        .expect("the call is in the prefix");
+        .position(|call| call.invoked_at == invoked_at)
+        .expect("the call should be in the prefix");
     for reply in suggested_replies {
         prefix[index].response = Response::Returned(until, reply.clone());
         assert!(
@@ -242,54 +246,67 @@ fn assert_correct_counterexample<S: Service>(
 }
 
 /// Asserts that the checker and the brute-force search agree on random histories. Returns the number of linearizable
-/// ones.
+/// histories.
 fn compare_with_brute_force<S: RandomService>(histories: u64) -> u64 {
-    let mut linearizable = 0;
+    let mut linearizable_count = 0;
     for seed in 0..histories {
         let history = random_history::<S>(&mut ChaCha8Rng::seed_from_u64(seed), 7);
         let expected = is_linearizable_brute_force(&history);
-        linearizable += u64::from(expected);
+        linearizable_count += u64::from(expected);
         match check(&history, MAX_STEPS) {
             Verdict::Linearizable => assert!(expected, "{seed}: {history:#?}"),
-            Verdict::Undecided => {
+            Verdict::Inconclusive => {
                 panic!("{seed}: the checker exceeded its step limit on at most seven calls")
             }
-            Verdict::Unexplained(unexplained) => {
+            Verdict::NotLinearizable(counterexample) => {
                 assert!(!expected, "{seed}: {history:#?}");
-                assert_correct_counterexample(&history, unexplained.place, &unexplained.instead);
+                assert_correct_counterexample(
+                    &history,
+                    counterexample.index,
+                    &counterexample.legal_replies,
+                );
             }
         }
     }
-    linearizable
+    linearizable_count
 }
 
 #[test]
 fn matches_brute_force_on_counters() {
-    let linearizable = compare_with_brute_force::<Counter>(2_000);
-    assert!((600..1_400).contains(&linearizable), "{linearizable}");
+    let linearizable_count = compare_with_brute_force::<Counter>(2_000);
+    assert!(
+        (600..1_400).contains(&linearizable_count),
+        "{linearizable_count}"
+    );
 }
 
 #[test]
 fn matches_brute_force_on_key_value_stores() {
-    let linearizable = compare_with_brute_force::<KeyValue>(2_000);
-    assert!((600..1_400).contains(&linearizable), "{linearizable}");
+    let linearizable_count = compare_with_brute_force::<KeyValue>(2_000);
+    assert!(
+        (600..1_400).contains(&linearizable_count),
+        "{linearizable_count}"
+    );
 }
 
 #[test]
 fn matches_brute_force_with_repeated_values() {
-    let linearizable = compare_with_brute_force::<PlainRegister>(2_000);
-    assert!((600..1_800).contains(&linearizable), "{linearizable}");
+    let linearizable_count = compare_with_brute_force::<PlainRegister>(2_000);
+    assert!(
+        (600..1_800).contains(&linearizable_count),
+        "{linearizable_count}"
+    );
 }
 
 /// Any of the 2^30 subsets of the pending writes may have taken effect, but none of them explains a read that finds no
 /// value.
 #[test]
-fn a_stale_read_is_found_among_many_pending_writes() {
-    let call = |request, begun, response| Operation::<KeyValue> {
+fn finds_stale_read_among_many_pending_writes() {
+    let call = |request, invoked_at, response| Operation::<KeyValue> {
         request,
-        begun,
+        invoked_at,
         response,
-        guess: Operation::<KeyValue>::NO_GUESS,
+        hint: Operation::<KeyValue>::NO_HINT,
     };
     let put = |value: u64| KeyValueRequest::Put("k".into(), value.to_string().as_str().into());
     let pending = (0..30).map(|at| call(put(at), at, Response::Pending));
@@ -297,66 +314,67 @@ fn a_stale_read_is_found_among_many_pending_writes() {
     let (stored, get) = (KeyValueReply::Stored(1), KeyValueRequest::Get("k".into()));
     history.push(call(put(30), 30, Response::Returned(31, stored)));
     history.push(call(get, 32, Response::Returned(33, KeyValueReply::Absent)));
-    let Verdict::Unexplained(unexplained) = check(&history, MAX_STEPS) else {
+    let Verdict::NotLinearizable(counterexample) = check(&history, MAX_STEPS) else {
         panic!("expected a linearizability violation");
     };
-    assert_eq!(unexplained.place, 31);
+    assert_eq!(counterexample.index, 31);
 }
 
-/// Generates `count` calls to an atomic object, about `overlap` of them concurrently. With `lossy`, one in twenty calls
-/// gets no response. With `with_hints`, each executed call carries its true linearization point as a search hint.
+/// Generates `count` calls to an atomic object, with about `concurrency` calls in flight at a time. If `lossy` is set,
+/// one in twenty calls gets no response. If `with_hints` is set, each executed call carries its true linearization
+/// point as a search hint.
 fn long_history<S: RandomService>(
     rng: &mut ChaCha8Rng,
     count: u64,
-    overlap: u64,
+    concurrency: u64,
     lossy: bool,
     with_hints: bool,
 ) -> Vec<Operation<S>> {
     let (mut calls, mut order) = (Vec::new(), Vec::new());
     for index in 0..count {
-        let begun = index * 100 + rng.random_range(0..100);
-        let duration = rng.random_range(1..=200 * overlap);
-        let happens = begun + rng.random_range(0..duration);
+        let invoked_at = index * 100 + rng.random_range(0..100);
+        let duration = rng.random_range(1..=200 * concurrency);
+        let linearized_at = invoked_at + rng.random_range(0..duration);
         // Give every event a unique time.
         let at = |time, event| (time * count + index) * 3 + event;
-        let request = S::request(rng);
+        let request = S::random_request(rng);
         calls.push((
-            at(begun, 0),
-            at(begun + duration, 2),
-            at(happens, 1),
+            at(invoked_at, 0),
+            at(invoked_at + duration, 2),
+            at(linearized_at, 1),
             request,
         ));
     }
     calls.sort();
-    for (index, (_, _, happens, _)) in calls.iter().enumerate() {
-        order.push((*happens, index));
+    for (index, (_, _, linearized_at, _)) in calls.iter().enumerate() {
+        order.push((*linearized_at, index));
     }
     order.sort();
     let (mut state, mut replies) = (S::State::default(), vec![None; calls.len()]);
-    let mut guess = vec![Operation::<S>::NO_GUESS; calls.len()];
+    let mut hint = vec![Operation::<S>::NO_HINT; calls.len()];
     for (_, index) in order {
-        let lost = lossy && rng.random_range(0..20) == 0;
-        if !lost || rng.random() {
+        let is_response_lost = lossy && rng.random_range(0..20) == 0;
+        if !is_response_lost || rng.random() {
             let reply = S::apply(&mut state, &calls[index].3, LocalTime::default());
-            replies[index] = Some(reply).filter(|_| !lost);
+            replies[index] = Some(reply).filter(|_| !is_response_lost);
             if with_hints {
-                guess[index] = calls[index].2;
+                hint[index] = calls[index].2;
             }
         }
     }
-    let operation = |(((begun, ended, _, request), reply), guess)| Operation {
+    let operation = |(((invoked_at, returned_at, _, request), reply), hint)| Operation {
         request,
-        begun,
+        invoked_at,
         response: match reply {
-            Some(reply) => Response::Returned(ended, reply),
+            Some(reply) => Response::Returned(returned_at, reply),
             None => Response::Pending,
         },
-        guess,
+        hint,
     };
     calls
         .into_iter()
         .zip(replies)
-        .zip(guess)
+        .zip(hint)
         .map(operation)
         .collect()
 }
@@ -366,14 +384,14 @@ fn long_history<S: RandomService>(
 fn long_histories_need_few_steps() {
     fn assert_checked_within_budget<S: RandomService>(
         seed: u64,
-        overlap: u64,
+        concurrency: u64,
         lossy: bool,
         with_hints: bool,
     ) {
         let history = long_history::<S>(
             &mut ChaCha8Rng::seed_from_u64(seed),
             1_000,
-            overlap,
+            concurrency,
             lossy,
             with_hints,
         );
@@ -381,17 +399,17 @@ fn long_histories_need_few_steps() {
         assert_eq!(
             verdict,
             Verdict::Linearizable,
-            "seed {seed}, concurrency {overlap}"
+            "seed {seed}, concurrency {concurrency}"
         );
     }
     for seed in 0..10 {
-        for overlap in [1, 4] {
-            assert_checked_within_budget::<Counter>(seed, overlap, false, false);
-            assert_checked_within_budget::<KeyValue>(seed, overlap, false, false);
+        for concurrency in [1, 4] {
+            assert_checked_within_budget::<Counter>(seed, concurrency, false, false);
+            assert_checked_within_budget::<KeyValue>(seed, concurrency, false, false);
         }
-        for overlap in [1, 4, 16, 64] {
-            assert_checked_within_budget::<Counter>(seed, overlap, true, true);
-            assert_checked_within_budget::<KeyValue>(seed, overlap, true, true);
+        for concurrency in [1, 4, 16, 64] {
+            assert_checked_within_budget::<Counter>(seed, concurrency, true, true);
+            assert_checked_within_budget::<KeyValue>(seed, concurrency, true, true);
         }
     }
 }
@@ -403,17 +421,19 @@ fn finds_single_wrong_reply_in_long_history() {
         let mut history =
             long_history::<Counter>(&mut ChaCha8Rng::seed_from_u64(seed), 1_000, 2, true, true);
         let has_response = |call: &Operation<_>| matches!(call.response, Response::Returned(..));
-        let wrong = (500..)
+        let altered_index = (500..)
             .find(|index| has_response(&history[*index]))
-            .expect("most calls have a response");
-        if let Response::Returned(_, CounterReply::Is(sum)) = &mut history[wrong].response {
+            .expect("a later call should have a response");
+        if let Response::Returned(_, CounterReply::Value(sum)) =
+            &mut history[altered_index].response
+        {
             *sum -= 50;
         }
-        let Verdict::Unexplained(unexplained) = check(&history, MAX_STEPS) else {
+        let Verdict::NotLinearizable(counterexample) = check(&history, MAX_STEPS) else {
             panic!("{seed}: expected a linearizability violation");
         };
-        assert_eq!(unexplained.place, wrong, "{seed}");
-        assert!(!unexplained.instead.is_empty());
+        assert_eq!(counterexample.index, altered_index, "{seed}");
+        assert!(!counterexample.legal_replies.is_empty());
     }
 }
 
@@ -422,21 +442,21 @@ fn finds_single_wrong_reply_in_long_history() {
 fn check_online<S: Service>(history: &[Operation<S>]) -> Result<(), usize> {
     let mut events = Vec::new();
     for (index, call) in history.iter().enumerate() {
-        let client = NodeId(u32::try_from(index).expect("the index fits in u32"));
-        let key = Name {
+        let client = NodeId(u32::try_from(index).expect("the index should fit in u32"));
+        let key = IdempotencyKey {
             client,
             incarnation: 0,
             seq: 1,
-            part: 0,
+            subcall: 0,
         };
         let request = call.request.clone();
-        let begun = CallEvent::Begun {
+        let started = CallEvent::Started {
             key,
             request,
             deadline: None,
         };
-        events.push((call.begun, client, Some(begun)));
-        let ended = |outcome| CallEvent::Ended {
+        events.push((call.invoked_at, client, Some(started)));
+        let finished = |outcome| CallEvent::Finished {
             key,
             outcome,
             attempts: 1,
@@ -446,16 +466,20 @@ fn check_online<S: Service>(history: &[Operation<S>]) -> Result<(), usize> {
                 events.push((
                     *at,
                     client,
-                    Some(ended(CallOutcome::Success(reply.clone()))),
+                    Some(finished(CallOutcome::Success(reply.clone()))),
                 ));
             }
-            Response::Pending if index % 2 == 0 => events.push((call.begun, client, None)),
-            Response::Pending => {
-                events.push((call.begun, client, Some(ended(CallOutcome::Unknown))))
-            }
-            Response::NotExecuted => {
-                events.push((call.begun, client, Some(ended(CallOutcome::Refused))))
-            }
+            Response::Pending if index % 2 == 0 => events.push((call.invoked_at, client, None)),
+            Response::Pending => events.push((
+                call.invoked_at,
+                client,
+                Some(finished(CallOutcome::Unknown)),
+            )),
+            Response::NotExecuted => events.push((
+                call.invoked_at,
+                client,
+                Some(finished(CallOutcome::Rejected)),
+            )),
         }
     }
     events.sort_by_key(|(at, ..)| *at);
@@ -491,14 +515,14 @@ fn check_online<S: Service>(history: &[Operation<S>]) -> Result<(), usize> {
 /// Asserts that the online checker, which discards old calls, agrees with the offline checker, which sees the whole
 /// history.
 fn assert_online_matches_offline<S: RandomService>() {
-    let mut linearizable = 0;
+    let mut linearizable_count = 0;
     for seed in 0..1_000 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut history = long_history::<S>(&mut rng, 40, 1, true, false);
         for call in &mut history {
             match &mut call.response {
                 Response::Returned(_, reply) if rng.random_range(0..50) == 0 => {
-                    *reply = S::reply(&call.request, &mut rng);
+                    *reply = S::random_reply(&call.request, &mut rng);
                 }
                 Response::Pending if rng.random_range(0..4) == 0 => {
                     call.response = Response::NotExecuted
@@ -508,15 +532,18 @@ fn assert_online_matches_offline<S: RandomService>() {
         }
         let expected = match check(&history, MAX_STEPS) {
             Verdict::Linearizable => Ok(()),
-            Verdict::Unexplained(unexplained) => Err(unexplained.place),
-            Verdict::Undecided => {
+            Verdict::NotLinearizable(counterexample) => Err(counterexample.index),
+            Verdict::Inconclusive => {
                 panic!("{seed}: the checker exceeded its step limit on forty calls")
             }
         };
         assert_eq!(check_online(&history), expected, "{seed}: {history:#?}");
-        linearizable += u32::from(expected.is_ok());
+        linearizable_count += u32::from(expected.is_ok());
     }
-    assert!((300..700).contains(&linearizable), "{linearizable}");
+    assert!(
+        (300..700).contains(&linearizable_count),
+        "{linearizable_count}"
+    );
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Three-phase commit (3PC), a nonblocking atomic commit protocol.
 //!
-//! No process commits until every live process knows that all voted to commit. The participants can therefore finish
-//! the transaction if the coordinator crashes.
+//! No process commits until every live process knows that all processes voted to commit. The participants can therefore
+//! finish the transaction if the coordinator crashes.
 //!
 //! Source: Skeen 1981 ("Nonblocking commit protocols"), with the termination protocol of Bernstein, Hadzilacos and
 //! Goodman 1987 (section 7.5).
@@ -13,9 +13,10 @@
 //! * Limitations: in a network partition, each side assumes that the other has crashed. If only one side has received
 //!   `PreCommit`, that side commits and the other aborts.
 //!
-//! Termination protocol: if the coordinator times out, the next process takes over and requests the state of all
-//! others. It commits if any process is *committable*, and aborts if all are *uncertain*. A restarted process only asks
-//! for the decision, and does not influence it.
+//! Termination protocol: if the coordinator stops responding, the process with the next ID becomes coordinator and
+//! requests the state of all others. The new coordinator commits if any process is *committable* (has received
+//! `PreCommit`), and aborts if all are *uncertain* (have not). A restarted process only requests the decision, and does
+//! not influence it.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -35,7 +36,8 @@ pub struct ThreePhaseSettings {
     /// The initial coordinator.
     pub coordinator: NodeId,
     /// Time after which the coordinator assumes that an unresponsive participant has crashed. Must exceed the maximum
-    /// round-trip time. The next process takes over after twice this time without a message from the coordinator.
+    /// round-trip time. If the process with the next ID receives no message from the coordinator for twice this
+    /// timeout, it becomes the new coordinator.
     pub timeout: SimDuration,
 }
 
@@ -52,8 +54,8 @@ pub enum ThreePhaseMessage {
     Ack,
     /// Phase 3: the decision to commit or abort.
     Decision(TransactionOutcome),
-    /// `StateRequest`: a new coordinator or a restarted process requests the receiver's state.
-    Query,
+    /// A new coordinator or a restarted process requests the receiver's state.
+    StateRequest,
     /// An undecided participant's response to `StateRequest`.
     State {
         /// Whether the participant has received `PreCommit`.
@@ -69,8 +71,8 @@ impl fmt::Display for ThreePhaseMessage {
             ThreePhaseMessage::PreCommit => f.write_str("PreCommit"),
             ThreePhaseMessage::Ack => f.write_str("Ack"),
             ThreePhaseMessage::Decision(decision) => write!(f, "Decision{{{decision}}}"),
-            ThreePhaseMessage::Query => f.write_str("Query"),
-            ThreePhaseMessage::State { committable: true } => f.write_str("State{prepared}"),
+            ThreePhaseMessage::StateRequest => f.write_str("StateRequest"),
+            ThreePhaseMessage::State { committable: true } => f.write_str("State{committable}"),
             ThreePhaseMessage::State { committable: false } => f.write_str("State{uncertain}"),
         }
     }
@@ -80,23 +82,24 @@ impl fmt::Display for ThreePhaseMessage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum ThreePhaseTimer {
     /// The coordinator's timeout for responses. Participants that miss it are assumed to have crashed.
-    Answers,
-    /// A participant's timeout for the coordinator. When it fires, the participant takes over.
-    Coordinator,
+    ResponseTimeout,
+    /// A participant's timeout for messages from the coordinator. When it fires, the participant becomes the new
+    /// coordinator.
+    CoordinatorTimeout,
 }
 
 impl fmt::Display for ThreePhaseTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            ThreePhaseTimer::Answers => "answers",
-            ThreePhaseTimer::Coordinator => "coordinator",
+            ThreePhaseTimer::ResponseTimeout => "response timeout",
+            ThreePhaseTimer::CoordinatorTimeout => "coordinator timeout",
         })
     }
 }
 
 /// A process in one three-phase commit transaction, over links `Q`.
 ///
-/// Marks `coordinator_replaced` when the process takes over from an unresponsive coordinator.
+/// Records the mark `coordinator_replaced` when the process replaces an unresponsive coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ThreePhase<Q> {
     settings: ThreePhaseSettings,
@@ -106,16 +109,16 @@ pub struct ThreePhase<Q> {
     /// Whether the coordinator has requested a vote.
     vote_requested: bool,
     /// The responses that this process is collecting as coordinator, if any.
-    awaiting: Option<ResponseKind>,
+    awaited_responses: Option<ResponseKind>,
     responders: BTreeSet<NodeId>,
     link: PhantomData<fn() -> Q>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum State {
-    /// The process does not know whether all voted to commit.
+    /// The process does not know whether all processes voted to commit.
     Uncertain,
-    /// The process knows that all voted to commit.
+    /// The process knows that all processes voted to commit.
     Committable,
     Decided(TransactionOutcome),
     /// The process has restarted, and waits to learn the decision.
@@ -139,7 +142,7 @@ impl<Q> ThreePhase<Q> {
             state: State::Uncertain,
             proposal: None,
             vote_requested: false,
-            awaiting: None,
+            awaited_responses: None,
             responders: BTreeSet::new(),
             link: PhantomData,
         }
@@ -162,7 +165,7 @@ impl<Q: AtLeast<Perfect>> Protocol for ThreePhase<Q> {
                             self.state = State::Decided(decision);
                             fx.indicate(Decide(decision));
                         }
-                        None => fx.send(Group::Others, ThreePhaseMessage::Query),
+                        None => fx.send(Group::Others, ThreePhaseMessage::StateRequest),
                     }
                 }
             }
@@ -173,11 +176,11 @@ impl<Q: AtLeast<Perfect>> Protocol for ThreePhase<Q> {
                 }
             }
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
-            Event::Timer(ThreePhaseTimer::Answers) => self.end_phase(fx),
-            Event::Timer(ThreePhaseTimer::Coordinator) => {
+            Event::Timer(ThreePhaseTimer::ResponseTimeout) => self.end_phase(fx),
+            Event::Timer(ThreePhaseTimer::CoordinatorTimeout) => {
                 if self.is_undecided() {
                     fx.mark("coordinator_replaced");
-                    self.start_phase(ResponseKind::States, ThreePhaseMessage::Query, fx);
+                    self.start_phase(ResponseKind::States, ThreePhaseMessage::StateRequest, fx);
                 }
             }
         }
@@ -214,12 +217,12 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
         match (msg, self.state) {
             (ThreePhaseMessage::Decision(decision), _) => {
                 // A new coordinator that learns the decision from any process forwards it to all others.
-                match self.awaiting {
+                match self.awaited_responses {
                     Some(_) => self.decide_and_broadcast(decision, fx),
                     None => self.decide(decision, fx),
                 }
             }
-            (ThreePhaseMessage::Query, State::Decided(decision)) => {
+            (ThreePhaseMessage::StateRequest, State::Decided(decision)) => {
                 fx.send(from, ThreePhaseMessage::Decision(decision));
             }
             (ThreePhaseMessage::CanCommit, _) => {
@@ -227,7 +230,7 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
                 self.vote(fx);
             }
             (_, State::Decided(_) | State::Recovering) => (),
-            (ThreePhaseMessage::Query, state) => {
+            (ThreePhaseMessage::StateRequest, state) => {
                 let committable = state == State::Committable;
                 fx.send(from, ThreePhaseMessage::State { committable });
                 self.reset_coordinator_timer(fx);
@@ -245,7 +248,7 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
             }
             (ThreePhaseMessage::Ack, _) => self.on_response(from, ResponseKind::Acks, fx),
             (ThreePhaseMessage::State { committable }, _) => {
-                if committable && self.awaiting == Some(ResponseKind::States) {
+                if committable && self.awaited_responses == Some(ResponseKind::States) {
                     self.state = State::Committable;
                 }
                 self.on_response(from, ResponseKind::States, fx);
@@ -253,29 +256,29 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
         }
     }
 
-    /// Sends the vote, once the coordinator has requested it and the layer above has proposed it.
+    /// Sends the vote once the coordinator has requested a vote and the layer above has proposed one.
     fn vote(&mut self, fx: &mut impl Effects<Self>) {
         if let (true, Some(vote)) = (self.vote_requested, self.proposal) {
             fx.send(self.settings.coordinator, ThreePhaseMessage::Vote(vote));
         }
     }
 
-    /// Restarts the coordinator timeout. The timeout grows with the distance from the initial coordinator, so that
-    /// processes take over one at a time.
+    /// Restarts the coordinator timeout. The timeout grows with the distance between this process's ID and the initial
+    /// coordinator's ID, so that only one process at a time becomes the new coordinator.
     fn reset_coordinator_timer(&mut self, fx: &mut impl Effects<Self>) {
         let (me, nodes) = (fx.me().0, fx.nodes());
         let rank = (me + nodes - self.settings.coordinator.0 % nodes) % nodes;
         // The initial coordinator can be a participant under a later coordinator. It ranks last.
         let rank = if rank == 0 { nodes } else { rank };
         let timeout = self.settings.timeout.saturating_mul(2 * u64::from(rank));
-        fx.arm(ThreePhaseTimer::Coordinator, timeout);
+        fx.arm(ThreePhaseTimer::CoordinatorTimeout, timeout);
     }
 
     fn decide(&mut self, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
         if !matches!(self.state, State::Decided(_)) {
             self.state = State::Decided(decision);
             fx.persist(TransactionLogRecord::Decided(decision));
-            fx.disarm(ThreePhaseTimer::Coordinator);
+            fx.disarm(ThreePhaseTimer::CoordinatorTimeout);
             fx.indicate(Decide(decision));
         }
     }
@@ -289,15 +292,15 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
         msg: ThreePhaseMessage,
         fx: &mut impl Effects<Self>,
     ) {
-        self.awaiting = Some(kind);
+        self.awaited_responses = Some(kind);
         self.responders.clear();
         fx.send(Group::Others, msg);
-        fx.arm(ThreePhaseTimer::Answers, self.settings.timeout);
+        fx.arm(ThreePhaseTimer::ResponseTimeout, self.settings.timeout);
         self.end_phase_if_complete(fx);
     }
 
     fn on_response(&mut self, from: NodeId, kind: ResponseKind, fx: &mut impl Effects<Self>) {
-        if self.awaiting == Some(kind) {
+        if self.awaited_responses == Some(kind) {
             self.responders.insert(from);
             self.end_phase_if_complete(fx);
         }
@@ -308,7 +311,7 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
         if self.responders.len() + 1 < fx.nodes() as usize {
             return;
         }
-        match self.awaiting {
+        match self.awaited_responses {
             Some(ResponseKind::Votes) => self.pre_commit(fx),
             _ => self.end_phase(fx),
         }
@@ -316,7 +319,7 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
 
     /// Ends the current phase, treating participants that have not responded as crashed.
     fn end_phase(&mut self, fx: &mut impl Effects<Self>) {
-        match self.awaiting {
+        match self.awaited_responses {
             // A vote is missing, so the transaction cannot commit.
             Some(ResponseKind::Votes) => self.decide_and_broadcast(TransactionOutcome::Abort, fx),
             Some(ResponseKind::States) if self.state == State::Committable => self.pre_commit(fx),
@@ -333,9 +336,9 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
 
     /// Decides and broadcasts the decision.
     fn decide_and_broadcast(&mut self, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
-        self.awaiting = None;
+        self.awaited_responses = None;
         self.decide(decision, fx);
-        fx.disarm(ThreePhaseTimer::Answers);
+        fx.disarm(ThreePhaseTimer::ResponseTimeout);
         fx.send(Group::Others, ThreePhaseMessage::Decision(decision));
     }
 }
@@ -343,14 +346,14 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ThreePhaseMessage::{Ack, CanCommit, Decision, PreCommit, Query, Vote};
+    use ThreePhaseMessage::{Ack, CanCommit, Decision, PreCommit, StateRequest, Vote};
     use alloc::vec::Vec;
     use sim_core::kernel::test_harness::TestHarness;
 
     type Process = ThreePhase<Perfect>;
 
     /// Boots process 0 of 3, which proposes to commit.
-    fn process(coordinator: u32) -> TestHarness<Process> {
+    fn boot_process(coordinator: u32) -> TestHarness<Process> {
         let mut harness = TestHarness::new(ThreePhase::new(ThreePhaseSettings {
             coordinator: NodeId(coordinator),
             timeout: SimDuration::from_millis(100),
@@ -368,44 +371,45 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn send(to: impl Into<Group>, msg: ThreePhaseMessage) -> Effect<Process> {
+    fn send_effect(to: impl Into<Group>, msg: ThreePhaseMessage) -> Effect<Process> {
         let to = to.into();
         Effect::Request(Transmit { to, msg })
     }
 
     #[test]
     fn coordinator_commits_after_all_acknowledge_pre_commit() {
-        let mut harness = process(0);
-        assert_eq!(harness.effects()[0], send(Group::Others, CanCommit));
+        let mut harness = boot_process(0);
+        assert_eq!(harness.effects()[0], send_effect(Group::Others, CanCommit));
         assert_eq!(
             receive(&mut harness, 1, Vote(TransactionOutcome::Commit)),
             []
         );
         let pre_commits = receive(&mut harness, 2, Vote(TransactionOutcome::Commit));
-        assert_eq!(pre_commits[0], send(Group::Others, PreCommit));
+        assert_eq!(pre_commits[0], send_effect(Group::Others, PreCommit));
         assert_eq!(receive(&mut harness, 1, Ack), []);
         let commits = receive(&mut harness, 2, Ack);
         assert!(commits.contains(&Effect::Indicate(Decide(TransactionOutcome::Commit))));
-        let decision = send(Group::Others, Decision(TransactionOutcome::Commit));
+        let decision = send_effect(Group::Others, Decision(TransactionOutcome::Commit));
         assert_eq!(commits.last(), Some(&decision));
     }
 
-    /// If no live process is committable, none can have committed. If one is committable, none can have aborted.
+    /// If no live process is committable, no process can have committed. If any process is committable, no process can
+    /// have aborted.
     #[test]
     fn new_coordinator_decides_from_participant_states() {
         for (committable, outcome) in [
             (false, TransactionOutcome::Abort),
             (true, TransactionOutcome::Commit),
         ] {
-            let mut harness = process(2);
+            let mut harness = boot_process(2);
             receive(&mut harness, 2, CanCommit);
-            let requests = harness.timer(ThreePhaseTimer::Coordinator).effects();
-            assert_eq!(requests[0], send(Group::Others, Query));
+            let requests = harness.timer(ThreePhaseTimer::CoordinatorTimeout).effects();
+            assert_eq!(requests[0], send_effect(Group::Others, StateRequest));
             receive(&mut harness, 1, ThreePhaseMessage::State { committable });
-            harness.timer(ThreePhaseTimer::Answers);
+            harness.timer(ThreePhaseTimer::ResponseTimeout);
             if committable {
-                assert_eq!(harness.effects()[0], send(Group::Others, PreCommit));
-                harness.timer(ThreePhaseTimer::Answers);
+                assert_eq!(harness.effects()[0], send_effect(Group::Others, PreCommit));
+                harness.timer(ThreePhaseTimer::ResponseTimeout);
             }
             assert!(
                 harness
@@ -417,11 +421,14 @@ mod tests {
 
     #[test]
     fn restarted_process_only_requests_decision() {
-        let mut harness = process(2);
+        let mut harness = boot_process(2);
         let (disk, incarnation) = (TransactionLog::default(), 1);
         let requests = harness.boot_with(Boot { disk, incarnation }).effects();
-        assert_eq!(requests.last(), Some(&send(Group::Others, Query)));
-        assert_eq!(receive(&mut harness, 1, Query), []);
+        assert_eq!(
+            requests.last(),
+            Some(&send_effect(Group::Others, StateRequest))
+        );
+        assert_eq!(receive(&mut harness, 1, StateRequest), []);
         let effects = receive(&mut harness, 1, Decision(TransactionOutcome::Abort));
         assert!(effects.contains(&Effect::Indicate(Decide(TransactionOutcome::Abort))));
     }

@@ -28,8 +28,8 @@ use crate::consensus::{Decide, Propose};
 pub struct TwoPhaseSettings {
     /// The process that collects the votes and decides.
     pub coordinator: NodeId,
-    /// Time after which a process aborts: the coordinator if votes are missing, and a participant if it has not
-    /// received `Prepare`.
+    /// Time after which a process aborts. The coordinator aborts if votes are missing, and a participant aborts if it
+    /// has not received `Prepare`.
     pub timeout: SimDuration,
     /// Interval at which the coordinator retransmits to participants that have not responded.
     pub retry_interval: SimDuration,
@@ -65,14 +65,14 @@ pub enum TwoPhaseTimer {
     /// The coordinator's retransmission timer.
     Retry,
     /// The timeout for reaching a decision.
-    Patience,
+    Timeout,
 }
 
 impl fmt::Display for TwoPhaseTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             TwoPhaseTimer::Retry => "retry",
-            TwoPhaseTimer::Patience => "patience",
+            TwoPhaseTimer::Timeout => "timeout",
         })
     }
 }
@@ -117,7 +117,7 @@ impl Disk for TransactionLog {
 
 /// A process in one two-phase commit transaction, over links `Q`.
 ///
-/// Marks `blocked` when a participant has voted to commit and times out waiting for the decision.
+/// Records the mark `blocked` when a participant has voted to commit and times out waiting for the decision.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TwoPhase<Q> {
     settings: TwoPhaseSettings,
@@ -177,7 +177,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for TwoPhase<Q> {
                 TwoPhaseMessage::Prepare | TwoPhaseMessage::Decision(_) => (),
             },
             Event::Timer(TwoPhaseTimer::Retry) => self.retransmit(fx),
-            Event::Timer(TwoPhaseTimer::Patience) => self.on_timeout(fx),
+            Event::Timer(TwoPhaseTimer::Timeout) => self.on_timeout(fx),
         }
     }
 }
@@ -221,7 +221,7 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
             }
             (TransactionOutcome::Commit, false) => self.vote(fx),
         }
-        fx.arm(TwoPhaseTimer::Patience, self.settings.timeout);
+        fx.arm(TwoPhaseTimer::Timeout, self.settings.timeout);
         self.count_votes(fx);
     }
 
@@ -263,7 +263,7 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
     fn decide(&mut self, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
         if self.log.decision.is_none() {
             self.persist(TransactionLogRecord::Decided(decision), fx);
-            fx.disarm(TwoPhaseTimer::Patience);
+            fx.disarm(TwoPhaseTimer::Timeout);
             fx.indicate(Decide(decision));
         }
     }
@@ -346,7 +346,7 @@ mod tests {
     const TIMEOUT: SimDuration = SimDuration::from_secs(1);
 
     /// Returns process 0 of 3.
-    fn process(coordinator: u32) -> TestHarness<Process> {
+    fn new_harness(coordinator: u32) -> TestHarness<Process> {
         TestHarness::new(TwoPhase::new(TwoPhaseSettings {
             coordinator: NodeId(coordinator),
             timeout: TIMEOUT,
@@ -363,68 +363,71 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn send(to: impl Into<Group>, msg: TwoPhaseMessage) -> Effect<Process> {
+    fn send_effect(to: impl Into<Group>, msg: TwoPhaseMessage) -> Effect<Process> {
         let to = to.into();
         Effect::Request(Transmit { to, msg })
     }
 
     #[test]
     fn coordinator_commits_on_unanimous_votes_and_retries_until_acked() {
-        let mut harness = process(0);
-        let first = harness
+        let mut harness = new_harness(0);
+        let initial_effects = harness
             .boot()
             .request(Propose(TransactionOutcome::Commit))
             .effects();
-        assert_eq!(first[0], send(Group::Others, Prepare));
+        assert_eq!(initial_effects[0], send_effect(Group::Others, Prepare));
         assert_eq!(
             receive(&mut harness, 1, Vote(TransactionOutcome::Commit)),
             []
         );
         let retransmitted = harness.timer(TwoPhaseTimer::Retry).effects();
-        assert_eq!(retransmitted[0], send(NodeId(2), Prepare));
+        assert_eq!(retransmitted[0], send_effect(NodeId(2), Prepare));
         assert_eq!(
             receive(&mut harness, 2, Vote(TransactionOutcome::Commit)),
             [
                 Effect::Persist(TransactionLogRecord::Decided(TransactionOutcome::Commit)),
-                Effect::Disarm(TwoPhaseTimer::Patience),
+                Effect::Disarm(TwoPhaseTimer::Timeout),
                 Effect::Indicate(Decide(TransactionOutcome::Commit)),
-                send(Group::Others, Decision(TransactionOutcome::Commit)),
+                send_effect(Group::Others, Decision(TransactionOutcome::Commit)),
                 Effect::Arm(TwoPhaseTimer::Retry, RETRY),
             ]
         );
         assert_eq!(receive(&mut harness, 1, Ack), []);
-        let done = receive(&mut harness, 2, Ack);
-        assert_eq!(done, [Effect::Disarm(TwoPhaseTimer::Retry)]);
+        let effects_after_last_ack = receive(&mut harness, 2, Ack);
+        assert_eq!(
+            effects_after_last_ack,
+            [Effect::Disarm(TwoPhaseTimer::Retry)]
+        );
     }
 
     /// A participant persists its vote before sending it, so that the vote is still binding after a crash.
     #[test]
     fn participant_aborts_before_voting_and_blocks_after() {
-        let mut harness = process(1);
+        let mut harness = new_harness(1);
         harness
             .boot()
             .request(Propose(TransactionOutcome::Commit))
             .effects();
-        let timed_out = harness.clone().timer(TwoPhaseTimer::Patience).effects();
+        let timeout_effects = harness.clone().timer(TwoPhaseTimer::Timeout).effects();
         assert_eq!(
-            timed_out[2],
+            timeout_effects[2],
             Effect::Indicate(Decide(TransactionOutcome::Abort))
         );
-        let voted = receive(&mut harness, 1, Prepare);
-        let vote = send(NodeId(1), Vote(TransactionOutcome::Commit));
+        let vote_effects = receive(&mut harness, 1, Prepare);
+        let vote = send_effect(NodeId(1), Vote(TransactionOutcome::Commit));
         assert_eq!(
-            voted,
+            vote_effects,
             [Effect::Persist(TransactionLogRecord::Voted), vote.clone()]
         );
-        assert_eq!(harness.timer(TwoPhaseTimer::Patience).effects(), []);
+        assert_eq!(harness.timer(TwoPhaseTimer::Timeout).effects(), []);
         assert_eq!(harness.marks(), ["blocked"]);
         let (mut disk, incarnation) = (TransactionLog::default(), 1);
         disk.apply(TransactionLogRecord::Voted);
-        let mut harness = process(1);
+        let mut harness = new_harness(1);
         assert_eq!(harness.boot_with(Boot { disk, incarnation }).effects(), []);
         assert_eq!(receive(&mut harness, 1, Prepare), [vote]);
         let effects = receive(&mut harness, 1, Decision(TransactionOutcome::Commit));
-        assert_eq!(effects.last(), Some(&send(NodeId(1), Ack)));
+        assert_eq!(effects.last(), Some(&send_effect(NodeId(1), Ack)));
         assert_eq!(
             receive(&mut harness, 2, Decision(TransactionOutcome::Abort)),
             []
@@ -434,7 +437,7 @@ mod tests {
     #[test]
     fn restarted_coordinator_without_decision_aborts() {
         let (disk, incarnation) = (TransactionLog::default(), 1);
-        let mut harness = process(0);
+        let mut harness = new_harness(0);
         let effects = harness.boot_with(Boot { disk, incarnation }).effects();
         assert_eq!(
             effects[2],
@@ -442,7 +445,7 @@ mod tests {
         );
         assert_eq!(
             effects[3],
-            send(Group::Others, Decision(TransactionOutcome::Abort))
+            send_effect(Group::Others, Decision(TransactionOutcome::Abort))
         );
     }
 }

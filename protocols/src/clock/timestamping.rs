@@ -22,7 +22,7 @@ use crate::multicast::{Broadcast, Deliver, Multicast};
 /// The timestamping layer of one process.
 ///
 /// If the clock could not have produced a message's timestamp, the layer drops the message and records the mark
-/// `stamp_refused`.
+/// `timestamp_rejected`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Timestamping<C, P, G> {
     clock: C,
@@ -60,22 +60,22 @@ impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
     fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         let at = self.clock.tick(me, || fx.now());
-        let timed = Timed { at, payload };
+        let timestamped = Timed { at, payload };
         // Report the send event first, because the lower layer may deliver the message synchronously.
-        fx.indicate(Indication::Cast(timed.clone()));
-        fx.request(Broadcast(timed));
+        fx.indicate(Indication::Broadcast(timestamped.clone()));
+        fx.request(Broadcast(timestamped));
     }
 
     fn on_deliver(
         &mut self,
         origin: NodeId,
-        timed: Timed<P, C::Time>,
+        timestamped: Timed<P, C::Time>,
         fx: &mut impl Effects<Self>,
     ) {
         let (me, nodes) = (fx.me(), fx.nodes());
-        let Timed { at: sent, payload } = timed;
+        let Timed { at: sent, payload } = timestamped;
         if !self.clock.is_valid_timestamp(&sent, nodes) {
-            fx.mark("stamp_refused");
+            fx.mark("timestamp_rejected");
             return;
         }
         let timestamp = self.clock.receive(me, &sent, || fx.now());
@@ -100,7 +100,7 @@ mod tests {
         LamportTime { count, node }
     }
 
-    fn from(origin: u32, at: LamportTime) -> Deliver<Timed<u8, LamportTime>> {
+    fn delivery_from(origin: u32, at: LamportTime) -> Deliver<Timed<u8, LamportTime>> {
         Deliver {
             origin: NodeId(origin),
             payload: Timed { at, payload: 7 },
@@ -111,17 +111,19 @@ mod tests {
     fn broadcast_and_delivery_advance_the_clock() {
         let mut harness =
             TestHarness::new(Timestamping::<_, u8, BestEffort>::new(LamportClock::new()));
-        let timed = |at, payload| Timed { at, payload };
+        let timestamped = |at, payload| Timed { at, payload };
         let sent = harness.boot().request(Broadcast(5)).effects();
-        let first = timed(timestamp(1, 0), 5);
+        let first = timestamped(timestamp(1, 0), 5);
         assert_eq!(
             sent,
             [
-                Effect::Indicate(Indication::Cast(first.clone())),
+                Effect::Indicate(Indication::Broadcast(first.clone())),
                 Effect::Request(Broadcast(first))
             ]
         );
-        let delivered = harness.indication(from(2, timestamp(4, 2))).effects();
+        let delivered = harness
+            .indication(delivery_from(2, timestamp(4, 2)))
+            .effects();
         let message = Deliver {
             origin: NodeId(2),
             payload: 7,
@@ -144,7 +146,7 @@ mod tests {
         let effects = harness.indication(Deliver { origin, payload }).effects();
         assert_eq!(
             (effects, harness.marks()),
-            (alloc::vec![], alloc::vec!["stamp_refused"])
+            (alloc::vec![], alloc::vec!["timestamp_rejected"])
         );
     }
 }

@@ -7,8 +7,8 @@
 //!   propose the same value.
 //! * Fault model: asynchronous, crash-stop, f < n/2. A restarted process has lost its state, so it no longer
 //!   participates.
-//! * Limitations: no process decides if half of them have crashed. If the thresholds are low enough for half of the
-//!   processes to reach them, the two halves can decide differently.
+//! * Limitations: if half of the processes have crashed, no process decides. If the thresholds are lowered so that half
+//!   of the processes can decide on their own, the two halves can decide differently.
 //!
 //! A process without a proposal adopts the first value that it receives. After deciding, a process joins another round
 //! only if some other process starts it, so the algorithm eventually becomes quiescent.
@@ -26,7 +26,7 @@ use sim_core::kernel::prelude::*;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
     /// Number of crashes to tolerate (f). Each phase waits for n − f messages. `None` means the largest f with n > 2f.
-    pub faulty: Option<u32>,
+    pub max_faulty: Option<u32>,
     /// Deliberate bug to enable, if any.
     pub bug: Option<Bug>,
 }
@@ -34,16 +34,17 @@ pub struct Settings {
 impl Settings {
     /// Returns the number of crashes to tolerate in a cluster of `nodes` nodes.
     #[must_use]
-    pub fn faulty(&self, nodes: u32) -> u32 {
-        self.faulty.unwrap_or(nodes.saturating_sub(1) / 2)
+    pub fn max_faulty(&self, nodes: u32) -> u32 {
+        self.max_faulty.unwrap_or(nodes.saturating_sub(1) / 2)
     }
 }
 
 /// A deliberate bug, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bug {
-    /// A process requires only a majority of the messages that it received, instead of a majority of all processes.
-    CountsThoseHeard,
+    /// A process requires only a majority of the messages that it received, instead of messages from a majority of all
+    /// processes.
+    UsesMajorityOfReceived,
 }
 
 /// A message of Ben-Or's algorithm.
@@ -78,19 +79,20 @@ impl fmt::Display for Message {
     }
 }
 
-/// Maximum number of rounds by which a valid message can be ahead. In practice, a decision is reached long before that.
+/// Maximum number of rounds by which a valid message can be ahead of the receiver. In practice, processes decide in far
+/// fewer rounds.
 const MAX_ROUNDS_AHEAD: u32 = 10_000;
 
 /// A process in one instance of Ben-Or's algorithm, over links `Q`.
 ///
 /// Marks:
 /// * `coin_tossed`: the process chose its next estimate at random.
-/// * `consensus_message_refused`: the process dropped an invalid message.
+/// * `consensus_message_rejected`: the process dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BenOr<Q> {
     settings: Settings,
     status: Status,
-    /// The current round, or the next one while the process is idle.
+    /// The number of the current round. While the process is idle, this is the number of the next round.
     round: u32,
     /// The current estimate. `None` until the process joins its first round.
     estimate: Option<Bit>,
@@ -163,9 +165,9 @@ impl<Q: AtLeast<Perfect>> BenOr<Q> {
             Message::Report { round, value } => (round, Phase::Reports, Some(value)),
             Message::Proposal { round, value } => (round, Phase::Proposals, value),
         };
-        let last = self.round.saturating_add(MAX_ROUNDS_AHEAD);
-        if from.0 >= fx.nodes() || !(1..=last).contains(&round) {
-            return fx.mark("consensus_message_refused");
+        let max_round = self.round.saturating_add(MAX_ROUNDS_AHEAD);
+        if from.0 >= fx.nodes() || !(1..=max_round).contains(&round) {
+            return fx.mark("consensus_message_rejected");
         }
         // Ignore messages from rounds that are already complete.
         if round < self.round {
@@ -192,7 +194,7 @@ impl<Q: AtLeast<Perfect>> BenOr<Q> {
     /// Completes each phase for which n − f messages have arrived.
     fn advance(&mut self, fx: &mut impl Effects<Self>) {
         let nodes = fx.nodes();
-        let faulty = self.settings.faulty(nodes);
+        let faulty = self.settings.max_faulty(nodes);
         let threshold = nodes.saturating_sub(faulty).max(1) as usize;
         while let Status::Collecting(phase) = self.status {
             let Some(values) = self.received.get(&(self.round, phase)) else {
@@ -207,25 +209,25 @@ impl<Q: AtLeast<Perfect>> BenOr<Q> {
                     .filter(|values| **values == Some(value))
                     .count()
             };
-            let counted = (count_of(Bit::Zero), count_of(Bit::One));
-            let (most_common, count) = match counted {
+            let counts = (count_of(Bit::Zero), count_of(Bit::One));
+            let (most_common, count) = match counts {
                 (zeros, ones) if ones > zeros => (Bit::One, ones),
                 (zeros, _) => (Bit::Zero, zeros),
             };
-            let all = match self.settings.bug {
-                Some(Bug::CountsThoseHeard) => values.len(),
+            let majority_base = match self.settings.bug {
+                Some(Bug::UsesMajorityOfReceived) => values.len(),
                 None => nodes as usize,
             };
             match phase {
                 Phase::Reports => {
-                    let value = (2 * count > all).then_some(most_common);
+                    let value = (2 * count > majority_base).then_some(most_common);
                     let round = self.round;
                     self.status = Status::Collecting(Phase::Proposals);
                     fx.send(Group::All, Message::Proposal { round, value });
                 }
                 Phase::Proposals => {
                     let can_decide = match self.settings.bug {
-                        Some(Bug::CountsThoseHeard) => 2 * count > all,
+                        Some(Bug::UsesMajorityOfReceived) => 2 * count > majority_base,
                         None => count > faulty as usize,
                     };
                     self.end_round((count > 0).then_some(most_common), can_decide, fx);
@@ -234,8 +236,8 @@ impl<Q: AtLeast<Perfect>> BenOr<Q> {
         }
     }
 
-    /// Ends the round. Adopts `proposed` as the next estimate, or tosses a coin if it is `None`. Decides if
-    /// `can_decide` is set.
+    /// Ends the round. Adopts `proposed` as the next estimate. If `proposed` is `None`, chooses the estimate by a coin
+    /// toss. Decides if `can_decide` is set.
     fn end_round(&mut self, proposed: Option<Bit>, can_decide: bool, fx: &mut impl Effects<Self>) {
         let value = proposed.unwrap_or_else(|| {
             fx.mark("coin_tossed");
@@ -251,8 +253,8 @@ impl<Q: AtLeast<Perfect>> BenOr<Q> {
         }
         self.round += 1;
         self.received = self.received.split_off(&(self.round, Phase::Reports));
-        // After a decision, all other processes decide the same value by the next round. Join that round only if one
-        // of them needs it.
+        // After one process decides, all others decide the same value by the next round. Join that round only if
+        // another process has started it.
         self.status = Status::Idle;
         if !self.has_decided || self.received.contains_key(&(self.round, Phase::Reports)) {
             self.start_round(fx);
@@ -269,9 +271,9 @@ mod tests {
     type Process = BenOr<Perfect>;
 
     /// Returns process 0 of 3, with f = 1.
-    fn process() -> TestHarness<Process> {
+    fn new_harness() -> TestHarness<Process> {
         let settings = Settings {
-            faulty: None,
+            max_faulty: None,
             bug: None,
         };
         TestHarness::new(BenOr::new(settings))
@@ -294,51 +296,52 @@ mod tests {
         Message::Proposal { round, value }
     }
 
-    fn all(msg: Message) -> Effect<Process> {
+    fn broadcast_effect(msg: Message) -> Effect<Process> {
         let to = Group::All;
         Effect::Request(Transmit { to, msg })
     }
 
     #[test]
     fn unanimous_proposals_decide_in_first_round() {
-        let mut harness = process();
+        let mut harness = new_harness();
         let first = harness.boot().request(Propose(Bit::One)).effects();
-        assert_eq!(first, [all(report(1, Bit::One))]);
+        assert_eq!(first, [broadcast_effect(report(1, Bit::One))]);
         assert_eq!(receive(&mut harness, 0, report(1, Bit::One)), []);
         let second = receive(&mut harness, 2, report(1, Bit::One));
-        assert_eq!(second, [all(proposal(1, Some(Bit::One)))]);
+        assert_eq!(second, [broadcast_effect(proposal(1, Some(Bit::One)))]);
         assert_eq!(receive(&mut harness, 0, proposal(1, Some(Bit::One))), []);
         let decided = receive(&mut harness, 2, proposal(1, Some(Bit::One)));
         assert_eq!(decided, [Effect::Indicate(Decide(Bit::One))]);
         // Another process received only one proposal for the value, so it needs another round.
-        let again = receive(&mut harness, 1, report(2, Bit::One));
-        assert_eq!(again, [all(report(2, Bit::One))]);
+        let next_round_effects = receive(&mut harness, 1, report(2, Bit::One));
+        assert_eq!(next_round_effects, [broadcast_effect(report(2, Bit::One))]);
     }
 
-    /// One proposal is not enough to decide, but it shows that no process has decided the other value.
+    /// A single `Proposal` message for a value is not enough to decide, but it shows that no process has decided the
+    /// other value.
     #[test]
     fn adopts_proposed_value_or_tosses_coin() {
         for (proposed, next) in [(Some(Bit::One), Bit::One), (None, Bit::Zero)] {
-            let mut harness = process();
+            let mut harness = new_harness();
             harness
                 .choices(&[0])
                 .boot()
                 .request(Propose(Bit::Zero))
                 .effects();
             receive(&mut harness, 0, report(1, Bit::Zero));
-            let other = receive(&mut harness, 1, report(1, Bit::One));
-            assert_eq!(other, [all(proposal(1, None))]);
+            let proposal_effects = receive(&mut harness, 1, report(1, Bit::One));
+            assert_eq!(proposal_effects, [broadcast_effect(proposal(1, None))]);
             receive(&mut harness, 0, proposal(1, None));
-            let ended = receive(&mut harness, 2, proposal(1, proposed));
-            assert_eq!(ended, [all(report(2, next))]);
+            let round_end_effects = receive(&mut harness, 2, proposal(1, proposed));
+            assert_eq!(round_end_effects, [broadcast_effect(report(2, next))]);
         }
     }
 
     #[test]
     fn joins_without_proposal_but_not_after_restart() {
-        let mut harness = process();
+        let mut harness = new_harness();
         let joined = receive(harness.boot(), 1, report(1, Bit::One));
-        assert_eq!(joined, [all(report(1, Bit::One))]);
+        assert_eq!(joined, [broadcast_effect(report(1, Bit::One))]);
         assert_eq!(harness.request(Propose(Bit::Zero)).effects(), []);
         let (disk, incarnation) = ((), 1);
         harness.boot_with(Boot { disk, incarnation });
@@ -347,10 +350,10 @@ mod tests {
 
     #[test]
     fn drops_invalid_messages() {
-        let mut harness = process();
+        let mut harness = new_harness();
         for (from, round) in [(1, 0), (3, 1), (1, u32::MAX)] {
             assert_eq!(receive(&mut harness, from, report(round, Bit::One)), []);
-            assert_eq!(harness.marks(), ["consensus_message_refused"]);
+            assert_eq!(harness.marks(), ["consensus_message_rejected"]);
         }
     }
 }

@@ -12,9 +12,9 @@
 //! Limitations: a late reply from a slow process or link is treated as a crash, which violates PFD2. The detection is
 //! never revoked. With an infinite period, no crash is detected, which violates PFD1.
 //!
-//! Unlike in the book, a process sends no requests to itself or to processes that it has detected. A link that
-//! retransmits forever therefore has at most two outstanding requests per crashed process. A process that joins later
-//! is monitored once its first message arrives.
+//! Unlike in the book, a process sends no requests to itself or to processes that it has detected as crashed. A link
+//! that retransmits forever therefore has at most two outstanding requests per crashed process. A process that joins
+//! later is monitored once its first message arrives.
 
 use alloc::collections::BTreeSet;
 use core::fmt;
@@ -68,7 +68,7 @@ pub struct ExcludeOnTimeout<Q> {
 impl<Q> ExcludeOnTimeout<Q> {
     /// Creates a detector that sends heartbeat requests once per `period`.
     #[must_use]
-    pub const fn every(period: SimDuration) -> Self {
+    pub const fn new(period: SimDuration) -> Self {
         ExcludeOnTimeout {
             period,
             alive: BTreeSet::new(),
@@ -90,7 +90,7 @@ impl<Q: AtLeast<Perfect>> Protocol for ExcludeOnTimeout<Q> {
             // No requests have been sent yet, so all processes count as alive in the first period.
             Event::Boot(_) => {
                 let me = fx.me();
-                self.alive.extend(others(me, fx.nodes()));
+                self.alive.extend(other_nodes(me, fx.nodes()));
                 if !fx.is_initial_member(me) {
                     self.announce_join(fx);
                 }
@@ -117,9 +117,10 @@ impl<Q: AtLeast<Perfect>> Protocol for ExcludeOnTimeout<Q> {
 }
 
 impl<Q: AtLeast<Perfect>> ExcludeOnTimeout<Q> {
-    /// Sends a heartbeat request to every other non-founder, so that processes that join late discover each other.
+    /// Sends a heartbeat request to every other process that is not an initial member, so that late joiners discover
+    /// each other.
     fn announce_join(&mut self, fx: &mut impl Effects<Self>) {
-        for node in others(fx.me(), fx.nodes()) {
+        for node in other_nodes(fx.me(), fx.nodes()) {
             if !fx.is_initial_member(node) {
                 fx.send(node, HeartbeatMessage::HeartbeatRequest);
             }
@@ -127,7 +128,7 @@ impl<Q: AtLeast<Perfect>> ExcludeOnTimeout<Q> {
     }
 
     fn on_timeout(&mut self, fx: &mut impl Effects<Self>) {
-        for node in others(fx.me(), fx.nodes()) {
+        for node in other_nodes(fx.me(), fx.nodes()) {
             let is_member = fx.is_initial_member(node) || self.joined.contains(&node);
             if !is_member || self.detected.contains(&node) {
                 continue;
@@ -146,7 +147,7 @@ impl<Q: AtLeast<Perfect>> ExcludeOnTimeout<Q> {
 }
 
 /// Returns all processes except `me`.
-fn others(me: NodeId, nodes: u32) -> impl Iterator<Item = NodeId> {
+fn other_nodes(me: NodeId, nodes: u32) -> impl Iterator<Item = NodeId> {
     (0..nodes).map(NodeId).filter(move |node| *node != me)
 }
 
@@ -159,7 +160,7 @@ mod tests {
 
     type Layer = ExcludeOnTimeout<Perfect>;
 
-    fn requests(node: u32) -> Effect<Layer> {
+    fn request_effect(node: u32) -> Effect<Layer> {
         Effect::Request(Transmit {
             to: NodeId(node).into(),
             msg: HeartbeatMessage::HeartbeatRequest,
@@ -173,7 +174,7 @@ mod tests {
         }
     }
 
-    fn detects(node: u32) -> Effect<Layer> {
+    fn suspect_effect(node: u32) -> Effect<Layer> {
         Effect::Indicate(DetectorEvent::Suspect(NodeId(node)))
     }
 
@@ -182,26 +183,29 @@ mod tests {
     /// PFD1 Strong completeness: a crashed process is detected one period after the first request that it misses.
     #[test]
     fn detects_unresponsive_process_and_stops_polling_it() {
-        let mut harness = TestHarness::new(Layer::every(PERIOD));
+        let mut harness = TestHarness::new(Layer::new(PERIOD));
         assert_eq!(harness.boot().effects(), [REARM_TIMER]);
         assert_eq!(
             harness.timer(Period).effects(),
-            [requests(1), requests(2), REARM_TIMER]
+            [request_effect(1), request_effect(2), REARM_TIMER]
         );
         harness.indication(reply(2));
         assert_eq!(
             harness.timer(Period).effects(),
-            [detects(1), requests(2), REARM_TIMER]
+            [suspect_effect(1), request_effect(2), REARM_TIMER]
         );
         assert_eq!(harness.marks(), ["process_detected"]);
         harness.indication(reply(2));
-        assert_eq!(harness.timer(Period).effects(), [requests(2), REARM_TIMER]);
+        assert_eq!(
+            harness.timer(Period).effects(),
+            [request_effect(2), REARM_TIMER]
+        );
     }
 
     /// A reply from a detected process means that the synchrony assumption was violated. P cannot revoke a detection.
     #[test]
     fn detection_is_permanent() {
-        let mut harness = TestHarness::new(Layer::every(PERIOD));
+        let mut harness = TestHarness::new(Layer::new(PERIOD));
         harness.boot().timer(Period).timer(Period).effects();
         harness.indication(reply(1)).indication(reply(2));
         assert_eq!(harness.timer(Period).effects(), [REARM_TIMER]);
@@ -209,10 +213,13 @@ mod tests {
 
     #[test]
     fn does_not_monitor_process_before_it_joins() {
-        let mut harness = TestHarness::new(Layer::every(PERIOD));
+        let mut harness = TestHarness::new(Layer::new(PERIOD));
         harness.env().late_joiners = alloc::vec![NodeId(2)];
         harness.boot().timer(Period).indication(reply(1)).effects();
-        assert_eq!(harness.timer(Period).effects(), [requests(1), REARM_TIMER]);
+        assert_eq!(
+            harness.timer(Period).effects(),
+            [request_effect(1), REARM_TIMER]
+        );
         let from = NodeId(2);
         let msg = HeartbeatMessage::HeartbeatRequest;
         harness
@@ -221,13 +228,13 @@ mod tests {
             .effects();
         assert_eq!(
             harness.timer(Period).effects(),
-            [requests(1), requests(2), REARM_TIMER]
+            [request_effect(1), request_effect(2), REARM_TIMER]
         );
     }
 
     #[test]
     fn replies_to_heartbeat_request() {
-        let mut harness = TestHarness::new(Layer::every(PERIOD));
+        let mut harness = TestHarness::new(Layer::new(PERIOD));
         let request = Arrival {
             from: NodeId(2),
             msg: HeartbeatMessage::HeartbeatRequest,

@@ -9,7 +9,7 @@
 //! Cost: N(N−1) messages per interval. A crash is detected one timeout after the last heartbeat.
 //!
 //! Model: crash-stop or crash-recovery, any number of crashes. A process that restarts or joins is recognized by its
-//! first heartbeat. A process that leaves announces this in its last heartbeat.
+//! first heartbeat. A process that leaves announces its departure in its last heartbeat.
 //!
 //! Limitations: a correct process is falsely suspected if loss, delay or a partition interrupts its heartbeats for
 //! longer than the timeout.
@@ -28,23 +28,23 @@ use sim_core::kernel::prelude::*;
 /// The incarnation and sequence number let receivers discard stale and duplicate heartbeats. The sequence number
 /// `u32::MAX` announces that the sender is leaving, so receivers stop monitoring it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Alive {
+pub struct Heartbeat {
     /// Number of times that the sender has restarted.
     pub incarnation: u32,
     /// Sequence number within the incarnation, starting at 1.
     pub seq: u32,
 }
 
-impl Alive {
+impl Heartbeat {
     const LEAVING: u32 = u32::MAX;
 }
 
-impl fmt::Display for Alive {
+impl fmt::Display for Heartbeat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.seq == Alive::LEAVING {
-            return write!(f, "Alive{{{}.last}}", self.incarnation);
+        if self.seq == Heartbeat::LEAVING {
+            return write!(f, "Heartbeat{{{}.last}}", self.incarnation);
         }
-        write!(f, "Alive{{{}.{}}}", self.incarnation, self.seq)
+        write!(f, "Heartbeat{{{}.{}}}", self.incarnation, self.seq)
     }
 }
 
@@ -72,17 +72,17 @@ impl TimeoutPolicy for FixedTimeout {
 /// Timers of the heartbeat failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
-    /// The time to send the next heartbeat.
-    Beat,
+    /// The timer for sending the next heartbeat.
+    Heartbeat,
     /// The heartbeat timeout for this peer.
-    Silence(NodeId),
+    Timeout(NodeId),
 }
 
 impl fmt::Display for Timer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Timer::Beat => f.write_str("beat"),
-            Timer::Silence(node) => write!(f, "silence of {node}"),
+            Timer::Heartbeat => f.write_str("heartbeat"),
+            Timer::Timeout(node) => write!(f, "timeout for {node}"),
         }
     }
 }
@@ -93,21 +93,21 @@ pub struct Heartbeats<P> {
     interval: SimDuration,
     policy: P,
     /// The last heartbeat sent.
-    sent: Alive,
+    last_sent: Heartbeat,
     /// Per-peer state, indexed by node ID. Empty until boot.
     peers: Vec<Peer<P>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Peer<P> {
-    last: Option<LastHeartbeat>,
+    last_heartbeat: Option<LastHeartbeat>,
     policy: P,
     suspected: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct LastHeartbeat {
-    heartbeat: Alive,
+    heartbeat: Heartbeat,
     received_at: LocalTime,
 }
 
@@ -119,7 +119,7 @@ impl<P> Heartbeats<P> {
         Heartbeats {
             interval,
             policy,
-            sent: Alive {
+            last_sent: Heartbeat {
                 incarnation: 0,
                 seq: 0,
             },
@@ -130,7 +130,7 @@ impl<P> Heartbeats<P> {
 
 impl<P: TimeoutPolicy> Protocol for Heartbeats<P> {
     type Offers = Detector<EventuallyAccurate>;
-    type Needs = Link<Alive, FairLoss>;
+    type Needs = Link<Heartbeat, FairLoss>;
     type Timer = Timer;
     type Disk = ();
 
@@ -139,48 +139,48 @@ impl<P: TimeoutPolicy> Protocol for Heartbeats<P> {
             Event::Boot(boot) => self.on_boot(boot.incarnation, fx),
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => self.on_heartbeat(from, msg, fx),
-            Event::Timer(Timer::Beat) => self.send_heartbeat(fx),
-            Event::Timer(Timer::Silence(node)) => self.on_timeout(node, fx),
+            Event::Timer(Timer::Heartbeat) => self.send_heartbeat(fx),
+            Event::Timer(Timer::Timeout(node)) => self.on_timeout(node, fx),
         }
     }
 
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
-        self.sent.seq = Alive::LEAVING;
-        fx.send(Group::Others, self.sent);
+        self.last_sent.seq = Heartbeat::LEAVING;
+        fx.send(Group::Others, self.last_sent);
     }
 }
 
 impl<P: TimeoutPolicy> Heartbeats<P> {
     /// Starts monitoring the initial members with the initial timeout, and sends the first heartbeat.
     fn on_boot(&mut self, incarnation: u32, fx: &mut impl Effects<Self>) {
-        self.sent.incarnation = incarnation;
+        self.last_sent.incarnation = incarnation;
         let (me, nodes) = (fx.me(), fx.nodes());
         for node in (0..nodes).map(NodeId) {
             self.peers.push(Peer {
-                last: None,
+                last_heartbeat: None,
                 policy: self.policy.clone(),
                 suspected: false,
             });
             if node != me && fx.is_initial_member(node) {
-                fx.arm(Timer::Silence(node), self.policy.timeout());
+                fx.arm(Timer::Timeout(node), self.policy.timeout());
             }
         }
         self.send_heartbeat(fx);
     }
 
     fn send_heartbeat(&mut self, fx: &mut impl Effects<Self>) {
-        self.sent.seq = (self.sent.seq + 1).min(Alive::LEAVING - 1);
-        fx.send(Group::Others, self.sent);
-        fx.arm(Timer::Beat, self.interval);
+        self.last_sent.seq = (self.last_sent.seq + 1).min(Heartbeat::LEAVING - 1);
+        fx.send(Group::Others, self.last_sent);
+        fx.arm(Timer::Heartbeat, self.interval);
     }
 
-    fn on_heartbeat(&mut self, from: NodeId, heartbeat: Alive, fx: &mut impl Effects<Self>) {
+    fn on_heartbeat(&mut self, from: NodeId, heartbeat: Heartbeat, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
         let me = fx.me();
         let Some(peer) = self.peers.get_mut(from.index()).filter(|_| from != me) else {
             return;
         };
-        match peer.last {
+        match peer.last_heartbeat {
             Some(last) if heartbeat <= last.heartbeat => return,
             // Sample only within one incarnation. A gap that spans a restart includes downtime.
             Some(last) if heartbeat.incarnation == last.heartbeat.incarnation => {
@@ -188,19 +188,19 @@ impl<P: TimeoutPolicy> Heartbeats<P> {
             }
             _ => (),
         }
-        peer.last = Some(LastHeartbeat {
+        peer.last_heartbeat = Some(LastHeartbeat {
             heartbeat,
             received_at: now,
         });
-        if heartbeat.seq == Alive::LEAVING {
-            return fx.disarm(Timer::Silence(from));
+        if heartbeat.seq == Heartbeat::LEAVING {
+            return fx.disarm(Timer::Timeout(from));
         }
         if peer.suspected {
             peer.suspected = false;
-            fx.mark("suspicion_taken_back");
+            fx.mark("suspicion_revoked");
             fx.indicate(DetectorEvent::Restore(from));
         }
-        fx.arm(Timer::Silence(from), peer.policy.timeout());
+        fx.arm(Timer::Timeout(from), peer.policy.timeout());
     }
 
     fn on_timeout(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
@@ -225,38 +225,43 @@ mod tests {
         harness
     }
 
-    const fn heartbeat(incarnation: u32, seq: u32) -> Arrival<Alive> {
+    const fn heartbeat(incarnation: u32, seq: u32) -> Arrival<Heartbeat> {
         Arrival {
             from: NodeId(1),
-            msg: Alive { incarnation, seq },
+            msg: Heartbeat { incarnation, seq },
         }
     }
 
-    fn arms_timeout<P: TimeoutPolicy>() -> Effect<Heartbeats<P>> {
-        Effect::Arm(Timer::Silence(NodeId(1)), TIMEOUT)
+    fn arm_timeout_effect<P: TimeoutPolicy>() -> Effect<Heartbeats<P>> {
+        Effect::Arm(Timer::Timeout(NodeId(1)), TIMEOUT)
     }
 
     #[test]
     fn sends_periodic_heartbeats_and_monitors_all_peers() {
-        let sent = |seq| {
+        let heartbeat_effect = |seq| {
             Effect::Request(Transmit {
                 to: Group::Others,
-                msg: Alive {
+                msg: Heartbeat {
                     incarnation: 0,
                     seq,
                 },
             })
         };
         let mut harness = TestHarness::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
-        let wait = |node| Effect::Arm(Timer::Silence(NodeId(node)), TIMEOUT);
-        let next_heartbeat = Effect::Arm(Timer::Beat, INTERVAL);
+        let timeout_for = |node| Effect::Arm(Timer::Timeout(NodeId(node)), TIMEOUT);
+        let next_heartbeat = Effect::Arm(Timer::Heartbeat, INTERVAL);
         assert_eq!(
             harness.boot().effects(),
-            [wait(1), wait(2), sent(1), next_heartbeat.clone()]
+            [
+                timeout_for(1),
+                timeout_for(2),
+                heartbeat_effect(1),
+                next_heartbeat.clone()
+            ]
         );
         assert_eq!(
-            harness.timer(Timer::Beat).effects(),
-            [sent(2), next_heartbeat]
+            harness.timer(Timer::Heartbeat).effects(),
+            [heartbeat_effect(2), next_heartbeat]
         );
     }
 
@@ -266,18 +271,18 @@ mod tests {
         let mut harness = setup();
         let suspect = Effect::Indicate(DetectorEvent::Suspect(NodeId(1)));
         assert_eq!(
-            harness.timer(Timer::Silence(NodeId(1))).effects(),
+            harness.timer(Timer::Timeout(NodeId(1))).effects(),
             [suspect]
         );
         let restore = Effect::Indicate(DetectorEvent::Restore(NodeId(1)));
         assert_eq!(
             harness.indication(heartbeat(0, 1)).effects(),
-            [restore, arms_timeout()]
+            [restore, arm_timeout_effect()]
         );
-        assert_eq!(harness.marks(), ["suspicion_taken_back"]);
+        assert_eq!(harness.marks(), ["suspicion_revoked"]);
         assert_eq!(
             harness.indication(heartbeat(0, 2)).effects(),
-            [arms_timeout()]
+            [arm_timeout_effect()]
         );
     }
 
@@ -287,7 +292,7 @@ mod tests {
         let mut harness = setup();
         assert_eq!(
             harness.indication(heartbeat(0, 5)).effects(),
-            [arms_timeout()]
+            [arm_timeout_effect()]
         );
         for (incarnation, seq) in [(0, 5), (0, 4)] {
             assert_eq!(
@@ -297,7 +302,7 @@ mod tests {
         }
         assert_eq!(
             harness.indication(heartbeat(1, 1)).effects(),
-            [arms_timeout()],
+            [arm_timeout_effect()],
             "a new incarnation is accepted"
         );
         assert_eq!(
@@ -311,14 +316,14 @@ mod tests {
     #[test]
     fn leaving_process_is_not_suspected() {
         let mut harness = setup();
-        let leaving = heartbeat(0, Alive::LEAVING);
+        let leaving = heartbeat(0, Heartbeat::LEAVING);
         let announcement = Effect::Request(Transmit {
             to: Group::Others,
             msg: leaving.msg,
         });
         assert_eq!(harness.leave().effects(), [announcement]);
-        let stop = Effect::Disarm(Timer::Silence(NodeId(1)));
-        assert_eq!(harness.indication(leaving).effects(), [stop]);
+        let disarm_effect = Effect::Disarm(Timer::Timeout(NodeId(1)));
+        assert_eq!(harness.indication(leaving).effects(), [disarm_effect]);
         assert_eq!(
             harness.indication(heartbeat(0, 7)).effects(),
             [],
@@ -326,7 +331,7 @@ mod tests {
         );
         assert_eq!(
             harness.indication(heartbeat(1, 1)).effects(),
-            [arms_timeout()]
+            [arm_timeout_effect()]
         );
     }
 
@@ -334,11 +339,11 @@ mod tests {
     fn does_not_monitor_process_before_it_joins() {
         let mut harness = TestHarness::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
         harness.env().late_joiners = alloc::vec![NodeId(1)];
-        let waits = |effect: &Effect<_>| *effect == arms_timeout();
-        assert!(!harness.boot().effects().iter().any(waits));
+        let is_timeout_armed = |effect: &Effect<_>| *effect == arm_timeout_effect();
+        assert!(!harness.boot().effects().iter().any(is_timeout_armed));
         assert_eq!(
             harness.indication(heartbeat(0, 1)).effects(),
-            [arms_timeout()]
+            [arm_timeout_effect()]
         );
     }
 
@@ -348,7 +353,7 @@ mod tests {
         let mut harness = setup();
         let unknown = Arrival {
             from: NodeId(7),
-            msg: Alive {
+            msg: Heartbeat {
                 incarnation: 0,
                 seq: 1,
             },

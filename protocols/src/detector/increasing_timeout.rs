@@ -9,8 +9,8 @@
 //! Model: crash-stop, partially synchronous. Once round-trip times are bounded, false suspicions stop after at most
 //! ⌈bound/step⌉ increases.
 //!
-//! Limitations: if delays are unbounded, false suspicions become rarer but never stop. They also never stop over lossy
-//! links, because each period has only one request per peer.
+//! Limitations: if delays are unbounded, false suspicions become rarer but never stop. They also continue over lossy
+//! links, because a process sends only one request per peer and period.
 
 use alloc::collections::BTreeSet;
 
@@ -113,7 +113,7 @@ mod tests {
         }
     }
 
-    fn requests_heartbeats() -> Effect<IncreasingTimeout> {
+    fn request_effect() -> Effect<IncreasingTimeout> {
         Effect::Request(Transmit {
             to: Group::Others,
             msg: HeartbeatMessage::HeartbeatRequest,
@@ -127,7 +127,7 @@ mod tests {
         let first = harness.timer(Period).effects();
         assert_eq!(
             first,
-            [requests_heartbeats(), Effect::Arm(Period, DELAY)],
+            [request_effect(), Effect::Arm(Period, DELAY)],
             "no process is suspected before the first request"
         );
         harness
@@ -154,7 +154,7 @@ mod tests {
         let suspect = Effect::Indicate(DetectorEvent::Suspect(NodeId(2)));
         assert_eq!(
             suspected,
-            [suspect, requests_heartbeats(), Effect::Arm(Period, DELAY)]
+            [suspect, request_effect(), Effect::Arm(Period, DELAY)]
         );
 
         let restored = harness
@@ -163,8 +163,8 @@ mod tests {
             .timer(Period)
             .effects();
         let restore = Effect::Indicate(DetectorEvent::Restore(NodeId(2)));
-        let longer = Effect::Arm(Period, DELAY.saturating_add(STEP));
-        assert_eq!(restored, [restore, requests_heartbeats(), longer]);
+        let increased_timeout = Effect::Arm(Period, DELAY.saturating_add(STEP));
+        assert_eq!(restored, [restore, request_effect(), increased_timeout]);
         assert_eq!(harness.marks(), ["timeout_increased"]);
     }
 }

@@ -7,8 +7,8 @@ mod phi_accrual;
 
 pub use abstractions::detector::*;
 pub use exclude_on_timeout::{ExcludeOnTimeout, HeartbeatMessage, Period};
-pub use heartbeat::{Alive, FixedTimeout, Heartbeats, TimeoutPolicy, Timer as HeartbeatTimer};
+pub use heartbeat::{FixedTimeout, Heartbeat, Heartbeats, TimeoutPolicy, Timer as HeartbeatTimer};
 pub use increasing_timeout::IncreasingTimeout;
 pub use phi_accrual::{
-    InterArrivalModel, PHI_MAX, PhiAccrual, Settings as AccrualSettings, WINDOW_MAX,
+    InterArrivalModel, MAX_PHI, MAX_WINDOW_SIZE, PhiAccrual, Settings as AccrualSettings,
 };

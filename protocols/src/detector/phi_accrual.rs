@@ -7,11 +7,12 @@
 //! more than t after the previous one. A process is suspected when φ reaches the threshold Φ.
 //!
 //! φ increases with t, so the time at which it reaches Φ can be computed in advance, using only integer arithmetic and
-//! no logarithms. That time is mean + z·sd for normally distributed inter-arrival times (as published), and Φ·ln
-//! 10·mean for exponentially distributed ones (as in Cassandra).
+//! no logarithms. For normally distributed inter-arrival times (as in the paper), that time is mean + z·sd, where z is
+//! the standard normal quantile at 1 − 10^−Φ. For exponentially distributed ones (as in Cassandra), it is
+//! Φ·ln(10)·mean.
 //!
-//! If the distribution is exact, one in 10^Φ heartbeats causes a false suspicion. The actual rate is somewhat higher,
-//! because the parameters are estimated from a finite sample.
+//! If the inter-arrival times exactly follow the estimated distribution, one in 10^Φ heartbeats causes a false
+//! suspicion. The actual rate is somewhat higher, because the parameters are estimated from a finite sample.
 //!
 //! Limitations: after network conditions change, the estimate is wrong until the sampling window has adapted.
 
@@ -31,10 +32,10 @@ pub enum InterArrivalModel {
 }
 
 /// The maximum threshold Φ, which corresponds to one false suspicion per 10⁸ heartbeats.
-pub const PHI_MAX: u32 = 8;
+pub const MAX_PHI: u32 = 8;
 
 /// Quantiles of the standard normal distribution at 1 − 10^−Φ for Φ = 1 to 8, scaled by 10⁶.
-const Z_PPM: [u64; PHI_MAX as usize] = [
+const Z_PPM: [u64; MAX_PHI as usize] = [
     1_281_552, 2_326_348, 3_090_232, 3_719_016, 4_264_891, 4_753_424, 5_199_338, 5_612_001,
 ];
 
@@ -44,18 +45,18 @@ const LN_10_PPM: u64 = 2_302_585;
 const PPM: u128 = 1_000_000;
 
 /// Upper limit on a sample, about three days. It keeps the sum of squares from overflowing.
-const INTERVAL_NS_MAX: u64 = 1 << 48;
+const MAX_INTERVAL_NS: u64 = 1 << 48;
 
 /// The maximum size of the sampling window.
-pub const WINDOW_MAX: u32 = 10_000;
+pub const MAX_WINDOW_SIZE: u32 = 10_000;
 
 impl InterArrivalModel {
-    /// Returns the time after a heartbeat at which φ reaches `phi` (1 to [`PHI_MAX`]), given the mean and standard
+    /// Returns the time after a heartbeat at which φ reaches `phi` (1 to [`MAX_PHI`]), given the mean and standard
     /// deviation of the inter-arrival times.
     #[must_use]
     pub fn timeout(self, phi: u32, mean: SimDuration, sd: SimDuration) -> SimDuration {
         let (mean, sd) = (u128::from(mean.as_nanos()), u128::from(sd.as_nanos()));
-        let phi = phi.clamp(1, PHI_MAX);
+        let phi = phi.clamp(1, MAX_PHI);
         let ns = match self {
             InterArrivalModel::Normal => mean + u128::from(Z_PPM[phi as usize - 1]) * sd / PPM,
             InterArrivalModel::Exponential => u128::from(phi) * u128::from(LN_10_PPM) * mean / PPM,
@@ -69,9 +70,9 @@ impl InterArrivalModel {
 pub struct Settings {
     /// The assumed distribution of inter-arrival times.
     pub model: InterArrivalModel,
-    /// The suspicion threshold Φ, from 1 to [`PHI_MAX`].
+    /// The suspicion threshold Φ, from 1 to [`MAX_PHI`].
     pub phi: u32,
-    /// Size of the sampling window, from 1 to [`WINDOW_MAX`].
+    /// Size of the sampling window, from 1 to [`MAX_WINDOW_SIZE`].
     pub window_size: u32,
     /// Number of samples required before the estimate is used.
     pub min_samples: u32,
@@ -128,11 +129,11 @@ impl PhiAccrual {
 
 impl TimeoutPolicy for PhiAccrual {
     fn record_interval(&mut self, interval: SimDuration) {
-        let window_size = self.settings.window_size.clamp(1, WINDOW_MAX);
+        let window_size = self.settings.window_size.clamp(1, MAX_WINDOW_SIZE);
         if self.intervals_ns.len() as u128 >= u128::from(window_size) {
             self.evict_oldest();
         }
-        self.add_sample(interval.as_nanos().min(INTERVAL_NS_MAX));
+        self.add_sample(interval.as_nanos().min(MAX_INTERVAL_NS));
     }
 
     fn timeout(&self) -> SimDuration {
@@ -145,7 +146,7 @@ impl TimeoutPolicy for PhiAccrual {
             window_size,
         } = self.settings;
         // The required number of samples cannot exceed the window size.
-        let min_samples = min_samples.clamp(1, window_size.clamp(1, WINDOW_MAX));
+        let min_samples = min_samples.clamp(1, window_size.clamp(1, MAX_WINDOW_SIZE));
         if (self.intervals_ns.len() as u128) < u128::from(min_samples) {
             return initial_timeout;
         }
@@ -165,7 +166,7 @@ mod tests {
         SimDuration::from_millis(ms)
     }
 
-    const fn accrual(model: InterArrivalModel, window_size: u32) -> PhiAccrual {
+    const fn new_policy(model: InterArrivalModel, window_size: u32) -> PhiAccrual {
         PhiAccrual::new(Settings {
             model,
             phi: 3,
@@ -179,10 +180,10 @@ mod tests {
     /// The table matches the inverse CDF of the standard normal distribution.
     #[test]
     fn quantile_table_matches_normal_distribution() {
-        let mut p_later = 1.0;
+        let mut tail_probability = 1.0;
         for (phi, z_ppm) in (1..).zip(Z_PPM) {
-            p_later /= 10.0;
-            let exact = -normal_quantile(p_later) * 1e6;
+            tail_probability /= 10.0;
+            let exact = -normal_quantile(tail_probability) * 1e6;
             #[expect(
                 clippy::cast_precision_loss,
                 reason = "the value has only seven digits"
@@ -197,7 +198,7 @@ mod tests {
 
     #[test]
     fn uses_estimate_after_min_samples() {
-        let mut normal = accrual(InterArrivalModel::Normal, 10);
+        let mut normal = new_policy(InterArrivalModel::Normal, 10);
         normal.record_interval(ms(90));
         assert_eq!(normal.timeout(), ms(700));
         normal.record_interval(ms(110));
@@ -207,7 +208,7 @@ mod tests {
             normal.timeout(),
             SimDuration::from_nanos(130_902_320 + 5_000_000)
         );
-        let mut exponential = accrual(InterArrivalModel::Exponential, 10);
+        let mut exponential = new_policy(InterArrivalModel::Exponential, 10);
         exponential.record_interval(ms(90));
         exponential.record_interval(ms(110));
         assert_eq!(
@@ -218,25 +219,25 @@ mod tests {
 
     #[test]
     fn evicts_samples_outside_window() {
-        let mut accrual = accrual(InterArrivalModel::Normal, 2);
+        let mut policy = new_policy(InterArrivalModel::Normal, 2);
         for interval in [10_000, 100, 100] {
-            accrual.record_interval(ms(interval));
+            policy.record_interval(ms(interval));
         }
-        assert_eq!(accrual.timeout(), ms(105));
-        assert_eq!(accrual.intervals_ns.len(), 2);
+        assert_eq!(policy.timeout(), ms(105));
+        assert_eq!(policy.intervals_ns.len(), 2);
     }
 
     /// Inter-arrival times depend on the network. No value may cause a panic.
     #[test]
     fn maximum_intervals_do_not_overflow() {
-        let mut accrual = accrual(InterArrivalModel::Normal, WINDOW_MAX);
-        for index in 0..WINDOW_MAX {
-            accrual.record_interval(if index % 2 == 0 {
+        let mut policy = new_policy(InterArrivalModel::Normal, MAX_WINDOW_SIZE);
+        for index in 0..MAX_WINDOW_SIZE {
+            policy.record_interval(if index % 2 == 0 {
                 SimDuration::MAX
             } else {
                 SimDuration::ZERO
             });
         }
-        assert!(accrual.timeout() > SimDuration::from_secs(86_400));
+        assert!(policy.timeout() > SimDuration::from_secs(86_400));
     }
 }

@@ -14,7 +14,7 @@ pub struct ExitTimer;
 
 impl fmt::Display for ExitTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("leave")
+        f.write_str("exit")
     }
 }
 

@@ -22,11 +22,11 @@ use sim_core::kernel::prelude::*;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// A client requests the lock.
-    Ask,
+    Request,
     /// The server grants the lock.
     Grant,
     /// A client releases the lock.
-    GiveBack,
+    Release,
 }
 
 impl fmt::Display for Message {
@@ -45,7 +45,7 @@ enum ClientState {
 
 /// A process in the central server algorithm. Every process is a client, and one is also the server.
 ///
-/// Marks `exclusion_message_refused` when it drops an unexpected message.
+/// Records the mark `exclusion_message_rejected` when the process drops an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CentralServer {
     server: NodeId,
@@ -80,12 +80,12 @@ impl Protocol for CentralServer {
             Event::Boot(_) => (),
             Event::Request(ExclusionRequest::Enter) if self.client == ClientState::Released => {
                 self.client = ClientState::Wanted;
-                fx.send(self.server, Message::Ask);
+                fx.send(self.server, Message::Request);
             }
             Event::Request(ExclusionRequest::Exit) if self.client == ClientState::Held => {
                 self.client = ClientState::Released;
                 fx.indicate(ExclusionIndication::Exited);
-                fx.send(self.server, Message::GiveBack);
+                fx.send(self.server, Message::Release);
             }
             Event::Request(_) => (),
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
@@ -98,11 +98,11 @@ impl CentralServer {
     fn on_message(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
         let is_server = fx.me() == self.server;
         match msg {
-            Message::Ask if is_server => {
+            Message::Request if is_server => {
                 self.queue.push_back(from);
                 self.grant_next(fx);
             }
-            Message::GiveBack if is_server && self.holder == Some(from) => {
+            Message::Release if is_server && self.holder == Some(from) => {
                 self.holder = None;
                 self.grant_next(fx);
             }
@@ -112,9 +112,9 @@ impl CentralServer {
             }
             // The client restarted after it sent the request, so it no longer needs the lock.
             Message::Grant if from == self.server && self.client == ClientState::Released => {
-                fx.send(self.server, Message::GiveBack);
+                fx.send(self.server, Message::Release);
             }
-            _ => fx.mark("exclusion_message_refused"),
+            _ => fx.mark("exclusion_message_rejected"),
         }
     }
 
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
     use sim_core::kernel::test_harness::TestHarness;
 
-    fn from(from: u32, msg: Message) -> Arrival<Message> {
+    fn arrival_from(from: u32, msg: Message) -> Arrival<Message> {
         let from = NodeId(from);
         Arrival { from, msg }
     }
@@ -147,12 +147,27 @@ mod tests {
     #[test]
     fn server_grants_lock_to_one_client_at_a_time() {
         let mut harness = TestHarness::new(CentralServer::new(NodeId(0)));
-        let first = harness.boot().indication(from(2, Message::Ask)).effects();
+        let first = harness
+            .boot()
+            .indication(arrival_from(2, Message::Request))
+            .effects();
         assert_eq!(first, [grant_to(2)]);
-        assert_eq!(harness.indication(from(1, Message::Ask)).effects(), []);
-        assert_eq!(harness.indication(from(1, Message::GiveBack)).effects(), []);
-        assert_eq!(harness.marks(), ["exclusion_message_refused"]);
-        let second = harness.indication(from(2, Message::GiveBack)).effects();
+        assert_eq!(
+            harness
+                .indication(arrival_from(1, Message::Request))
+                .effects(),
+            []
+        );
+        assert_eq!(
+            harness
+                .indication(arrival_from(1, Message::Release))
+                .effects(),
+            []
+        );
+        assert_eq!(harness.marks(), ["exclusion_message_rejected"]);
+        let second = harness
+            .indication(arrival_from(2, Message::Release))
+            .effects();
         assert_eq!(second, [grant_to(1)]);
     }
 
@@ -160,9 +175,9 @@ mod tests {
     #[test]
     fn client_releases_unexpected_grant() {
         let mut harness = TestHarness::new(CentralServer::new(NodeId(1)));
-        let grant = from(1, Message::Grant);
+        let grant = arrival_from(1, Message::Grant);
         let effects = harness.boot().indication(grant).effects();
-        let (to, msg) = (Group::One(NodeId(1)), Message::GiveBack);
+        let (to, msg) = (Group::One(NodeId(1)), Message::Release);
         assert_eq!(effects, [Effect::Request(Transmit { to, msg })]);
     }
 }

@@ -6,7 +6,7 @@
 //!   granted in timestamp order.
 //! * Cost: 3(N−1) messages per entry. Entering takes 2 message delays. The synchronization delay, from an exit to the
 //!   next entry, is 1.
-//! * Fault model: no crashes. A crashed process never sends a later timestamp, so no process can enter.
+//! * Fault model: no crashes. If a process crashed, the others would wait forever for its reply and could not enter.
 //! * Limitations: without FIFO links, a reply can arrive before an older request from the same sender. The receiver's
 //!   queue then lacks that request, and both processes can enter.
 
@@ -47,7 +47,7 @@ impl fmt::Display for Message {
 /// Marks:
 /// * `lamport_out_of_order`: a message was not newer than the previous one from the same sender. This cannot happen
 ///   over FIFO links.
-/// * `exclusion_message_refused`: the timestamp of a message named a process other than its sender.
+/// * `exclusion_message_rejected`: the timestamp of a message named a process other than its sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LamportExclusion {
     clock: LamportClock,
@@ -108,10 +108,10 @@ impl LamportExclusion {
         if self.own_request.is_some() {
             return;
         }
-        let own = self.tick(fx);
-        self.own_request = Some(own);
-        self.queue.insert(own);
-        fx.send(Group::Others, Message::Request(own));
+        let own_request = self.tick(fx);
+        self.own_request = Some(own_request);
+        self.queue.insert(own_request);
+        fx.send(Group::Others, Message::Request(own_request));
         self.enter_if_first(fx);
     }
 
@@ -120,8 +120,8 @@ impl LamportExclusion {
             return;
         }
         self.in_critical_section = false;
-        if let Some(own) = self.own_request.take() {
-            self.queue.remove(&own);
+        if let Some(own_request) = self.own_request.take() {
+            self.queue.remove(&own_request);
         }
         fx.indicate(ExclusionIndication::Exited);
         let now = self.tick(fx);
@@ -136,7 +136,7 @@ impl LamportExclusion {
             .get_mut(from.index())
             .filter(|_| timestamp.node == from)
         else {
-            return fx.mark("exclusion_message_refused");
+            return fx.mark("exclusion_message_rejected");
         };
         if *last_received >= Some(timestamp) {
             fx.mark("lamport_out_of_order");
@@ -160,12 +160,12 @@ impl LamportExclusion {
     /// timestamp (rule 5).
     fn enter_if_first(&mut self, fx: &mut impl Effects<Self>) {
         let me = fx.me();
-        let first = self.queue.first().copied();
-        if self.in_critical_section || first.is_none() || first != self.own_request {
+        let queue_head = self.queue.first().copied();
+        if self.in_critical_section || queue_head.is_none() || queue_head != self.own_request {
             return;
         }
         let mut others = (0..).map(NodeId).zip(&self.last_received);
-        if others.all(|(node, last_received)| node == me || *last_received > first) {
+        if others.all(|(node, last_received)| node == me || *last_received > queue_head) {
             self.in_critical_section = true;
             fx.indicate(ExclusionIndication::Entered);
         }
@@ -179,8 +179,8 @@ mod tests {
 
     type MessageConstructor = fn(LamportTime) -> Message;
 
-    fn from(by: u32, message: MessageConstructor, count: u64) -> Arrival<Message> {
-        let from = NodeId(by);
+    fn arrival_from(sender: u32, message: MessageConstructor, count: u64) -> Arrival<Message> {
+        let from = NodeId(sender);
         let msg = message(LamportTime { count, node: from });
         Arrival { from, msg }
     }
@@ -192,8 +192,15 @@ mod tests {
     fn enters_after_later_timestamps_from_all_processes() {
         let mut harness = TestHarness::new(LamportExclusion::new());
         harness.boot().request(ExclusionRequest::Enter).effects();
-        assert_eq!(harness.indication(from(1, Message::Reply, 2)).effects(), []);
-        let entered = harness.indication(from(2, Message::Request, 1)).effects();
+        assert_eq!(
+            harness
+                .indication(arrival_from(1, Message::Reply, 2))
+                .effects(),
+            []
+        );
+        let entered = harness
+            .indication(arrival_from(2, Message::Request, 1))
+            .effects();
         assert_eq!(entered.last(), Some(&ENTERED));
         assert_eq!(entered.len(), 2, "the process also replies to the request");
     }
@@ -203,12 +210,24 @@ mod tests {
         let mut harness = TestHarness::new(LamportExclusion::new());
         harness
             .boot()
-            .indication(from(1, Message::Request, 1))
+            .indication(arrival_from(1, Message::Request, 1))
             .effects();
         harness.request(ExclusionRequest::Enter).effects();
-        assert_eq!(harness.indication(from(2, Message::Reply, 9)).effects(), []);
-        assert_eq!(harness.indication(from(1, Message::Reply, 9)).effects(), []);
-        let entered = harness.indication(from(1, Message::Release, 10)).effects();
+        assert_eq!(
+            harness
+                .indication(arrival_from(2, Message::Reply, 9))
+                .effects(),
+            []
+        );
+        assert_eq!(
+            harness
+                .indication(arrival_from(1, Message::Reply, 9))
+                .effects(),
+            []
+        );
+        let entered = harness
+            .indication(arrival_from(1, Message::Release, 10))
+            .effects();
         assert_eq!(entered, [ENTERED]);
         assert_eq!(harness.marks(), [""; 0]);
     }
@@ -219,15 +238,21 @@ mod tests {
         let mut harness = TestHarness::new(LamportExclusion::new());
         harness
             .boot()
-            .indication(from(2, Message::Reply, 5))
+            .indication(arrival_from(2, Message::Reply, 5))
             .effects();
         harness.request(ExclusionRequest::Enter).effects();
-        harness.indication(from(2, Message::Reply, 9)).effects();
+        harness
+            .indication(arrival_from(2, Message::Reply, 9))
+            .effects();
         assert_eq!(
-            harness.indication(from(1, Message::Reply, 9)).effects(),
+            harness
+                .indication(arrival_from(1, Message::Reply, 9))
+                .effects(),
             [ENTERED]
         );
-        harness.indication(from(1, Message::Request, 1)).effects();
+        harness
+            .indication(arrival_from(1, Message::Request, 1))
+            .effects();
         assert_eq!(harness.marks(), ["lamport_out_of_order"]);
     }
 }

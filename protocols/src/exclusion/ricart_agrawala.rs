@@ -6,7 +6,7 @@
 //!   ordering (ME3). The request with the lower Lamport timestamp is granted first.
 //! * Cost: 2(N−1) messages per entry. Entering takes 2 message delays. The synchronization delay, from an exit to the
 //!   next entry, is 1.
-//! * Fault model: no crashes. A crashed process never replies, so no process can enter.
+//! * Fault model: no crashes. If a process crashed, the others would wait forever for its reply and could not enter.
 
 use alloc::collections::BTreeSet;
 use core::fmt;
@@ -40,13 +40,13 @@ impl fmt::Display for Message {
 ///
 /// Marks:
 /// * `reply_deferred`: the process deferred its reply to a request.
-/// * `exclusion_message_refused`: the process dropped an unexpected message.
+/// * `exclusion_message_rejected`: the process dropped an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RicartAgrawala {
     clock: LamportClock,
     state: State,
-    /// The processes whose replies are deferred until this process exits.
-    deferred: BTreeSet<NodeId>,
+    /// The processes to which this process replies only after it exits.
+    deferred_replies: BTreeSet<NodeId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -67,7 +67,7 @@ impl RicartAgrawala {
         RicartAgrawala {
             clock: LamportClock::new(),
             state: State::Released,
-            deferred: BTreeSet::new(),
+            deferred_replies: BTreeSet::new(),
         }
     }
 }
@@ -93,7 +93,7 @@ impl Protocol for RicartAgrawala {
                 Message::Request(timestamp) if timestamp.node == from => {
                     self.on_request(from, timestamp, fx)
                 }
-                Message::Request(_) => fx.mark("exclusion_message_refused"),
+                Message::Request(_) => fx.mark("exclusion_message_rejected"),
                 Message::Reply => self.on_reply(from, fx),
             },
             Event::Timer(never) => match never {},
@@ -124,7 +124,7 @@ impl RicartAgrawala {
         }
         self.state = State::Released;
         fx.indicate(ExclusionIndication::Exited);
-        for node in take(&mut self.deferred) {
+        for node in take(&mut self.deferred_replies) {
             fx.send(node, Message::Reply);
         }
     }
@@ -134,12 +134,15 @@ impl RicartAgrawala {
         self.clock.receive(me, &timestamp, || fx.now());
         let has_priority = match &self.state {
             State::Released => false,
-            State::Wanted { timestamp: own, .. } => *own < timestamp,
+            State::Wanted {
+                timestamp: own_timestamp,
+                ..
+            } => *own_timestamp < timestamp,
             State::Held => true,
         };
         if has_priority {
             fx.mark("reply_deferred");
-            self.deferred.insert(from);
+            self.deferred_replies.insert(from);
         } else {
             fx.send(from, Message::Reply);
         }
@@ -156,7 +159,7 @@ impl RicartAgrawala {
         if is_expected {
             self.enter_if_all_replied(fx);
         } else {
-            fx.mark("exclusion_message_refused");
+            fx.mark("exclusion_message_rejected");
         }
     }
 
@@ -174,7 +177,7 @@ mod tests {
     use super::*;
     use sim_core::kernel::test_harness::TestHarness;
 
-    type Fx = Effect<RicartAgrawala>;
+    type TestEffect = Effect<RicartAgrawala>;
 
     fn request(from: u32, count: u64) -> Arrival<Message> {
         let from = NodeId(from);
@@ -187,12 +190,13 @@ mod tests {
         Arrival { from, msg }
     }
 
-    fn reply_to(to: u32) -> Fx {
+    fn reply_to(to: u32) -> TestEffect {
         let (to, msg) = (Group::One(NodeId(to)), Message::Reply);
         Effect::Request(Transmit { to, msg })
     }
 
-    /// Process 0 requests at time 1. Process 1 has the same time and loses the tie. The request of process 2 is older.
+    /// Process 0 sends its request at Lamport time 1. The request of process 1 has the same time and loses the tie. The
+    /// request of process 2 is older.
     #[test]
     fn replies_to_older_request_and_defers_newer() {
         let mut harness = TestHarness::new(RicartAgrawala::new());
@@ -221,7 +225,7 @@ mod tests {
         assert_eq!(harness.request(ExclusionRequest::Exit).effects(), []);
         let marks = [
             "reply_deferred",
-            "exclusion_message_refused",
+            "exclusion_message_rejected",
             "reply_deferred",
         ];
         assert_eq!(harness.marks(), marks);

@@ -30,13 +30,13 @@ pub struct ForwardTimer;
 
 impl fmt::Display for ForwardTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("pass the token on")
+        f.write_str("forward token")
     }
 }
 
 /// A process in the token ring. Process 0 holds the token initially.
 ///
-/// Marks `exclusion_message_refused` when it receives a second token.
+/// Records the mark `exclusion_message_rejected` when the process receives a second token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TokenRing {
     /// Time for which a process with no pending request keeps the token.
@@ -55,8 +55,8 @@ enum State {
 impl TokenRing {
     /// Creates a process outside the critical section.
     ///
-    /// With no pending request, the process keeps the token for `idle_hold_time`. If that is zero, an unused token
-    /// circulates as fast as the network allows.
+    /// If the process has no pending request, it keeps the token for `idle_hold_time`. If `idle_hold_time` is zero, an
+    /// unused token circulates as fast as the network allows.
     #[must_use]
     pub const fn new(idle_hold_time: SimDuration) -> Self {
         TokenRing {
@@ -75,7 +75,7 @@ impl Protocol for TokenRing {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            // Create the token only on the first boot. After a restart, it may exist elsewhere in the ring.
+            // Create the token only on the first boot. After a restart, the token may exist elsewhere in the ring.
             Event::Boot(boot) if boot.incarnation == 0 && fx.me() == NodeId(0) => {
                 self.on_token(fx);
             }
@@ -93,7 +93,7 @@ impl Protocol for TokenRing {
                 self.forward_token(fx);
             }
             Event::Request(_) => (),
-            Event::Indication(_) if self.has_token => fx.mark("exclusion_message_refused"),
+            Event::Indication(_) if self.has_token => fx.mark("exclusion_message_rejected"),
             Event::Indication(Arrival { msg: Token, .. }) => self.on_token(fx),
             Event::Timer(ForwardTimer) => self.forward_token(fx),
         }
@@ -165,7 +165,7 @@ mod tests {
         assert_eq!(harness.request(ExclusionRequest::Enter).effects(), []);
         assert_eq!(harness.indication(token()).effects(), [entered]);
         assert_eq!(harness.indication(token()).effects(), []);
-        assert_eq!(harness.marks(), ["exclusion_message_refused"]);
+        assert_eq!(harness.marks(), ["exclusion_message_rejected"]);
     }
 
     #[test]

@@ -3,10 +3,10 @@
 //!
 //! Source: Demers et al. 1987, §1.3. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
 //!
-//! Cost: one contact per round for each process that has an update, or for every process with pull. With full-state
-//! exchange, each contact transfers the whole database. With digests, each contact transfers one digest and only the
-//! missing updates. Pull then sends n−1 copies of an update. Push sends a few more, because two peers may send the same
-//! update in one round.
+//! Cost: one contact per round for each process that has an update. In pull mode, processes without updates make
+//! contacts too. With full-state exchange, each contact transfers the whole database. With digests, each contact
+//! transfers one digest and only the missing updates, so pull sends n−1 copies of an update. Push sends a few more,
+//! because two peers may send the same update in one round.
 //!
 //! An update reaches all processes in about log₂ n + ln n rounds with push, log₂ n + log₂ ln n with pull, and log₃ n +
 //! log₂ ln n with push-pull.
@@ -14,10 +14,10 @@
 //! Model: rounds on accurate clocks, with message delays below a third of a round. Loss and crashes slow down
 //! convergence.
 //!
-//! By default the protocol never stops, so it eventually reaches every process. With a limit on idle rounds, it may
-//! miss some.
+//! By default the protocol never stops, so every update eventually reaches every process. If `max_idle_rounds` is set,
+//! an update may miss some processes.
 //!
-//! Limitations: a process keeps every update, because the updates are the database that it compares. A restarted sender
+//! Limitations: a process keeps every update, because it needs the full database for comparisons. A restarted sender
 //! reuses sequence numbers, so its new updates are treated as duplicates. There are no death certificates, so a deleted
 //! update would be resurrected.
 
@@ -143,28 +143,28 @@ impl<P: Payload> Protocol for AntiEntropy<P> {
             Event::Indication(Arrival { from, msg }) => match msg {
                 AntiEntropyMessage::Data(data) => self.on_update(data, fx),
                 AntiEntropyMessage::Digest(peer_digest) => self.on_digest(from, &peer_digest, fx),
-                AntiEntropyMessage::Request(requested) => {
-                    self.send_updates(from, fx, |id| requested.binary_search(&id).is_ok());
+                AntiEntropyMessage::Request(requested_ids) => {
+                    self.send_updates(from, fx, |id| requested_ids.binary_search(&id).is_ok());
                 }
             },
             Event::Timer(RoundTimer::Round) => {
                 self.rounds.start_round();
                 self.schedule_round(fx);
                 if self.is_active(fx) && self.rounds.schedule_contact(fx) {
-                    self.contact(fx);
+                    self.contact_peer(fx);
                 }
             }
-            Event::Timer(RoundTimer::Contact) => self.contact(fx),
+            Event::Timer(RoundTimer::Contact) => self.contact_peer(fx),
         }
     }
 }
 
 impl<P: Payload> AntiEntropy<P> {
-    /// Returns whether this process should initiate contacts. With pull, it does so even with an empty database,
-    /// because a peer may have updates.
+    /// Returns whether this process should initiate contacts. In pull mode, a process makes contacts even if its
+    /// database is empty, because a peer may have updates.
     fn is_active(&self, fx: &mut impl Effects<Self>) -> bool {
-        let within_idle_limit =
-            self.settings.max_idle_rounds.is_none() || self.rounds.current(fx) < self.active_until;
+        let within_idle_limit = self.settings.max_idle_rounds.is_none()
+            || self.rounds.current_round(fx) < self.active_until;
         within_idle_limit && (self.settings.contact.pulls() || !self.database.is_empty())
     }
 
@@ -177,43 +177,44 @@ impl<P: Payload> AntiEntropy<P> {
     /// Restarts the count of idle rounds, beginning with the next round.
     fn reset_idle_limit(&mut self, fx: &mut impl Effects<Self>) {
         let max_idle_rounds = u64::from(self.settings.max_idle_rounds.unwrap_or(0));
-        self.active_until = self.rounds.current(fx) + 1 + max_idle_rounds;
+        self.active_until = self.rounds.current_round(fx) + 1 + max_idle_rounds;
         self.schedule_round(fx);
     }
 
-    fn contact(&mut self, fx: &mut impl Effects<Self>) {
-        let now = self.rounds.current(fx);
+    fn contact_peer(&mut self, fx: &mut impl Effects<Self>) {
+        let current_round = self.rounds.current_round(fx);
         let AntiEntropySettings {
             contact, exchange, ..
         } = self.settings;
         let has_updates = self
             .database
             .iter()
-            .any(|stored| self.rounds.is_visible(stored.received_round, now));
+            .any(|stored| self.rounds.is_visible(stored.received_round, current_round));
         if !contact.pulls() && !has_updates {
             return;
         }
-        let Some(other) = random_peer(fx) else { return };
+        let Some(peer) = random_peer(fx) else { return };
         match exchange {
             ExchangeMode::Digest => {
-                let ids = self.digest(now);
-                fx.send(other, AntiEntropyMessage::Digest(ids));
+                let ids = self.digest(current_round);
+                fx.send(peer, AntiEntropyMessage::Digest(ids));
             }
             ExchangeMode::State => {
                 if contact.pushes() {
-                    self.send_updates(other, fx, |_| true);
+                    self.send_updates(peer, fx, |_| true);
                 }
                 if contact.pulls() {
-                    fx.send(other, AntiEntropyMessage::Digest(Vec::new()));
+                    fx.send(peer, AntiEntropyMessage::Digest(Vec::new()));
                 }
             }
         }
     }
 
-    /// Returns the IDs of the updates that are visible in round `now`.
-    fn digest(&self, now: u64) -> Vec<MsgId> {
+    /// Returns the IDs of the updates that are visible in `current_round`.
+    fn digest(&self, current_round: u64) -> Vec<MsgId> {
         let stored = self.database.iter();
-        let stored = stored.filter(|stored| self.rounds.is_visible(stored.received_round, now));
+        let stored =
+            stored.filter(|stored| self.rounds.is_visible(stored.received_round, current_round));
         stored.map(|stored| stored.data.id).collect()
     }
 
@@ -223,13 +224,13 @@ impl<P: Payload> AntiEntropy<P> {
         fx: &mut impl Effects<Self>,
         should_send: impl Fn(MsgId) -> bool,
     ) {
-        let now = self.rounds.current(fx);
+        let current_round = self.rounds.current_round(fx);
         for StoredUpdate {
             data,
             received_round,
         } in &self.database
         {
-            if self.rounds.is_visible(*received_round, now) && should_send(data.id) {
+            if self.rounds.is_visible(*received_round, current_round) && should_send(data.id) {
                 fx.send(to, AntiEntropyMessage::Data(data.clone()));
             }
         }
@@ -258,7 +259,7 @@ impl<P: Payload> AntiEntropy<P> {
             return;
         };
         fx.indicate(data.deliver());
-        let received_round = self.rounds.current(fx);
+        let received_round = self.rounds.current_round(fx);
         self.database.insert(
             index,
             StoredUpdate {
@@ -295,7 +296,7 @@ mod tests {
         }
     }
 
-    /// Returns a harness for a process in its first round that has updates from processes 1 and 2.
+    /// Returns a harness for a process that is in its first round and has updates from processes 1 and 2.
     fn setup(
         contact: ContactMode,
         exchange: ExchangeMode,
@@ -306,7 +307,7 @@ mod tests {
             exchange,
             max_idle_rounds,
         };
-        let layer = AntiEntropy::new(settings, Rounds::every(SECOND, RoundModel::Snapshot));
+        let layer = AntiEntropy::new(settings, Rounds::new(SECOND, RoundModel::Snapshot));
         let mut harness = TestHarness::new(
             layer
                 .with_initial_update(data(2))
@@ -320,7 +321,9 @@ mod tests {
         harness
     }
 
-    fn sent(harness: &mut TestHarness<AntiEntropy<u8>>) -> Vec<(u32, AntiEntropyMessage<u8>)> {
+    fn sent_messages(
+        harness: &mut TestHarness<AntiEntropy<u8>>,
+    ) -> Vec<(u32, AntiEntropyMessage<u8>)> {
         let sent = |effect| match effect {
             Effect::Request(Transmit {
                 to: Group::One(to),
@@ -331,8 +334,8 @@ mod tests {
         harness.effects().into_iter().filter_map(sent).collect()
     }
 
-    fn contact(harness: &mut TestHarness<AntiEntropy<u8>>) -> Vec<(u32, AntiEntropyMessage<u8>)> {
-        sent(harness.choices(&[3]).timer(RoundTimer::Round))
+    fn run_round(harness: &mut TestHarness<AntiEntropy<u8>>) -> Vec<(u32, AntiEntropyMessage<u8>)> {
+        sent_messages(harness.choices(&[3]).timer(RoundTimer::Round))
     }
 
     fn receive(
@@ -340,41 +343,41 @@ mod tests {
         msg: AntiEntropyMessage<u8>,
     ) -> Vec<(u32, AntiEntropyMessage<u8>)> {
         let from = NodeId(5);
-        sent(harness.indication(Arrival { from, msg }))
+        sent_messages(harness.indication(Arrival { from, msg }))
     }
 
     #[test]
     fn exchanges_full_state_by_push_and_pull() {
         use AntiEntropyMessage::{Data, Digest};
-        let both = |to| vec![(to, Data(data(1))), (to, Data(data(2)))];
+        let both_updates = |to| vec![(to, Data(data(1))), (to, Data(data(2)))];
         let mut push = setup(ContactMode::Push, ExchangeMode::State, None);
-        assert_eq!(contact(&mut push), both(4));
+        assert_eq!(run_round(&mut push), both_updates(4));
         let mut pull = setup(ContactMode::Pull, ExchangeMode::State, None);
-        assert_eq!(contact(&mut pull), [(4, Digest(vec![]))]);
-        assert_eq!(receive(&mut pull, Digest(vec![])), both(5));
+        assert_eq!(run_round(&mut pull), [(4, Digest(vec![]))]);
+        assert_eq!(receive(&mut pull, Digest(vec![])), both_updates(5));
     }
 
     #[test]
     fn digests_resolve_differences_in_both_directions() {
         use AntiEntropyMessage::{Data, Digest, Request};
         let mut harness = setup(ContactMode::PushPull, ExchangeMode::Digest, None);
-        assert_eq!(contact(&mut harness), [(4, Digest(vec![id(1), id(2)]))]);
+        assert_eq!(run_round(&mut harness), [(4, Digest(vec![id(1), id(2)]))]);
         let responses = receive(&mut harness, Digest(vec![id(2), id(3)]));
         assert_eq!(responses, [(5, Data(data(1))), (5, Request(vec![id(3)]))]);
         let updates = receive(&mut harness, Request(vec![id(2), id(8)]));
         assert_eq!(updates, [(5, Data(data(2)))], "unknown IDs are ignored");
     }
 
-    /// With snapshot decisions, an update received in one round is shared from the next round on.
+    /// In the `Snapshot` model, an update received in one round is shared from the next round on.
     #[test]
     fn new_update_is_visible_from_next_round() {
         let mut harness = setup(ContactMode::Pull, ExchangeMode::Digest, None);
         assert_eq!(receive(&mut harness, AntiEntropyMessage::Data(data(3))), []);
-        let all = AntiEntropyMessage::Digest(vec![id(1), id(2)]);
-        assert_eq!(receive(&mut harness, all.clone()), []);
+        let peer_digest = AntiEntropyMessage::Digest(vec![id(1), id(2)]);
+        assert_eq!(receive(&mut harness, peer_digest.clone()), []);
         harness.advance(SECOND);
         assert_eq!(
-            receive(&mut harness, all),
+            receive(&mut harness, peer_digest),
             [(5, AntiEntropyMessage::Data(data(3)))]
         );
     }
@@ -388,7 +391,7 @@ mod tests {
             exchange: ExchangeMode::State,
             max_idle_rounds: Some(20_000),
         };
-        let rounds = Rounds::every(SECOND, RoundModel::Asynchronous);
+        let rounds = Rounds::new(SECOND, RoundModel::Asynchronous);
         let mut harness =
             TestHarness::new(AntiEntropy::new(settings, rounds).with_initial_update(data(1)));
         harness.as_node(NodeId(0), 9).env().choices = ChoiceSource::Keyed {
@@ -403,14 +406,14 @@ mod tests {
         }) {
             intervals.push(interval);
             effects = harness.advance(interval).timer(RoundTimer::Round).effects();
-            let sends = |effect: &&Effect<_>| matches!(effect, Effect::Request(_));
-            contacts += effects.iter().filter(sends).count();
+            let is_send = |effect: &&Effect<_>| matches!(effect, Effect::Request(_));
+            contacts += effects.iter().filter(is_send).count();
         }
         assert_eq!((intervals.len(), contacts), (20_001, 20_000));
         let count = intervals.len() as f64;
         let seconds = |interval: &SimDuration| interval.as_nanos() as f64 / 1e9;
         let mean = intervals.iter().map(seconds).sum::<f64>() / count;
-        let long = intervals
+        let long_fraction = intervals
             .iter()
             .filter(|interval| **interval > SECOND)
             .count() as f64
@@ -418,14 +421,14 @@ mod tests {
         // The tolerances are five standard deviations.
         assert!((mean - 1.0).abs() < 0.035, "mean interval: {mean}");
         assert!(
-            (long - 0.3679).abs() < 0.017,
-            "fraction of intervals above the mean: {long}"
+            (long_fraction - 0.3679).abs() < 0.017,
+            "fraction of intervals above the mean: {long_fraction}"
         );
         // A new update is shared at the next contact, without waiting for a full round.
         let msg = AntiEntropyMessage::Data(data(3));
         let from = NodeId(5);
         harness.indication(Arrival { from, msg }).effects();
-        assert_eq!(sent(harness.timer(RoundTimer::Round)).len(), 2);
+        assert_eq!(sent_messages(harness.timer(RoundTimer::Round)).len(), 2);
     }
 
     #[test]
@@ -435,7 +438,7 @@ mod tests {
             if has_new_update {
                 receive(&mut harness, AntiEntropyMessage::Data(data(3)));
             }
-            let contacts = !contact(&mut harness).is_empty();
+            let contacts = !run_round(&mut harness).is_empty();
             harness.advance(SECOND);
             contacts
         };
@@ -443,7 +446,8 @@ mod tests {
             [false; 4].map(&mut makes_contact),
             [true, true, false, false]
         );
-        // The process makes contacts in two more rounds, and also in the current one because the test fires the timer.
+        // The process makes contacts in two more rounds. It also makes one in the current round, because the test
+        // fires the timer.
         assert_eq!(
             [true, false, false, false].map(makes_contact),
             [true, true, true, false]

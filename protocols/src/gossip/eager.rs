@@ -36,7 +36,7 @@ pub struct EagerGossipMessage<P> {
 impl<P: fmt::Display> fmt::Display for EagerGossipMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Data { id, payload }, rounds) = (&self.data, self.rounds);
-        write!(f, "Data{{{id} {payload} for {rounds}}}")
+        write!(f, "Data{{{id} {payload} rounds {rounds}}}")
     }
 }
 
@@ -127,7 +127,7 @@ mod tests {
             let from = NodeId(1);
             harness.indication(Arrival { from, msg }).effects()
         };
-        let sent = |to, rounds| {
+        let send_effect = |to, rounds| {
             Effect::Request(Transmit {
                 to: Group::One(NodeId(to)),
                 msg: message(rounds),
@@ -137,10 +137,10 @@ mod tests {
             origin: NodeId(1),
             payload: 7,
         });
-        assert_eq!(receive(3), [delivered, sent(1, 2)]);
+        assert_eq!(receive(3), [delivered, send_effect(1, 2)]);
         assert_eq!(
             receive(2),
-            [sent(2, 1)],
+            [send_effect(2, 1)],
             "a duplicate is forwarded but not delivered"
         );
         assert_eq!(receive(1), []);

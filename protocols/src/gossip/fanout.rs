@@ -1,8 +1,8 @@
 //! Gossip fanout, either fixed or binomially distributed.
 //!
 //! Source for the random fanout: Kermarrec, Massoulié and Ganesh 2003. If each process selects every peer with the same
-//! probability, the gossip forms an Erdős–Rényi random graph. With a mean fanout of ln n + c, it reaches all processes
-//! with probability e^(-e^(-c)).
+//! probability, the gossip forms an Erdős–Rényi random graph. With a mean fanout of ln n + c, an update reaches all
+//! processes with probability e^(-e^(-c)).
 
 use sim_core::kernel::prelude::*;
 
@@ -15,59 +15,60 @@ pub enum Fanout {
     Mean(u32),
 }
 
-/// The mean, in millionths, at which a sample is split into several parts. Splitting keeps the probability of zero
-/// successes from underflowing.
-const MEAN_MAX: u64 = 8_000_000;
+/// The largest mean, in millionths, that is sampled in one step. For a larger mean, the trials are split into parts and
+/// the samples are added. Splitting keeps the probability of zero successes from underflowing.
+const MAX_MEAN_PER_PART: u64 = 8_000_000;
 /// The fixed-point scale of a mean.
 const MILLION: u64 = 1_000_000;
 
 impl Fanout {
     /// Samples the fanout for one forwarding step.
     pub(super) fn sample<P: Protocol>(self, fx: &mut impl Effects<P>) -> u32 {
-        let others = fx.nodes() - 1;
+        let peer_count = fx.nodes() - 1;
         match self {
             Fanout::Fixed(count) => count,
-            Fanout::Mean(mean) => binomial(fx, others, u64::from(mean)),
+            Fanout::Mean(mean) => sample_binomial(fx, peer_count, u64::from(mean)),
         }
     }
 }
 
 /// Samples the number of successes in `trials` Bernoulli trials. `mean` is the expected number of successes, in
 /// millionths.
-fn binomial<P: Protocol>(fx: &mut impl Effects<P>, trials: u32, mean: u64) -> u32 {
+fn sample_binomial<P: Protocol>(fx: &mut impl Effects<P>, trials: u32, mean: u64) -> u32 {
     let max_mean = u64::from(trials) * MILLION;
     if mean >= max_mean {
         return trials;
     }
     if 2 * mean > max_mean {
-        let p =
-            Probability::ratio(mean, max_mean).expect("the mean is less than the number of trials");
+        let p = Probability::ratio(mean, max_mean)
+            .expect("the mean should be less than the number of trials");
         return (0..trials).map(|_| u32::from(fx.chance("fanout", p))).sum();
     }
     // The odds of success, in units of 2⁻⁶⁴. Inversion takes only a few steps when the mean is small.
     let odds = (u128::from(mean) << 64) / u128::from(max_mean - mean);
-    let failure = u64::try_from((u128::from(max_mean - mean) << 64) / u128::from(max_mean))
-        .unwrap_or(u64::MAX);
-    let parts = u32::try_from(mean / MEAN_MAX + 1).unwrap_or(u32::MAX);
+    let failure_probability =
+        u64::try_from((u128::from(max_mean - mean) << 64) / u128::from(max_mean))
+            .unwrap_or(u64::MAX);
+    let parts = u32::try_from(mean / MAX_MEAN_PER_PART + 1).unwrap_or(u32::MAX);
     (0..parts)
         .map(|part| {
             let trials = trials / parts + u32::from(part < trials % parts);
-            binomial_by_inversion(fx, trials, odds, failure)
+            sample_binomial_by_inversion(fx, trials, odds, failure_probability)
         })
         .sum()
 }
 
 /// Samples a binomial distribution by inversion: adds up the probabilities of 0, 1, 2, … successes until the sum
 /// exceeds a uniform random value. All probabilities are in units of 2⁻⁶⁴.
-fn binomial_by_inversion<P: Protocol>(
+fn sample_binomial_by_inversion<P: Protocol>(
     fx: &mut impl Effects<P>,
     trials: u32,
     odds: u128,
-    failure: u64,
+    failure_probability: u64,
 ) -> u32 {
-    let half = |fx: &mut _| u64::from(Effects::<P>::pick(fx, "fanout", 1 << 31));
-    let uniform = half(fx) << 33 | half(fx) << 2;
-    let mut term = power(failure, trials);
+    let random_bits = |fx: &mut _| u64::from(Effects::<P>::pick(fx, "fanout", 1 << 31));
+    let uniform = random_bits(fx) << 33 | random_bits(fx) << 2;
+    let mut term = power(failure_probability, trials);
     let (mut cumulative, mut successes) = (term, 0);
     while uniform >= cumulative && successes < trials {
         let ratio = odds * u128::from(trials - successes) / u128::from(successes + 1);
@@ -84,17 +85,17 @@ fn binomial_by_inversion<P: Protocol>(
 
 /// Raises a fixed-point fraction, in units of 2⁻⁶⁴, to an integer power.
 fn power(base: u64, exponent: u32) -> u64 {
-    let times = |a: u64, b: u64| {
+    let multiply = |a: u64, b: u64| {
         let product = (u128::from(a) * u128::from(b)) >> 64;
-        u64::try_from(product).expect("the product of two fractions is less than one")
+        u64::try_from(product).expect("the product of two fractions should be less than one")
     };
     let (mut square, mut result) = (base, u64::MAX);
     let mut remaining = exponent;
     while remaining > 0 {
         if remaining & 1 == 1 {
-            result = times(result, square);
+            result = multiply(result, square);
         }
-        square = times(square, square);
+        square = multiply(square, square);
         remaining >>= 1;
     }
     result
@@ -126,8 +127,8 @@ mod tests {
         type Timer = Never;
         type Disk = ();
         fn on(&mut self, _: Event<Self>, fx: &mut impl Effects<Self>) {
-            let sampled = self.0.sample(fx);
-            fx.indicate(sampled);
+            let sampled_fanout = self.0.sample(fx);
+            fx.indicate(sampled_fanout);
         }
     }
 
@@ -139,7 +140,7 @@ mod tests {
         };
         (0..count)
             .map(|_| match harness.boot().effects()[..] {
-                [Effect::Indicate(sampled)] => sampled,
+                [Effect::Indicate(sampled_fanout)] => sampled_fanout,
                 ref other => panic!("{other:?}"),
             })
             .collect()
@@ -161,10 +162,10 @@ mod tests {
             (11, 7_500_000),
         ] {
             let mean = f64::from(millionths) / 1e6;
-            let sampled = samples(Fanout::Mean(millionths), nodes, 20_000);
-            let count = sampled.len() as f64;
-            let sample_mean = sampled.iter().map(|x| f64::from(*x)).sum::<f64>() / count;
-            let sample_variance = sampled
+            let sampled_fanouts = samples(Fanout::Mean(millionths), nodes, 20_000);
+            let count = sampled_fanouts.len() as f64;
+            let sample_mean = sampled_fanouts.iter().map(|x| f64::from(*x)).sum::<f64>() / count;
+            let sample_variance = sampled_fanouts
                 .iter()
                 .map(|x| (f64::from(*x) - sample_mean) * (f64::from(*x) - sample_mean))
                 .sum::<f64>()
@@ -185,14 +186,14 @@ mod tests {
     /// With a mean of 3, the frequencies of 0 and 1 are e^-3 and 3e^-3.
     #[test]
     fn small_fanouts_have_poisson_frequencies() {
-        let sampled = samples(Fanout::Mean(3_000_000), 1_000_001, 50_000);
-        let mut times = vec![0_u32; 30];
-        for number in sampled {
-            times[number as usize] += 1;
+        let sampled_fanouts = samples(Fanout::Mean(3_000_000), 1_000_001, 50_000);
+        let mut frequencies = vec![0_u32; 30];
+        for fanout in sampled_fanouts {
+            frequencies[fanout as usize] += 1;
         }
         assert!(
-            times[0].abs_diff(2_489) < 250 && times[1].abs_diff(7_468) < 430,
-            "{times:?}"
+            frequencies[0].abs_diff(2_489) < 250 && frequencies[1].abs_diff(7_468) < 430,
+            "{frequencies:?}"
         );
     }
 

@@ -5,8 +5,8 @@
 //! broadcast (PB1 to PB3) and delivers each sender's messages in FIFO order.
 //!
 //! Cost: n−1 messages per broadcast and one message delay without loss. While a message is missing, each later message
-//! from the same sender triggers up to k + k² + … + k^R requests for it. Every request that reaches a process that
-//! stored the message causes one retransmission.
+//! from the same sender triggers up to k + k² + … + k^R requests for the missing one. A process that stored the message
+//! retransmits it once per request.
 //!
 //! Model: loss and crashes reduce the fraction of processes reached. A message that cannot be recovered is skipped
 //! after a timeout.
@@ -25,11 +25,11 @@ use super::data::Data;
 use super::targets::send_to_random_peers;
 use crate::multicast::{Broadcast, Multicast, Probabilistic};
 
-/// Maximum number of messages stored for retransmission. `PENDING_MAX` limits the out-of-order messages per sender.
-const STORED_MAX: usize = 256;
-const PENDING_MAX: usize = 64;
+/// Maximum number of messages stored for retransmission. `MAX_PENDING` limits the out-of-order messages per sender.
+const MAX_STORED: usize = 256;
+const MAX_PENDING: usize = 64;
 /// Maximum length of a gap. Older missing messages are skipped immediately.
-const GAP_MAX: u32 = 64;
+const MAX_GAP: u32 = 64;
 
 /// Settings for the recovery phase of lazy probabilistic broadcast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -69,7 +69,7 @@ impl<P: fmt::Display> fmt::Display for LazyMessage<P> {
                 id,
                 rounds,
             } => {
-                write!(f, "Request{{{id} by {requester} for {rounds}}}")
+                write!(f, "Request{{{id} by {requester} rounds {rounds}}}")
             }
         }
     }
@@ -90,7 +90,7 @@ impl fmt::Display for GapTimer {
 struct SenderState<P> {
     origin: NodeId,
     /// Sequence number of the next message to deliver.
-    next: u32,
+    next_seq: u32,
     /// Out-of-order messages, sorted by sequence number.
     pending: Vec<(u32, P)>,
 }
@@ -103,7 +103,7 @@ pub struct LazyProbabilistic<P> {
     /// Per-sender state, sorted by origin.
     senders: Vec<SenderState<P>>,
     /// Messages stored for retransmission, oldest first.
-    stored: VecDeque<Data<P>>,
+    stored_messages: VecDeque<Data<P>>,
 }
 
 impl<P> LazyProbabilistic<P> {
@@ -114,7 +114,7 @@ impl<P> LazyProbabilistic<P> {
             settings,
             ids: MsgIdGenerator::new(),
             senders: Vec::new(),
-            stored: VecDeque::new(),
+            stored_messages: VecDeque::new(),
         }
     }
 }
@@ -154,29 +154,29 @@ impl<P: Payload> LazyProbabilistic<P> {
         if seq == u32::MAX {
             return;
         }
-        // First skip gaps that are more than `GAP_MAX` behind, which frees buffer space.
-        self.deliver(origin, seq.saturating_sub(GAP_MAX), fx);
+        // First stop waiting for missing messages that are more than `MAX_GAP` behind `seq`. This frees buffer space.
+        self.deliver(origin, seq.saturating_sub(MAX_GAP), fx);
         let sender = self.sender_state(origin);
         let find_pending = |number: u32| {
             sender
                 .pending
                 .binary_search_by_key(&number, |(seq, _)| *seq)
         };
-        let (Err(index), true) = (find_pending(seq), seq >= sender.next) else {
+        let (Err(index), true) = (find_pending(seq), seq >= sender.next_seq) else {
             return;
         };
         // The next expected message is accepted even if the buffer is full, because it unblocks the rest.
-        if sender.pending.len() >= PENDING_MAX && seq != sender.next {
-            fx.mark("gossip_overburdened");
+        if sender.pending.len() >= MAX_PENDING && seq != sender.next_seq {
+            fx.mark("gossip_buffer_full");
             return;
         }
         sender.pending.insert(index, (seq, data.payload.clone()));
         // Store only messages received directly from their origin, not retransmissions by peers.
         if from == origin && fx.chance("store", self.settings.store_probability) {
-            if self.stored.len() == STORED_MAX {
-                self.stored.pop_front();
+            if self.stored_messages.len() == MAX_STORED {
+                self.stored_messages.pop_front();
             }
-            self.stored.push_back(data);
+            self.stored_messages.push_back(data);
         }
         self.deliver(origin, 0, fx);
         self.request_missing(MsgId { origin, seq }, fx);
@@ -191,7 +191,7 @@ impl<P: Payload> LazyProbabilistic<P> {
         } = self.settings;
         let MsgId { origin, seq } = received;
         let sender = self.sender_state(origin);
-        if seq < sender.next {
+        if seq < sender.next_seq {
             return;
         }
         let find_pending = |number: u32| {
@@ -199,7 +199,7 @@ impl<P: Payload> LazyProbabilistic<P> {
                 .pending
                 .binary_search_by_key(&number, |(seq, _)| *seq)
         };
-        let missing: Vec<u32> = (sender.next..seq)
+        let missing: Vec<u32> = (sender.next_seq..seq)
             .filter(|number| find_pending(*number).is_err())
             .collect();
         for seq in missing {
@@ -220,7 +220,7 @@ impl<P: Payload> LazyProbabilistic<P> {
         rounds: u32,
         fx: &mut impl Effects<Self>,
     ) {
-        if let Some(data) = self.stored.iter().find(|data| data.id == id) {
+        if let Some(data) = self.stored_messages.iter().find(|data| data.id == id) {
             fx.send(requester, LazyMessage::Data(data.clone()));
         } else if rounds > 0 {
             // Cap the untrusted round count. No correct process exceeds the configured value.
@@ -239,23 +239,24 @@ impl<P: Payload> LazyProbabilistic<P> {
 
     /// Handles a gap timeout by skipping the messages that are still missing before `id`.
     fn skip_gap(&mut self, id: MsgId, fx: &mut impl Effects<Self>) {
-        if self.sender_state(id.origin).next < id.seq {
-            fx.mark("gossip_gave_up");
+        if self.sender_state(id.origin).next_seq < id.seq {
+            fx.mark("gossip_gap_skipped");
             self.deliver(id.origin, id.seq, fx);
         }
     }
 
-    /// Delivers all pending messages up to `up_to`, skipping any gaps, and then all that follow in sequence.
+    /// Delivers all pending messages from `origin` up to sequence number `up_to`, skipping any gaps. Then delivers
+    /// further pending messages until the next gap.
     fn deliver(&mut self, origin: NodeId, up_to: u32, fx: &mut impl Effects<Self>) {
         let sender = self.sender_state(origin);
         while let Some((seq, _)) = sender.pending.first()
-            && (*seq == sender.next || *seq <= up_to)
+            && (*seq == sender.next_seq || *seq <= up_to)
         {
             let (seq, payload) = sender.pending.remove(0);
-            sender.next = seq + 1;
+            sender.next_seq = seq + 1;
             fx.indicate(crate::multicast::Deliver { origin, payload });
         }
-        sender.next = sender.next.max(up_to);
+        sender.next_seq = sender.next_seq.max(up_to);
     }
 
     fn sender_state(&mut self, origin: NodeId) -> &mut SenderState<P> {
@@ -265,7 +266,7 @@ impl<P: Payload> LazyProbabilistic<P> {
         let index = index.unwrap_or_else(|index| {
             let sender = SenderState {
                 origin,
-                next: 0,
+                next_seq: 0,
                 pending: Vec::new(),
             };
             self.senders.insert(index, sender);
@@ -301,7 +302,7 @@ mod tests {
         harness
     }
 
-    fn on(
+    fn receive(
         harness: &mut TestHarness<LazyProbabilistic<u32>>,
         from: u32,
         msg: LazyMessage<u32>,
@@ -317,14 +318,14 @@ mod tests {
         })
     }
 
-    fn delivered(payload: u32) -> Effect<LazyProbabilistic<u32>> {
+    fn deliver_effect(payload: u32) -> Effect<LazyProbabilistic<u32>> {
         Effect::Indicate(Deliver {
             origin: NodeId(1),
             payload,
         })
     }
 
-    fn sent(to: u32, msg: LazyMessage<u32>) -> Effect<LazyProbabilistic<u32>> {
+    fn send_effect(to: u32, msg: LazyMessage<u32>) -> Effect<LazyProbabilistic<u32>> {
         Effect::Request(Transmit {
             to: Group::One(NodeId(to)),
             msg,
@@ -345,13 +346,16 @@ mod tests {
         let mut harness = setup(Probability::NEVER);
         harness.choices(&[0, 1, 0]);
         let expected = [
-            sent(2, request(0, 0, 1)),
+            send_effect(2, request(0, 0, 1)),
             Effect::Arm(GapTimer(id(1)), TIMEOUT),
         ];
-        assert_eq!(on(&mut harness, 1, data(1)), expected);
-        assert_eq!(on(&mut harness, 2, data(0)), [delivered(0), delivered(1)]);
+        assert_eq!(receive(&mut harness, 1, data(1)), expected);
         assert_eq!(
-            on(&mut harness, 2, data(0)),
+            receive(&mut harness, 2, data(0)),
+            [deliver_effect(0), deliver_effect(1)]
+        );
+        assert_eq!(
+            receive(&mut harness, 2, data(0)),
             [],
             "a duplicate is not delivered"
         );
@@ -362,10 +366,13 @@ mod tests {
     fn gap_is_skipped_after_timeout() {
         let mut harness = setup(Probability::NEVER);
         harness.choices(&[0, 1]);
-        on(&mut harness, 1, data(1));
-        assert_eq!(harness.timer(GapTimer(id(1))).effects(), [delivered(1)]);
+        receive(&mut harness, 1, data(1));
         assert_eq!(
-            on(&mut harness, 2, data(0)),
+            harness.timer(GapTimer(id(1))).effects(),
+            [deliver_effect(1)]
+        );
+        assert_eq!(
+            receive(&mut harness, 2, data(0)),
             [],
             "a skipped message is not delivered later"
         );
@@ -376,30 +383,40 @@ mod tests {
     fn requests_are_served_or_forwarded() {
         let mut harness = setup(Probability::ALWAYS);
         harness.choices(&[1]);
-        on(&mut harness, 1, data(0));
-        assert_eq!(on(&mut harness, 2, request(2, 0, 1)), [sent(2, data(0))]);
+        receive(&mut harness, 1, data(0));
+        assert_eq!(
+            receive(&mut harness, 2, request(2, 0, 1)),
+            [send_effect(2, data(0))]
+        );
         harness.choices(&[0]);
         assert_eq!(
-            on(&mut harness, 2, request(2, 5, 1)),
-            [sent(1, request(2, 5, 0))]
+            receive(&mut harness, 2, request(2, 5, 1)),
+            [send_effect(1, request(2, 5, 0))]
         );
-        assert_eq!(on(&mut harness, 2, request(2, 5, 0)), []);
+        assert_eq!(receive(&mut harness, 2, request(2, 5, 0)), []);
     }
 
-    /// A full buffer still accepts the next expected message, and a message beyond the maximum gap flushes it.
+    /// A full buffer still accepts the next expected message, and a message beyond the maximum gap flushes the buffer.
     #[test]
     fn full_buffer_does_not_block_delivery() {
         let with_full_buffer = || {
             let mut harness = setup(Probability::NEVER);
             harness.choices(&[0; 256]);
             for seq in 1..=64 {
-                on(&mut harness, 1, data(seq));
+                receive(&mut harness, 1, data(seq));
             }
             harness
         };
-        let all = |first: u32, last: u32| (first..=last).map(delivered).collect::<Vec<_>>();
-        assert_eq!(on(&mut with_full_buffer(), 2, data(0)), all(0, 64));
-        assert_eq!(on(&mut with_full_buffer(), 1, data(65)), all(1, 65));
+        let deliveries =
+            |first: u32, last: u32| (first..=last).map(deliver_effect).collect::<Vec<_>>();
+        assert_eq!(
+            receive(&mut with_full_buffer(), 2, data(0)),
+            deliveries(0, 64)
+        );
+        assert_eq!(
+            receive(&mut with_full_buffer(), 1, data(65)),
+            deliveries(1, 65)
+        );
     }
 
     /// Sequence numbers are untrusted input, so the work per message must be bounded.
@@ -409,8 +426,8 @@ mod tests {
         let mut choices = alloc::vec![0];
         choices.extend([0; 64]);
         harness.choices(&choices);
-        let effects = on(&mut harness, 1, data(1_000_000));
+        let effects = receive(&mut harness, 1, data(1_000_000));
         assert_eq!(effects.len(), 65, "expected 64 requests and a timer");
-        assert_eq!(on(&mut harness, 1, data(u32::MAX)), []);
+        assert_eq!(receive(&mut harness, 1, data(u32::MAX)), []);
     }
 }

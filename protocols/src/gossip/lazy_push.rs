@@ -4,8 +4,8 @@
 //! Source: the IHAVE and IWANT exchange of Plumtree (Leitão, Pereira and Rodrigues 2007), applied to the gossip of
 //! Eugster et al. 2004. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
 //!
-//! Cost: one request and one payload transfer per receiver reached (n−1 if all are reached), plus `fanout`
-//! announcements per process reached. Each hop takes three message delays, compared with one for push gossip.
+//! Cost: each process that the update reaches sends `fanout` announcements. Each of them except the sender also needs
+//! one request and one payload transfer. Each hop takes three message delays, compared with one for push gossip.
 //!
 //! Model: links may lose messages. If a request times out, it is sent to the next peer that announced the update.
 //!
@@ -26,10 +26,10 @@ use crate::multicast::{Broadcast, Multicast, Probabilistic};
 use crate::seen::SeenSet;
 
 /// Maximum number of updates cached to serve requests.
-const CACHE_MAX: usize = 64;
-/// Maximum number of outstanding requests. `ANNOUNCERS_MAX` limits the fallback peers per request.
-const REQUESTS_MAX: usize = 64;
-const ANNOUNCERS_MAX: usize = 8;
+const MAX_CACHED: usize = 64;
+/// Maximum number of outstanding requests. `MAX_ANNOUNCERS` limits the fallback peers per request.
+const MAX_REQUESTS: usize = 64;
+const MAX_ANNOUNCERS: usize = 8;
 
 /// A wire message of lazy push gossip.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -58,7 +58,7 @@ pub struct RequestTimer(pub MsgId);
 
 impl fmt::Display for RequestTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "unanswered {}", self.0)
+        write!(f, "request timeout {}", self.0)
     }
 }
 
@@ -132,7 +132,7 @@ impl<P: Payload> LazyPush<P> {
             fx.disarm(RequestTimer(id));
         }
         fx.indicate(data.deliver());
-        if self.cache.len() == CACHE_MAX {
+        if self.cache.len() == MAX_CACHED {
             self.cache.pop_front();
         }
         self.cache.push_back(data);
@@ -146,18 +146,18 @@ impl<P: Payload> LazyPush<P> {
         match self.find_request(id) {
             Some(index) => {
                 let announcers = &mut self.requests[index].announcers;
-                if announcers.len() < ANNOUNCERS_MAX && !announcers.contains(&from) {
+                if announcers.len() < MAX_ANNOUNCERS && !announcers.contains(&from) {
                     announcers.push(from);
                 }
             }
-            None if self.requests.len() < REQUESTS_MAX => {
+            None if self.requests.len() < MAX_REQUESTS => {
                 self.requests.push(PendingRequest {
                     id,
                     announcers: vec![],
                 });
                 self.send_iwant(from, id, fx);
             }
-            None => fx.mark("gossip_overburdened"),
+            None => fx.mark("gossip_buffer_full"),
         }
     }
 
@@ -209,7 +209,7 @@ mod tests {
         harness
     }
 
-    fn on(
+    fn receive(
         harness: &mut TestHarness<LazyPush<u8>>,
         from: u32,
         msg: LazyPushMessage<u8>,
@@ -218,7 +218,7 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn sent(to: u32, msg: LazyPushMessage<u8>) -> Effect<LazyPush<u8>> {
+    fn send_effect(to: u32, msg: LazyPushMessage<u8>) -> Effect<LazyPush<u8>> {
         Effect::Request(Transmit {
             to: Group::One(NodeId(to)),
             msg,
@@ -233,15 +233,15 @@ mod tests {
     fn requests_announced_update_and_announces_it() {
         let mut harness = setup();
         let on_announcement = [
-            sent(2, LazyPushMessage::IWant(ID)),
+            send_effect(2, LazyPushMessage::IWant(ID)),
             Effect::Arm(RequestTimer(ID), TIMEOUT),
         ];
         assert_eq!(
-            on(&mut harness, 2, LazyPushMessage::IHave(ID)),
+            receive(&mut harness, 2, LazyPushMessage::IHave(ID)),
             on_announcement
         );
         assert_eq!(
-            on(&mut harness, 1, LazyPushMessage::IHave(ID)),
+            receive(&mut harness, 1, LazyPushMessage::IHave(ID)),
             [],
             "only one request is outstanding per update"
         );
@@ -253,29 +253,32 @@ mod tests {
         let on_payload = [
             Effect::Disarm(RequestTimer(ID)),
             delivered,
-            sent(1, LazyPushMessage::IHave(ID)),
+            send_effect(1, LazyPushMessage::IHave(ID)),
         ];
-        assert_eq!(on(&mut harness, 2, update()), on_payload);
-        assert_eq!(on(&mut harness, 1, LazyPushMessage::IHave(ID)), []);
+        assert_eq!(receive(&mut harness, 2, update()), on_payload);
+        assert_eq!(receive(&mut harness, 1, LazyPushMessage::IHave(ID)), []);
         assert_eq!(
-            on(&mut harness, 1, LazyPushMessage::IWant(ID)),
-            [sent(1, update())]
+            receive(&mut harness, 1, LazyPushMessage::IWant(ID)),
+            [send_effect(1, update())]
         );
     }
 
     #[test]
     fn retries_with_next_announcer() {
         let mut harness = setup();
-        on(&mut harness, 2, LazyPushMessage::IHave(ID));
-        on(&mut harness, 1, LazyPushMessage::IHave(ID));
-        let next = harness.timer(RequestTimer(ID)).effects();
-        assert_eq!(next[0], sent(1, LazyPushMessage::IWant(ID)));
+        receive(&mut harness, 2, LazyPushMessage::IHave(ID));
+        receive(&mut harness, 1, LazyPushMessage::IHave(ID));
+        let retry_effects = harness.timer(RequestTimer(ID)).effects();
+        assert_eq!(retry_effects[0], send_effect(1, LazyPushMessage::IWant(ID)));
         assert_eq!(
             harness.timer(RequestTimer(ID)).effects(),
             [],
             "no announcer remains"
         );
-        let again = on(&mut harness, 2, LazyPushMessage::IHave(ID));
-        assert_eq!(again[0], sent(2, LazyPushMessage::IWant(ID)));
+        let new_request_effects = receive(&mut harness, 2, LazyPushMessage::IHave(ID));
+        assert_eq!(
+            new_request_effects[0],
+            send_effect(2, LazyPushMessage::IWant(ID))
+        );
     }
 }

@@ -90,7 +90,7 @@ mod tests {
         }
     }
 
-    fn sent(to: u32, data: Data<u8>) -> Effect<Push<u8>> {
+    fn send_effect(to: u32, data: Data<u8>) -> Effect<Push<u8>> {
         Effect::Request(Transmit {
             to: Group::One(NodeId(to)),
             msg: data,
@@ -111,7 +111,10 @@ mod tests {
             payload: 7,
         });
         let first = harness.boot().indication(arrival(1)).effects();
-        assert_eq!(first, [delivered, sent(4, data(1)), sent(1, data(1))]);
+        assert_eq!(
+            first,
+            [delivered, send_effect(4, data(1)), send_effect(1, data(1))]
+        );
         assert_eq!(harness.indication(arrival(2)).effects(), []);
     }
 
@@ -124,6 +127,6 @@ mod tests {
             payload: 7,
         });
         let effects = harness.boot().request(Broadcast(7)).effects();
-        assert_eq!(effects, [delivered, sent(2, data(0))]);
+        assert_eq!(effects, [delivered, send_effect(2, data(0))]);
     }
 }

@@ -90,7 +90,7 @@ impl Rounds {
     /// # Panics
     /// Panics if `period` is zero.
     #[must_use]
-    pub fn every(period: SimDuration, model: RoundModel) -> Self {
+    pub fn new(period: SimDuration, model: RoundModel) -> Self {
         assert!(
             period > SimDuration::ZERO,
             "the round period must be positive"
@@ -104,7 +104,7 @@ impl Rounds {
     }
 
     /// Returns the current round number.
-    pub(super) fn current<P: Protocol>(&self, fx: &mut impl Effects<P>) -> u64 {
+    pub(super) fn current_round<P: Protocol>(&self, fx: &mut impl Effects<P>) -> u64 {
         match self.model {
             RoundModel::Asynchronous => u64::from(self.local_round),
             RoundModel::Snapshot | RoundModel::Immediate => self.round_and_offset(fx).0,
@@ -148,7 +148,8 @@ impl Rounds {
         }
     }
 
-    /// Returns `true` if this round's contact should be made now. Otherwise arms the contact timer and returns `false`.
+    /// Returns `true` if this round's contact should be made now. In the `Immediate` model, arms the contact timer for
+    /// a random time instead and returns `false`.
     pub(super) fn schedule_contact<P: Protocol<Timer = RoundTimer>>(
         &self,
         fx: &mut impl Effects<P>,
@@ -157,9 +158,9 @@ impl Rounds {
             return true;
         }
         let slot = u128::from(fx.pick("moment", CONTACT_SLOTS));
-        let half = u128::from(self.period.as_nanos() / 2);
-        let after = u64::try_from(half * slot / u128::from(CONTACT_SLOTS)).unwrap_or(0);
-        fx.arm(RoundTimer::Contact, SimDuration::from_nanos(after));
+        let half_period_ns = u128::from(self.period.as_nanos() / 2);
+        let delay = u64::try_from(half_period_ns * slot / u128::from(CONTACT_SLOTS)).unwrap_or(0);
+        fx.arm(RoundTimer::Contact, SimDuration::from_nanos(delay));
         false
     }
 
@@ -172,7 +173,7 @@ impl Rounds {
         };
         let distribution = distribution
             .sampler()
-            .expect("the round period is positive");
+            .expect("the round period should be positive");
         fx.draw("pause", &distribution)
     }
 

@@ -3,21 +3,22 @@
 //!
 //! Source: Demers et al. 1987, §1.4. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
 //!
-//! Cost: one contact per round for each infective process (one that has a hot rumor), or for every process with pull.
-//! With a traffic of m messages per process, the residue (the fraction of processes that the rumor misses) is about
-//! e^(-m).
+//! Cost: one contact per round for each infective process (one that has a hot rumor). In pull mode, all other processes
+//! make contacts too. With a traffic of m messages per process, the residue (the fraction of processes that the rumor
+//! misses) is about e^(-m).
 //!
 //! Model: rounds on accurate clocks, with message delays below a third of a round. Crashes and loss only increase the
 //! residue.
 //!
-//! Limitations: the broadcast is not atomic, because any finite k leaves a residue. A restarted process forgets its
-//! delivered rumors and reuses sequence numbers, so its new broadcasts are treated as duplicates.
+//! Limitations: the broadcast is not atomic, because processes eventually lose interest, which leaves a residue. A
+//! restarted process forgets its delivered rumors and reuses sequence numbers, so its new broadcasts are treated as
+//! duplicates.
 //!
 //! # Loss of interest
 //!
 //! A process evaluates each hot rumor once per round. With feedback, a contact is *unnecessary* if the recipient
-//! already knew the rumor. A round counts against the rumor if it had an unnecessary contact and no useful one. In the
-//! blind variant, every round with a contact counts.
+//! already knew the rumor. A round counts against the rumor if the round had an unnecessary contact and no useful
+//! contact. In the blind variant, every round with a contact counts.
 //!
 //! In the coin variant, each such round removes the rumor with probability 1/k. In the counter variants, the rumor is
 //! removed after k such rounds, and a useful contact optionally resets the counter.
@@ -48,10 +49,10 @@ pub enum FeedbackMode {
 pub enum LossOfInterest {
     /// Loses interest with probability 1/k after each round that counts against the rumor.
     Coin,
-    /// Loses interest after a total of k rounds count against the rumor.
-    Accumulate,
-    /// Loses interest after k rounds count against the rumor with no useful contact in between.
-    Reset,
+    /// Loses interest once k rounds in total have counted against the rumor.
+    Counter,
+    /// Loses interest once k rounds have counted against the rumor with no useful contact in between.
+    ResettingCounter,
 }
 
 /// Rumor mongering settings.
@@ -77,9 +78,9 @@ pub enum RumorMessage<P> {
         /// ID of the rumor.
         id: MsgId,
         /// Whether the recipient already knew the rumor.
-        knew: bool,
+        already_known: bool,
     },
-    /// A pull request for the peer's hot rumors.
+    /// A request for the peer's hot rumors, sent in pull mode.
     Request,
 }
 
@@ -87,8 +88,14 @@ impl<P: fmt::Display> fmt::Display for RumorMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             RumorMessage::Data(data) => data.fmt(f),
-            RumorMessage::Feedback { id, knew: true } => write!(f, "Feedback{{{id} known}}"),
-            RumorMessage::Feedback { id, knew: false } => write!(f, "Feedback{{{id} new}}"),
+            RumorMessage::Feedback {
+                id,
+                already_known: true,
+            } => write!(f, "Feedback{{{id} known}}"),
+            RumorMessage::Feedback {
+                id,
+                already_known: false,
+            } => write!(f, "Feedback{{{id} new}}"),
             RumorMessage::Request => f.write_str("Request"),
         }
     }
@@ -102,9 +109,9 @@ struct HotRumor<P> {
     received_round: u64,
     /// Number of rounds that have counted against the rumor.
     counter: u32,
-    /// Whether a recipient needed the rumor in this round. `unnecessary` records whether a contact counted against it.
-    useful: bool,
-    unnecessary: bool,
+    /// Whether this round had a useful contact, that is, one whose recipient did not know the rumor yet.
+    had_useful_contact: bool,
+    had_unnecessary_contact: bool,
 }
 
 /// The rumor mongering layer of one process.
@@ -146,11 +153,11 @@ impl<P: Payload> Protocol for RumorMongering<P> {
             }
             Event::Indication(Arrival { from, msg }) => match msg {
                 RumorMessage::Data(data) => self.on_data(from, data, fx),
-                RumorMessage::Feedback { id, knew } => self.on_feedback(id, knew),
+                RumorMessage::Feedback { id, already_known } => self.on_feedback(id, already_known),
                 RumorMessage::Request => self.send_hot_rumors(from, fx),
             },
             Event::Timer(RoundTimer::Round) => self.on_round(fx),
-            Event::Timer(RoundTimer::Contact) => self.contact(fx),
+            Event::Timer(RoundTimer::Contact) => self.contact_peer(fx),
         }
     }
 }
@@ -161,12 +168,12 @@ impl<P: Payload> RumorMongering<P> {
         self.update_interest(fx);
         self.schedule_round(fx);
         if self.is_active() && self.rounds.schedule_contact(fx) {
-            self.contact(fx);
+            self.contact_peer(fx);
         }
     }
 
-    /// Returns whether this process should initiate contacts. With pull, it always does, because a peer may have hot
-    /// rumors.
+    /// Returns whether this process should initiate contacts. In pull mode, the process is always active, because a
+    /// peer may have hot rumors.
     fn is_active(&self) -> bool {
         self.settings.contact.pulls() || !self.hot_rumors.is_empty()
     }
@@ -177,8 +184,8 @@ impl<P: Payload> RumorMongering<P> {
         }
     }
 
-    fn contact(&mut self, fx: &mut impl Effects<Self>) {
-        let now = self.rounds.current(fx);
+    fn contact_peer(&mut self, fx: &mut impl Effects<Self>) {
+        let now = self.rounds.current_round(fx);
         let RumorSettings { contact, .. } = self.settings;
         let has_rumor_to_push = contact.pushes()
             && self
@@ -188,23 +195,23 @@ impl<P: Payload> RumorMongering<P> {
         if !has_rumor_to_push && !contact.pulls() {
             return;
         }
-        let Some(other) = random_peer(fx) else { return };
+        let Some(peer) = random_peer(fx) else { return };
         if contact.pushes() {
-            self.send_hot_rumors(other, fx);
+            self.send_hot_rumors(peer, fx);
         }
         if contact.pulls() {
-            fx.send(other, RumorMessage::Request);
+            fx.send(peer, RumorMessage::Request);
         }
     }
 
     /// Sends all hot rumors to `to`. With synchronous rounds, rumors received in the current round are excluded.
     fn send_hot_rumors(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
-        let now = self.rounds.current(fx);
+        let now = self.rounds.current_round(fx);
         let rounds = &self.rounds;
         let spread = |rumor: &&mut HotRumor<P>| rounds.may_spread(rumor.received_round, now);
         for rumor in self.hot_rumors.iter_mut().filter(spread) {
             if self.settings.feedback == FeedbackMode::Blind {
-                rumor.unnecessary = true;
+                rumor.had_unnecessary_contact = true;
             }
             fx.send(to, RumorMessage::Data(rumor.data.clone()));
         }
@@ -212,7 +219,7 @@ impl<P: Payload> RumorMongering<P> {
 
     fn on_data(&mut self, from: NodeId, data: Data<P>, fx: &mut impl Effects<Self>) {
         let id = data.id;
-        let now = self.rounds.current(fx);
+        let now = self.rounds.current_round(fx);
         // A rumor that is no longer hot must have arrived in an earlier round.
         let arrived_this_round = |rumor: &HotRumor<P>| {
             rumor.data.id == id && !self.rounds.is_visible(rumor.received_round, now)
@@ -220,8 +227,8 @@ impl<P: Payload> RumorMongering<P> {
         let in_this_round = self.hot_rumors.iter().any(arrived_this_round);
         let is_new = self.on_rumor(data, fx);
         if self.settings.feedback == FeedbackMode::Feedback {
-            let knew = !is_new && !in_this_round;
-            fx.send(from, RumorMessage::Feedback { id, knew });
+            let already_known = !is_new && !in_this_round;
+            fx.send(from, RumorMessage::Feedback { id, already_known });
         }
     }
 
@@ -236,19 +243,19 @@ impl<P: Payload> RumorMongering<P> {
         }
         self.hot_rumors.push(HotRumor {
             data,
-            received_round: self.rounds.current(fx),
+            received_round: self.rounds.current_round(fx),
             counter: 0,
-            useful: false,
-            unnecessary: false,
+            had_useful_contact: false,
+            had_unnecessary_contact: false,
         });
         self.schedule_round(fx);
         true
     }
 
-    fn on_feedback(&mut self, id: MsgId, knew: bool) {
+    fn on_feedback(&mut self, id: MsgId, already_known: bool) {
         if let Some(rumor) = self.hot_rumors.iter_mut().find(|rumor| rumor.data.id == id) {
-            rumor.useful |= !knew;
-            rumor.unnecessary |= knew;
+            rumor.had_useful_contact |= !already_known;
+            rumor.had_unnecessary_contact |= already_known;
         }
     }
 
@@ -260,9 +267,9 @@ impl<P: Payload> RumorMongering<P> {
             ..
         } = self.settings;
         self.hot_rumors.retain_mut(|rumor| {
-            let (useful, unnecessary) = (rumor.useful, rumor.unnecessary);
-            (rumor.useful, rumor.unnecessary) = (false, false);
-            if useful && loss_of_interest == LossOfInterest::Reset {
+            let (useful, unnecessary) = (rumor.had_useful_contact, rumor.had_unnecessary_contact);
+            (rumor.had_useful_contact, rumor.had_unnecessary_contact) = (false, false);
+            if useful && loss_of_interest == LossOfInterest::ResettingCounter {
                 rumor.counter = 0;
             }
             if useful || !unnecessary {
@@ -270,7 +277,7 @@ impl<P: Payload> RumorMongering<P> {
             }
             match loss_of_interest {
                 LossOfInterest::Coin => fx.pick("lose_interest", k) != 0,
-                LossOfInterest::Accumulate | LossOfInterest::Reset => {
+                LossOfInterest::Counter | LossOfInterest::ResettingCounter => {
                     rumor.counter += 1;
                     rumor.counter < k
                 }
@@ -312,12 +319,12 @@ mod tests {
             k,
         };
         let mut harness =
-            TestHarness::new(RumorMongering::new(settings, Rounds::every(SECOND, model)));
+            TestHarness::new(RumorMongering::new(settings, Rounds::new(SECOND, model)));
         harness.boot();
         harness
     }
 
-    fn push(loss_of_interest: LossOfInterest, k: u32) -> TestHarness<RumorMongering<u8>> {
+    fn push_harness(loss_of_interest: LossOfInterest, k: u32) -> TestHarness<RumorMongering<u8>> {
         setup(
             ContactMode::Push,
             FeedbackMode::Feedback,
@@ -327,7 +334,7 @@ mod tests {
         )
     }
 
-    fn sent(effects: Vec<Effect<RumorMongering<u8>>>) -> Vec<(NodeId, RumorMessage<u8>)> {
+    fn sent_messages(effects: Vec<Effect<RumorMongering<u8>>>) -> Vec<(NodeId, RumorMessage<u8>)> {
         let sent = |effect| match effect {
             Effect::Request(Transmit {
                 to: Group::One(to),
@@ -344,12 +351,12 @@ mod tests {
     ) -> Vec<(NodeId, RumorMessage<u8>)> {
         let msg = RumorMessage::Data(data(1));
         let from = NodeId(from);
-        sent(harness.indication(Arrival { from, msg }).effects())
+        sent_messages(harness.indication(Arrival { from, msg }).effects())
     }
 
-    /// Runs one round in which the recipient's feedback is `knew`. Returns `true` if the rumor was sent.
-    fn round(harness: &mut TestHarness<RumorMongering<u8>>, knew: bool) -> bool {
-        let spread = sent(
+    /// Runs one round in which the recipient's feedback is `already_known`. Returns `true` if the rumor was sent.
+    fn run_round(harness: &mut TestHarness<RumorMongering<u8>>, already_known: bool) -> bool {
+        let spread = sent_messages(
             harness
                 .advance(SECOND)
                 .choices(&[0])
@@ -358,14 +365,14 @@ mod tests {
         );
         let id = data(0).id;
         let from = NodeId(1);
-        let msg = RumorMessage::Feedback { id, knew };
+        let msg = RumorMessage::Feedback { id, already_known };
         harness.indication(Arrival { from, msg }).effects();
         !spread.is_empty()
     }
 
     #[test]
     fn rumor_is_spread_from_next_round() {
-        let mut harness = push(LossOfInterest::Reset, 1);
+        let mut harness = push_harness(LossOfInterest::ResettingCounter, 1);
         harness.advance(SimDuration::from_millis(300));
         let effects = harness.request(Broadcast(7)).effects();
         assert_eq!(
@@ -380,16 +387,22 @@ mod tests {
             .choices(&[1])
             .timer(RoundTimer::Round)
             .effects();
-        assert_eq!(sent(effects), [(NodeId(2), RumorMessage::Data(data(0)))]);
+        assert_eq!(
+            sent_messages(effects),
+            [(NodeId(2), RumorMessage::Data(data(0)))]
+        );
     }
 
-    /// Feedback reflects the state at the start of the round or, with immediate decisions, the state when the rumor
-    /// arrives.
+    /// In the `Snapshot` model, feedback reflects the state at the start of the round. In the `Immediate` model, it
+    /// reflects the state when the rumor arrives.
     #[test]
     fn feedback_reports_whether_rumor_was_known() {
         let id = data(1).id;
-        let feedback = |to, knew| vec![(NodeId(to), RumorMessage::Feedback { id, knew })];
-        for (model, again) in [(RoundModel::Snapshot, false), (RoundModel::Immediate, true)] {
+        let feedback =
+            |to, already_known| vec![(NodeId(to), RumorMessage::Feedback { id, already_known })];
+        for (model, known_in_same_round) in
+            [(RoundModel::Snapshot, false), (RoundModel::Immediate, true)]
+        {
             let mut harness = setup(
                 ContactMode::Push,
                 FeedbackMode::Feedback,
@@ -398,7 +411,7 @@ mod tests {
                 model,
             );
             assert_eq!(on_rumor(&mut harness, 1), feedback(1, false));
-            assert_eq!(on_rumor(&mut harness, 2), feedback(2, again));
+            assert_eq!(on_rumor(&mut harness, 2), feedback(2, known_in_same_round));
             harness.advance(SECOND);
             assert_eq!(on_rumor(&mut harness, 2), feedback(2, true));
         }
@@ -407,32 +420,36 @@ mod tests {
     #[test]
     fn counter_resets_or_accumulates() {
         let sent_per_round = |loss_of_interest| {
-            let mut harness = push(loss_of_interest, 2);
+            let mut harness = push_harness(loss_of_interest, 2);
             harness.request(Broadcast(7)).effects();
-            [true, false, true, true, true].map(|knew| round(&mut harness, knew))
+            [true, false, true, true, true]
+                .map(|already_known| run_round(&mut harness, already_known))
         };
         assert_eq!(
-            sent_per_round(LossOfInterest::Accumulate),
+            sent_per_round(LossOfInterest::Counter),
             [true, true, true, false, false]
         );
         assert_eq!(
-            sent_per_round(LossOfInterest::Reset),
+            sent_per_round(LossOfInterest::ResettingCounter),
             [true, true, true, true, false]
         );
     }
 
     #[test]
     fn coin_is_tossed_after_each_unnecessary_round() {
-        let mut harness = push(LossOfInterest::Coin, 5);
+        let mut harness = push_harness(LossOfInterest::Coin, 5);
         harness.request(Broadcast(7)).effects();
-        assert!(round(&mut harness, false) && round(&mut harness, true));
+        assert!(run_round(&mut harness, false) && run_round(&mut harness, true));
         // The rumor survives the first coin toss but not the second.
         harness
             .advance(SECOND)
             .choices(&[3, 0])
             .timer(RoundTimer::Round);
         let (id, from) = (data(0).id, NodeId(1));
-        let msg = RumorMessage::Feedback { id, knew: true };
+        let msg = RumorMessage::Feedback {
+            id,
+            already_known: true,
+        };
         harness.effects();
         harness.indication(Arrival { from, msg });
         assert_eq!(
@@ -451,13 +468,13 @@ mod tests {
         let mut harness = setup(
             ContactMode::Push,
             FeedbackMode::Blind,
-            LossOfInterest::Accumulate,
+            LossOfInterest::Counter,
             2,
             RoundModel::Snapshot,
         );
         assert_eq!(on_rumor(&mut harness, 1), []);
         let mut spread = || {
-            !sent(
+            !sent_messages(
                 harness
                     .advance(SECOND)
                     .choices(&[0])
@@ -474,7 +491,7 @@ mod tests {
         let mut harness = setup(
             ContactMode::Pull,
             FeedbackMode::Feedback,
-            LossOfInterest::Reset,
+            LossOfInterest::ResettingCounter,
             1,
             RoundModel::Snapshot,
         );
@@ -488,7 +505,7 @@ mod tests {
             [],
             "a rumor is not spread in the round in which it arrives"
         );
-        let requests = sent(
+        let requests = sent_messages(
             harness
                 .advance(SECOND)
                 .choices(&[1])
@@ -496,7 +513,7 @@ mod tests {
                 .effects(),
         );
         assert_eq!(requests, [(NodeId(2), RumorMessage::Request)]);
-        let spread = sent(harness.indication(request(1)).effects());
+        let spread = sent_messages(harness.indication(request(1)).effects());
         assert_eq!(spread, [(NodeId(1), RumorMessage::Data(data(0)))]);
     }
 }

@@ -7,7 +7,8 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
-/// Number of targets stored without a heap allocation. An epidemic among a million processes samples a million times.
+/// Number of targets stored without a heap allocation. Allocation would be costly, because an epidemic among a million
+/// processes draws a million samples.
 const INLINE_CAPACITY: usize = 16;
 
 /// A set of distinct peers.
@@ -102,15 +103,16 @@ mod tests {
         }
     }
 
-    fn sent(harness: &mut TestHarness<Gossiper>) -> Vec<u32> {
+    fn selected_targets(harness: &mut TestHarness<Gossiper>) -> Vec<u32> {
         let effects = harness.boot().effects();
-        let to = |effect| match effect {
+        let target_of = |effect| match effect {
             Effect::Request(Transmit {
-                to: Group::One(to), ..
-            }) => to.0,
+                to: Group::One(target_of),
+                ..
+            }) => target_of.0,
             unexpected => panic!("{unexpected:?}"),
         };
-        effects.into_iter().map(to).collect()
+        effects.into_iter().map(target_of).collect()
     }
 
     #[test]
@@ -119,15 +121,15 @@ mod tests {
         // Indices 0 to 3 map to processes 0, 2, 3 and 4. The second choice collides, so Floyd's algorithm takes the
         // highest index in that step's range.
         harness.as_node(NodeId(1), 5).choices(&[1, 1, 0]);
-        assert_eq!(sent(&mut harness), [2, 3, 0]);
+        assert_eq!(selected_targets(&mut harness), [2, 3, 0]);
     }
 
     #[test]
     fn sample_is_capped_at_peer_count() {
         let mut harness = TestHarness::new(Gossiper(9));
         harness.as_node(NodeId(0), 3).choices(&[0, 0]);
-        assert_eq!(sent(&mut harness), [1, 2]);
-        assert_eq!(sent(harness.as_node(NodeId(0), 1)), [0; 0]);
+        assert_eq!(selected_targets(&mut harness), [1, 2]);
+        assert_eq!(selected_targets(harness.as_node(NodeId(0), 1)), [0; 0]);
     }
 
     /// Uses a sample size above the inline capacity.
@@ -142,7 +144,7 @@ mod tests {
             choice_count: 0,
         };
         for _ in 0..rounds {
-            let mut targets = sent(&mut harness);
+            let mut targets = selected_targets(&mut harness);
             targets.sort();
             targets.dedup();
             assert_eq!(targets.len(), 20, "targets must be distinct");

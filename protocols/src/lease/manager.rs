@@ -3,9 +3,10 @@
 //! Source: Gray and Cheriton 1989 (SOSP), extended with a wait queue.
 //!
 //! The manager grants the lease to one client at a time, for a term that it measures on its monotonic clock. The client
-//! measures the term on its own monotonic clock, starting when it *sent* the request. It stops using the lease a safety
-//! margin before the term ends, without any message. When a queued client reaches the head of the queue, the manager
-//! sends it an `Offer`. The client then repeats its request, because the original one may be older than a term.
+//! measures the term on its own monotonic clock, starting when it *sent* the request. The client stops using the lease
+//! one safety margin before the term ends, without notifying the manager. When a queued client reaches the head of the
+//! queue, the manager sends it an `Offer`. The client then repeats its request, because a term measured from the
+//! original request may already have ended.
 //!
 //! * Requires perfect links. Provides a lease.
 //! * Cost: 2 messages per lease, or 4 if the client was queued, plus 1 to release it. Acquiring takes two message
@@ -17,9 +18,9 @@
 //!
 //! Two clients can hold the lease at the same time in these cases:
 //!
-//! * The holder's clock is slow, or the manager's clock is fast, by more than the margin over one term.
-//! * The holder is paused, because it does not check its clock before it acts. No fencing token protects against a
-//!   former holder.
+//! * Over one term, the holder's clock loses more than the margin, or the manager's clock gains more than the margin.
+//! * The holder is paused until after its lease has expired. When it resumes, it acts without checking its clock, and
+//!   no fencing token protects against a former holder.
 //!
 //! Two settings demonstrate common bugs: `use_wall_clock` makes safety depend on synchronized clocks, and disabling
 //! `checks_owner` lets any client release the lease.
@@ -39,20 +40,20 @@ pub struct Settings {
     pub manager: NodeId,
     /// Duration of a lease, on the manager's clock.
     pub term: SimDuration,
-    /// Safety margin: the holder stops using the lease this much before the term ends, on its own clock. Must be
-    /// shorter than the term.
+    /// Safety margin. The holder stops using the lease this long before the term ends on its own clock. Must be shorter
+    /// than the term.
     pub margin: SimDuration,
     /// Maximum number of waiting clients. A client that finds the queue full retries after one term.
     pub max_queue_length: u32,
-    /// Whether a grant carries an expiration time from the manager's wall clock, which the holder compares with its
-    /// own. This is safe only if the clocks are synchronized.
+    /// Whether a grant carries an expiration time from the manager's wall clock. The holder compares that time with its
+    /// own wall clock, which is safe only if the clocks are synchronized.
     pub use_wall_clock: bool,
     /// Whether the manager accepts a release only from the current holder. If not, a late release frees another
     /// client's lease.
     pub checks_owner: bool,
 }
 
-/// The id of a lease request. A client's later requests have higher ids.
+/// The ID of a lease request. A client's later requests have higher IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
     /// The client's incarnation. Request numbers start over after a crash.
@@ -71,16 +72,16 @@ impl fmt::Display for RequestId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// A client requests the lease.
-    Ask(RequestId),
+    AcquireRequest(RequestId),
     /// A client releases the lease or cancels its request.
-    GiveUp(RequestId),
+    ReleaseRequest(RequestId),
     /// The manager grants the lease.
     Grant(RequestId),
-    /// `Offer`: the manager has reserved the lease for a queued client, which must now repeat its request.
-    Turn(RequestId),
+    /// The manager has reserved the lease for a queued client, which must now repeat its request.
+    Offer(RequestId),
     /// The manager rejects a request because the queue is full.
-    Full(RequestId),
-    /// The manager grants the lease until this time on its wall clock.
+    QueueFull(RequestId),
+    /// The manager grants the lease until the given `LocalTime`, which refers to the manager's wall clock.
     GrantUntil(RequestId, LocalTime),
     /// The manager has restarted and lost its queue.
     Restarted,
@@ -89,11 +90,11 @@ pub enum Message {
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Message::Ask(request_id) => write!(f, "Ask {request_id}"),
-            Message::GiveUp(request_id) => write!(f, "GiveUp {request_id}"),
+            Message::AcquireRequest(request_id) => write!(f, "AcquireRequest {request_id}"),
+            Message::ReleaseRequest(request_id) => write!(f, "ReleaseRequest {request_id}"),
             Message::Grant(request_id) => write!(f, "Grant {request_id}"),
-            Message::Turn(request_id) => write!(f, "Turn {request_id}"),
-            Message::Full(request_id) => write!(f, "Full {request_id}"),
+            Message::Offer(request_id) => write!(f, "Offer {request_id}"),
+            Message::QueueFull(request_id) => write!(f, "QueueFull {request_id}"),
             Message::GrantUntil(request_id, _) => write!(f, "Grant {request_id}"),
             Message::Restarted => f.write_str("Restarted"),
         }
@@ -104,19 +105,19 @@ impl fmt::Display for Message {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
     /// Client: the lease expires.
-    End,
+    LeaseExpired,
     /// Client: retry a request that was rejected because the queue was full.
-    Again,
+    Retry,
     /// Manager: the current grant or offer expires, or the wait after a restart ends.
-    Term,
+    TermExpired,
 }
 
 impl fmt::Display for Timer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Timer::End => "end of lease",
-            Timer::Again => "ask again",
-            Timer::Term => "end of term",
+            Timer::LeaseExpired => "lease expiry",
+            Timer::Retry => "retry",
+            Timer::TermExpired => "term expiry",
         })
     }
 }
@@ -124,11 +125,11 @@ impl fmt::Display for Timer {
 /// A process in the lease protocol. Every process is a client, and one is also the manager.
 ///
 /// Marks:
-/// * `grant_came_too_late`: a client received a grant that had already expired.
-/// * `lease_ran_out`: a lease expired at the manager without being released.
+/// * `grant_expired`: a client received a grant that had already expired.
+/// * `lease_expired`: a lease expired at the manager without being released.
 /// * `lease_queue_full`: the manager rejected a request because its queue was full.
-/// * `manager_waits`: the manager restarted and waits for one term.
-/// * `lease_message_refused`: the process dropped a message with the wrong sender or receiver.
+/// * `manager_grace_period`: the manager restarted and waits for one term.
+/// * `lease_message_rejected`: the process dropped a message with the wrong sender or receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LeaseManager<Q> {
     settings: Settings,
@@ -143,7 +144,8 @@ pub struct LeaseManager<Q> {
 enum ClientState {
     /// The client neither holds the lease nor waits for it.
     Idle,
-    /// The client sent its request at this time on its monotonic clock, in nanoseconds.
+    /// The client is waiting for a grant. `requested_ns` is the time at which it sent the request, in nanoseconds on
+    /// its monotonic clock.
     Waiting { requested_ns: i64 },
     Holding {
         /// The expiration time on the wall clock, if the grant specified one.
@@ -210,10 +212,10 @@ impl<Q: AtLeast<Perfect>> Protocol for LeaseManager<Q> {
             Event::Request(Request::Acquire) => self.on_acquire(fx),
             Event::Request(Request::Release) => self.on_release(fx),
             Event::Indication(Arrival { from, msg }) => match msg {
-                Message::Ask(request_id) if fx.me() == self.settings.manager => {
+                Message::AcquireRequest(request_id) if fx.me() == self.settings.manager => {
                     self.on_acquire_request(from, request_id, fx)
                 }
-                Message::GiveUp(request_id) if fx.me() == self.settings.manager => {
+                Message::ReleaseRequest(request_id) if fx.me() == self.settings.manager => {
                     self.on_release_request(from, request_id, fx)
                 }
                 Message::Grant(request_id) if from == self.settings.manager => {
@@ -222,18 +224,18 @@ impl<Q: AtLeast<Perfect>> Protocol for LeaseManager<Q> {
                 Message::GrantUntil(request_id, expires_at) if from == self.settings.manager => {
                     self.on_grant(request_id, Some(expires_at), fx)
                 }
-                Message::Turn(request_id) if from == self.settings.manager => {
+                Message::Offer(request_id) if from == self.settings.manager => {
                     self.on_offer(request_id, fx)
                 }
-                Message::Full(request_id) if from == self.settings.manager => {
+                Message::QueueFull(request_id) if from == self.settings.manager => {
                     self.on_queue_full(request_id, fx)
                 }
                 Message::Restarted if from == self.settings.manager => self.on_restarted(fx),
-                _ => fx.mark("lease_message_refused"),
+                _ => fx.mark("lease_message_rejected"),
             },
-            Event::Timer(Timer::End) => self.on_lease_expired(fx),
-            Event::Timer(Timer::Again) => self.send_request(fx),
-            Event::Timer(Timer::Term) => self.on_term_expired(fx),
+            Event::Timer(Timer::LeaseExpired) => self.on_lease_expired(fx),
+            Event::Timer(Timer::Retry) => self.send_request(fx),
+            Event::Timer(Timer::TermExpired) => self.on_term_expired(fx),
         }
     }
 }
@@ -245,16 +247,16 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         if boot.is_recovery() && fx.me() == self.settings.manager {
             // A lease that was granted before the crash may still be valid.
             self.manager.lease = LeaseState::Unknown;
-            fx.mark("manager_waits");
-            fx.arm(Timer::Term, self.settings.term);
+            fx.mark("manager_grace_period");
+            fx.arm(Timer::TermExpired, self.settings.term);
             fx.send(Group::Others, Message::Restarted);
         }
     }
 
-    /// Repeats a pending request. It needs a new id, because a grant for the old one may still be in flight.
+    /// Repeats a pending request under a new ID, because a grant for the old ID may still be in flight.
     fn on_restarted(&mut self, fx: &mut impl Effects<Self>) {
         if matches!(self.client, ClientState::Waiting { .. }) {
-            fx.disarm(Timer::Again);
+            fx.disarm(Timer::Retry);
             self.request_id.number += 1;
             self.send_request(fx);
         }
@@ -271,7 +273,10 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
     fn send_request(&mut self, fx: &mut impl Effects<Self>) {
         let requested_ns = fx.monotonic().as_nanos();
         self.client = ClientState::Waiting { requested_ns };
-        fx.send(self.settings.manager, Message::Ask(self.request_id));
+        fx.send(
+            self.settings.manager,
+            Message::AcquireRequest(self.request_id),
+        );
     }
 
     fn on_release(&mut self, fx: &mut impl Effects<Self>) {
@@ -279,15 +284,21 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
             ClientState::Idle if self.settings.checks_owner => return,
             // Without owner checks, the client sends a release even though its lease has already expired.
             ClientState::Idle => {
-                return fx.send(self.settings.manager, Message::GiveUp(self.request_id));
+                return fx.send(
+                    self.settings.manager,
+                    Message::ReleaseRequest(self.request_id),
+                );
             }
-            ClientState::Waiting { .. } => fx.disarm(Timer::Again),
-            ClientState::Holding { .. } => fx.disarm(Timer::End),
+            ClientState::Waiting { .. } => fx.disarm(Timer::Retry),
+            ClientState::Holding { .. } => fx.disarm(Timer::LeaseExpired),
         }
         self.client = ClientState::Idle;
         // Indicate the release before the manager can grant the lease to another client.
         fx.indicate(Indication::Released);
-        fx.send(self.settings.manager, Message::GiveUp(self.request_id));
+        fx.send(
+            self.settings.manager,
+            Message::ReleaseRequest(self.request_id),
+        );
     }
 
     fn on_grant(
@@ -299,7 +310,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         let requested_ns = match self.client {
             ClientState::Waiting { requested_ns } if request_id == self.request_id => requested_ns,
             ClientState::Holding { .. } if request_id == self.request_id => return,
-            _ => return fx.send(self.settings.manager, Message::GiveUp(request_id)),
+            _ => return fx.send(self.settings.manager, Message::ReleaseRequest(request_id)),
         };
         let Settings { term, margin, .. } = self.settings;
         let remaining = match expires_at {
@@ -312,11 +323,11 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         };
         if remaining > SimDuration::ZERO {
             self.client = ClientState::Holding { expires_at };
-            fx.arm(Timer::End, remaining);
+            fx.arm(Timer::LeaseExpired, remaining);
             fx.indicate(Indication::Acquired);
         } else {
-            fx.mark("grant_came_too_late");
-            fx.send(self.settings.manager, Message::GiveUp(request_id));
+            fx.mark("grant_expired");
+            fx.send(self.settings.manager, Message::ReleaseRequest(request_id));
             self.request_id.number += 1;
             self.send_request(fx);
         }
@@ -326,13 +337,13 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         match self.client {
             ClientState::Waiting { .. } if request_id == self.request_id => self.send_request(fx),
             // The client canceled this request, but the manager received the cancellation before the request.
-            _ => fx.send(self.settings.manager, Message::GiveUp(request_id)),
+            _ => fx.send(self.settings.manager, Message::ReleaseRequest(request_id)),
         }
     }
 
     fn on_queue_full(&mut self, request_id: RequestId, fx: &mut impl Effects<Self>) {
         if request_id == self.request_id && matches!(self.client, ClientState::Waiting { .. }) {
-            fx.arm(Timer::Again, self.settings.term);
+            fx.arm(Timer::Retry, self.settings.term);
         }
     }
 
@@ -350,7 +361,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
             // The wall clock may have been set back.
             let remaining = self.remaining_time(expires_at, fx);
             if remaining > SimDuration::ZERO {
-                return fx.arm(Timer::End, remaining);
+                return fx.arm(Timer::LeaseExpired, remaining);
             }
         }
         // No message is needed, because the manager's own timer expires the lease.
@@ -368,16 +379,16 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         match self.manager.lease {
-            LeaseState::Offered(to, known) if to == from && known == request_id => {
+            LeaseState::Offered(to, known_id) if to == from && known_id == request_id => {
                 return self.grant(from, request_id, fx);
             }
-            LeaseState::Offered(to, known) | LeaseState::Granted(to, known) if to == from => {
-                if request_id <= known {
+            LeaseState::Offered(to, known_id) | LeaseState::Granted(to, known_id) if to == from => {
+                if request_id <= known_id {
                     return;
                 }
-                // A newer request implies that the client has given up the old one. Its release is in flight, or was
-                // never sent.
-                self.free(fx);
+                // A newer request implies that the client has given up the old one. The release of the old request is
+                // still in flight or was never sent.
+                self.free_lease(fx);
             }
             _ => (),
         }
@@ -394,17 +405,17 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         request_id: RequestId,
         fx: &mut impl Effects<Self>,
     ) {
-        let checks = self.settings.checks_owner;
+        let checks_owner = self.settings.checks_owner;
         let is_released =
-            |to: NodeId, known: RequestId| !checks || to == from && known <= request_id;
+            |to: NodeId, known_id: RequestId| !checks_owner || to == from && known_id <= request_id;
         self.manager
             .queue
-            .retain(|(to, known)| !(*to == from && *known <= request_id));
+            .retain(|(to, known_id)| !(*to == from && *known_id <= request_id));
         match self.manager.lease {
-            LeaseState::Offered(to, known) | LeaseState::Granted(to, known)
-                if is_released(to, known) =>
+            LeaseState::Offered(to, known_id) | LeaseState::Granted(to, known_id)
+                if is_released(to, known_id) =>
             {
-                self.free(fx);
+                self.free_lease(fx);
                 self.offer_to_next(fx);
             }
             _ => (),
@@ -413,7 +424,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
 
     fn on_term_expired(&mut self, fx: &mut impl Effects<Self>) {
         if matches!(self.manager.lease, LeaseState::Granted(..)) {
-            fx.mark("lease_ran_out");
+            fx.mark("lease_expired");
         }
         self.manager.lease = LeaseState::Free;
         self.offer_to_next(fx);
@@ -421,7 +432,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
 
     fn grant(&mut self, to: NodeId, request_id: RequestId, fx: &mut impl Effects<Self>) {
         self.manager.lease = LeaseState::Granted(to, request_id);
-        fx.arm(Timer::Term, self.settings.term);
+        fx.arm(Timer::TermExpired, self.settings.term);
         let grant = match self.settings.use_wall_clock {
             true => Message::GrantUntil(request_id, fx.now().after(self.settings.term)),
             false => Message::Grant(request_id),
@@ -429,20 +440,20 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         fx.send(to, grant);
     }
 
-    fn free(&mut self, fx: &mut impl Effects<Self>) {
+    fn free_lease(&mut self, fx: &mut impl Effects<Self>) {
         self.manager.lease = LeaseState::Free;
-        fx.disarm(Timer::Term);
+        fx.disarm(Timer::TermExpired);
     }
 
     fn enqueue(&mut self, from: NodeId, request_id: RequestId, fx: &mut impl Effects<Self>) {
         let queue = &mut self.manager.queue;
-        if let Some((_, known)) = queue.iter_mut().find(|(to, _)| *to == from) {
-            *known = request_id.max(*known);
+        if let Some((_, known_id)) = queue.iter_mut().find(|(to, _)| *to == from) {
+            *known_id = request_id.max(*known_id);
         } else if queue.len() < self.settings.max_queue_length as usize {
             queue.push_back((from, request_id));
         } else {
             fx.mark("lease_queue_full");
-            fx.send(from, Message::Full(request_id));
+            fx.send(from, Message::QueueFull(request_id));
         }
     }
 
@@ -453,8 +464,8 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         }
         if let Some((to, request_id)) = self.manager.queue.pop_front() {
             self.manager.lease = LeaseState::Offered(to, request_id);
-            fx.arm(Timer::Term, self.settings.term);
-            fx.send(to, Message::Turn(request_id));
+            fx.arm(Timer::TermExpired, self.settings.term);
+            fx.send(to, Message::Offer(request_id));
         }
     }
 }
@@ -466,12 +477,12 @@ mod tests {
     use sim_core::kernel::test_harness::TestHarness;
 
     type Process = LeaseManager<Perfect>;
-    type Fx = Effect<Process>;
+    type TestEffect = Effect<Process>;
 
     const TERM: SimDuration = SimDuration::from_millis(10);
 
     /// Boots process `me` of 3. Process 0 is the manager, the term is 10 ms, and the margin is 2 ms.
-    fn process(me: u32) -> TestHarness<Process> {
+    fn boot_process(me: u32) -> TestHarness<Process> {
         let mut harness = TestHarness::new(LeaseManager::new(Settings {
             manager: NodeId(0),
             term: TERM,
@@ -491,29 +502,32 @@ mod tests {
         }
     }
 
-    fn send(to: u32, msg: Message) -> Fx {
+    fn send_effect(to: u32, msg: Message) -> TestEffect {
         let to = Group::One(NodeId(to));
         Effect::Request(Transmit { to, msg })
     }
 
-    fn receive(harness: &mut TestHarness<Process>, from: u32, msg: Message) -> Vec<Fx> {
+    fn receive(harness: &mut TestHarness<Process>, from: u32, msg: Message) -> Vec<TestEffect> {
         let from = NodeId(from);
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn term() -> Fx {
-        Effect::Arm(Timer::Term, TERM)
+    fn arm_term_effect() -> TestEffect {
+        Effect::Arm(Timer::TermExpired, TERM)
     }
 
-    use Message::{Ask, Full, GiveUp, Grant, Turn};
+    use Message::{AcquireRequest, Grant, Offer, QueueFull, ReleaseRequest};
     use Request::{Acquire, Release};
 
-    /// The client's 8 ms start when it sends the request, so 5 ms remain when the grant arrives.
+    /// The usable term of 8 ms starts when the client sends the request, so 5 ms remain when the grant arrives.
     #[test]
     fn client_measures_term_from_request_time() {
-        let mut client = process(1);
-        let requested = client.request(Acquire).effects();
-        assert_eq!(requested, [send(0, Ask(request_id(1)))]);
+        let mut client = boot_process(1);
+        let request_effects = client.request(Acquire).effects();
+        assert_eq!(
+            request_effects,
+            [send_effect(0, AcquireRequest(request_id(1)))]
+        );
         assert_eq!(
             client.request(Acquire).effects(),
             [],
@@ -523,7 +537,7 @@ mod tests {
         assert_eq!(
             receive(&mut client, 0, Grant(request_id(1))),
             [
-                Effect::Arm(Timer::End, SimDuration::from_millis(5)),
+                Effect::Arm(Timer::LeaseExpired, SimDuration::from_millis(5)),
                 Effect::Indicate(Indication::Acquired)
             ]
         );
@@ -532,30 +546,36 @@ mod tests {
             [],
             "the client already holds the lease"
         );
-        let end = client.timer(Timer::End).effects();
+        let end = client.timer(Timer::LeaseExpired).effects();
         assert_eq!(end, [Effect::Indicate(Indication::Expired)]);
-        let requested = client.request(Acquire).effects();
-        assert_eq!(requested, [send(0, Ask(request_id(2)))]);
+        let request_effects = client.request(Acquire).effects();
+        assert_eq!(
+            request_effects,
+            [send_effect(0, AcquireRequest(request_id(2)))]
+        );
     }
 
     #[test]
     fn client_releases_expired_grant_and_retries() {
-        let mut client = process(1);
+        let mut client = boot_process(1);
         client
             .request(Acquire)
             .advance(SimDuration::from_millis(8))
             .effects();
-        let retry = [send(0, GiveUp(request_id(1))), send(0, Ask(request_id(2)))];
+        let retry = [
+            send_effect(0, ReleaseRequest(request_id(1))),
+            send_effect(0, AcquireRequest(request_id(2))),
+        ];
         assert_eq!(receive(&mut client, 0, Grant(request_id(1))), retry);
-        assert_eq!(client.marks(), ["grant_came_too_late"]);
+        assert_eq!(client.marks(), ["grant_expired"]);
         client.advance(SimDuration::from_millis(7));
-        let held = receive(&mut client, 0, Grant(request_id(2)));
-        assert_eq!(held[1], Effect::Indicate(Indication::Acquired));
+        let grant_effects = receive(&mut client, 0, Grant(request_id(2)));
+        assert_eq!(grant_effects[1], Effect::Indicate(Indication::Acquired));
     }
 
     #[test]
     fn client_releases_grant_for_canceled_request() {
-        let mut client = process(1);
+        let mut client = boot_process(1);
         assert_eq!(
             client.request(Release).effects(),
             [],
@@ -563,60 +583,75 @@ mod tests {
         );
         client.request(Acquire).effects();
         let released = [
-            Effect::Disarm(Timer::Again),
+            Effect::Disarm(Timer::Retry),
             Effect::Indicate(Indication::Released),
-            send(0, GiveUp(request_id(1))),
+            send_effect(0, ReleaseRequest(request_id(1))),
         ];
         assert_eq!(client.request(Release).effects(), released);
-        let release = [send(0, GiveUp(request_id(1)))];
+        let release = [send_effect(0, ReleaseRequest(request_id(1)))];
         assert_eq!(receive(&mut client, 0, Grant(request_id(1))), release);
-        assert_eq!(receive(&mut client, 0, Turn(request_id(1))), release);
+        assert_eq!(receive(&mut client, 0, Offer(request_id(1))), release);
         assert_eq!(receive(&mut client, 2, Grant(request_id(1))), []);
-        assert_eq!(client.marks(), ["lease_message_refused"]);
+        assert_eq!(client.marks(), ["lease_message_rejected"]);
     }
 
     #[test]
     fn manager_grants_lease_to_one_client_at_a_time() {
-        let mut manager = process(0);
-        let granted = [term(), send(1, Grant(request_id(1)))];
-        assert_eq!(receive(&mut manager, 1, Ask(request_id(1))), granted);
-        assert_eq!(receive(&mut manager, 2, Ask(request_id(1))), []);
-        let full = [send(0, Full(request_id(1)))];
-        assert_eq!(receive(&mut manager, 0, Ask(request_id(1))), full);
+        let mut manager = boot_process(0);
+        let granted = [arm_term_effect(), send_effect(1, Grant(request_id(1)))];
+        assert_eq!(
+            receive(&mut manager, 1, AcquireRequest(request_id(1))),
+            granted
+        );
+        assert_eq!(receive(&mut manager, 2, AcquireRequest(request_id(1))), []);
+        let full = [send_effect(0, QueueFull(request_id(1)))];
+        assert_eq!(
+            receive(&mut manager, 0, AcquireRequest(request_id(1))),
+            full
+        );
         assert_eq!(manager.marks(), ["lease_queue_full"]);
-        let offer = [term(), send(2, Turn(request_id(1)))];
-        assert_eq!(manager.timer(Timer::Term).effects(), offer);
-        assert_eq!(manager.marks(), ["lease_ran_out"]);
-        let granted = [term(), send(2, Grant(request_id(1)))];
-        assert_eq!(receive(&mut manager, 2, Ask(request_id(1))), granted);
-        let freed = [Effect::Disarm(Timer::Term)];
-        assert_eq!(receive(&mut manager, 2, GiveUp(request_id(1))), freed);
-        assert_eq!(receive(&mut manager, 2, GiveUp(request_id(1))), []);
+        let offer = [arm_term_effect(), send_effect(2, Offer(request_id(1)))];
+        assert_eq!(manager.timer(Timer::TermExpired).effects(), offer);
+        assert_eq!(manager.marks(), ["lease_expired"]);
+        let granted = [arm_term_effect(), send_effect(2, Grant(request_id(1)))];
+        assert_eq!(
+            receive(&mut manager, 2, AcquireRequest(request_id(1))),
+            granted
+        );
+        let freed = [Effect::Disarm(Timer::TermExpired)];
+        assert_eq!(
+            receive(&mut manager, 2, ReleaseRequest(request_id(1))),
+            freed
+        );
+        assert_eq!(receive(&mut manager, 2, ReleaseRequest(request_id(1))), []);
     }
 
     /// A new request can arrive before the release of the old one. The late release must then have no effect.
     #[test]
     fn newer_request_implicitly_releases_old_lease() {
-        let mut manager = process(0);
-        receive(&mut manager, 1, Ask(request_id(1)));
-        receive(&mut manager, 2, Ask(request_id(1)));
+        let mut manager = boot_process(0);
+        receive(&mut manager, 1, AcquireRequest(request_id(1)));
+        receive(&mut manager, 2, AcquireRequest(request_id(1)));
         let offer = [
-            Effect::Disarm(Timer::Term),
-            term(),
-            send(2, Turn(request_id(1))),
+            Effect::Disarm(Timer::TermExpired),
+            arm_term_effect(),
+            send_effect(2, Offer(request_id(1))),
         ];
         // The queue holds only one client, and process 2 is already in it.
-        let mut others = receive(&mut manager, 1, Ask(request_id(2)));
-        assert_eq!(others.remove(1), send(1, Full(request_id(2))));
-        assert_eq!(others, offer);
-        assert_eq!(receive(&mut manager, 1, GiveUp(request_id(1))), []);
-        let granted = [term(), send(2, Grant(request_id(1)))];
-        assert_eq!(receive(&mut manager, 2, Ask(request_id(1))), granted);
+        let mut effects = receive(&mut manager, 1, AcquireRequest(request_id(2)));
+        assert_eq!(effects.remove(1), send_effect(1, QueueFull(request_id(2))));
+        assert_eq!(effects, offer);
+        assert_eq!(receive(&mut manager, 1, ReleaseRequest(request_id(1))), []);
+        let granted = [arm_term_effect(), send_effect(2, Grant(request_id(1)))];
+        assert_eq!(
+            receive(&mut manager, 2, AcquireRequest(request_id(1))),
+            granted
+        );
     }
 
     #[test]
     fn restarted_manager_waits_one_term() {
-        let mut manager = process(0);
+        let mut manager = boot_process(0);
         let boot = Boot {
             disk: (),
             incarnation: 1,
@@ -625,10 +660,13 @@ mod tests {
             to: Group::Others,
             msg: Message::Restarted,
         });
-        assert_eq!(manager.boot_with(boot).effects(), [term(), restarted]);
-        assert_eq!(receive(&mut manager, 1, Ask(request_id(1))), []);
-        let offer = [term(), send(1, Turn(request_id(1)))];
-        assert_eq!(manager.timer(Timer::Term).effects(), offer);
-        assert_eq!(manager.marks(), ["manager_waits"]);
+        assert_eq!(
+            manager.boot_with(boot).effects(),
+            [arm_term_effect(), restarted]
+        );
+        assert_eq!(receive(&mut manager, 1, AcquireRequest(request_id(1))), []);
+        let offer = [arm_term_effect(), send_effect(1, Offer(request_id(1)))];
+        assert_eq!(manager.timer(Timer::TermExpired).effects(), offer);
+        assert_eq!(manager.marks(), ["manager_grace_period"]);
     }
 }

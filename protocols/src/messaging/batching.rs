@@ -36,25 +36,30 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         fx: &mut impl Effects<Self>,
     ) {
         if self.unconfirmed.contains_key(&id) {
-            self.settle(id, status, fx);
+            self.complete_batch(id, status, fx);
             self.send_pending(fx);
         }
     }
 
     /// Completes the batch `id` after the broker has accepted or rejected it.
-    fn settle(&mut self, id: MessageId, status: ConfirmStatus, fx: &mut impl Effects<Self>) {
+    fn complete_batch(
+        &mut self,
+        id: MessageId,
+        status: ConfirmStatus,
+        fx: &mut impl Effects<Self>,
+    ) {
         let Some(mut batch) = self.unconfirmed.remove(&id) else {
             return;
         };
-        if (self.settings.strategy, status) == (PublishStrategy::Outbox, ConfirmStatus::Refused) {
+        if (self.settings.strategy, status) == (PublishStrategy::Outbox, ConfirmStatus::Rejected) {
             // These state changes are already committed, so their events must be retried.
             let is_change =
                 |request: &MessagingRequest| matches!(request, MessagingRequest::Change(_));
             let was_batch = batch.len() > 1;
-            let (changes, others) = batch
+            let (changes, other_requests) = batch
                 .into_iter()
                 .partition(|(_, request)| is_change(request));
-            batch = others;
+            batch = other_requests;
             self.retry_individually(changes, was_batch, fx);
         }
         for (id, request) in &batch {
@@ -80,11 +85,12 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             if !matches!(request, MessagingRequest::Replay(_)) {
                 fx.indicate(match status {
                     ConfirmStatus::Accepted => MessageEvent::Accepted(id),
-                    ConfirmStatus::Refused => MessageEvent::Refused(id),
+                    ConfirmStatus::Rejected => MessageEvent::Rejected(id),
                 });
             }
-            // A rejected request gets no reply. Remove it from disk last, so that a crash cannot lose the rejection.
-            if status == ConfirmStatus::Refused
+            // A rejected request gets no reply. Remove the request from disk last, so that a crash cannot lose the
+            // rejection.
+            if status == ConfirmStatus::Rejected
                 && self.awaiting_reply.remove(&id)
                 && self.settings.persist_requests
             {
@@ -93,7 +99,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         }
     }
 
-    /// Retries the events of a rejected batch individually, because the broker may have rejected only one of them.
+    /// Retries the events of a rejected batch individually, because a single event may have caused the rejection.
     /// Events that exceed `max_in_flight` return to the send queue in their original order.
     fn retry_individually(
         &mut self,
@@ -101,9 +107,11 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         was_batch: bool,
         fx: &mut impl Effects<Self>,
     ) {
-        let waiting = changes.split_off(self.available_slots().min(changes.len()));
-        for (id, change) in waiting {
-            let index = self.unsent.partition_point(|(other, _)| *other < id);
+        let deferred_changes = changes.split_off(self.available_slots().min(changes.len()));
+        for (id, change) in deferred_changes {
+            let index = self
+                .unsent
+                .partition_point(|(queued_id, _)| *queued_id < id);
             self.unsent.insert(index, (id, change));
             self.linger_elapsed = true;
         }
@@ -137,7 +145,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
                 .insert(id, self.unsent.drain(..count).collect());
             self.send(id, fx);
             if !self.settings.await_confirms && !self.has_change(id) {
-                self.settle(id, ConfirmStatus::Accepted, fx);
+                self.complete_batch(id, ConfirmStatus::Accepted, fx);
             }
             self.linger_elapsed = false;
             if let (Some(batching), Some((next, _))) = (self.settings.batching, self.unsent.front())
@@ -155,8 +163,9 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         };
         let mut bytes = 0;
         let fits = |(id, request): &&(MessageId, MessagingRequest)| match request {
-            // A confirm identifies a batch only by its first message. Recovered messages are therefore sent
-            // individually, so that a late confirm for an earlier incarnation cannot cover a larger batch.
+            // A confirm identifies a batch only by its first message. Messages recovered after a crash are therefore
+            // sent individually. If they were batched, a late confirm for a batch sent before the crash could be
+            // mistaken for the confirm of a larger batch.
             _ if id.producer.incarnation != self.incarnation => false,
             MessagingRequest::Publish(publish) | MessagingRequest::Change(publish) => {
                 bytes += wire::size(publish) as u64;
@@ -180,7 +189,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
 
     pub(super) fn send(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
         if self.settings.strategy == PublishStrategy::TwoPhaseCommit && self.has_change(id) {
-            self.send_phase(id, fx);
+            self.send_current_phase(id, fx);
             fx.arm(SendTimer(id), self.settings.retry_interval);
         } else if let Some(msg) = self.build_message(id) {
             fx.send(self.settings.broker, Either::Left(msg));
@@ -188,7 +197,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         }
     }
 
-    /// Builds the message that sends the batch `id` to a broker. Returns `None` if the batch is no longer in flight.
+    /// Builds the message that carries the batch `id` to a broker. Returns `None` if the batch is no longer in flight.
     pub(super) fn build_message(&self, id: MessageId) -> Option<ProducerMessage> {
         Some(match &self.unconfirmed.get(&id)?[..] {
             [(_, MessagingRequest::Replay(replay))] => {

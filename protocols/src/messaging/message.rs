@@ -29,7 +29,7 @@ pub enum ProducerMessage {
     Confirm {
         /// ID of the message, batch or replay request.
         id: MessageId,
-        /// Whether the broker accepted it.
+        /// Whether the broker accepted or rejected the message, batch or request.
         status: ConfirmStatus,
     },
     /// Producer to broker: publishes a batch, which the broker accepts or rejects as a whole.
@@ -43,20 +43,20 @@ pub enum ProducerMessage {
     Reply {
         /// Offset of the reply in the broker's store.
         offset: u64,
-        /// ID of the reply, which is the request's ID with the number of the reply queue.
+        /// ID of the reply. It equals the request's ID, except that it names the reply queue.
         id: MessageId,
     },
     /// Producer to broker: acknowledges a reply.
-    Taken {
+    ReplyAck {
         /// Offset of the reply in the broker's store.
         offset: u64,
         /// ID of the reply.
         id: MessageId,
     },
-    /// Consumer to producer: requests the details of a thin event.
-    Ask(MessageId),
+    /// Consumer to producer: requests the details of a thin event, which is an event that only identifies a change.
+    DetailsRequest(MessageId),
     /// Producer to consumer: the details of a thin event.
-    Tell(MessageId, MessageBody),
+    DetailsResponse(MessageId, MessageBody),
     /// A two-phase commit message between a producer and a participant.
     Transaction {
         /// Event ID, which also identifies the transaction.
@@ -66,13 +66,13 @@ pub enum ProducerMessage {
     },
 }
 
-/// The broker's verdict in a publisher confirm.
+/// The result that the broker reports in a publisher confirm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum ConfirmStatus {
     /// The broker has taken responsibility for the message (`basic.ack`).
     Accepted,
     /// The broker rejected the message, for example because the queue is full (`basic.nack`).
-    Refused,
+    Rejected,
 }
 
 impl fmt::Display for ProducerMessage {
@@ -87,9 +87,9 @@ impl fmt::Display for ProducerMessage {
                 write!(f, "Batch{{{id}, {}}}", messages.len())
             }
             ProducerMessage::Reply { id, .. } => write!(f, "Reply{{{id}}}"),
-            ProducerMessage::Taken { id, .. } => write!(f, "Taken{{{id}}}"),
-            ProducerMessage::Ask(id) => write!(f, "Ask{{{id}}}"),
-            ProducerMessage::Tell(id, _) => write!(f, "Tell{{{id}}}"),
+            ProducerMessage::ReplyAck { id, .. } => write!(f, "ReplyAck{{{id}}}"),
+            ProducerMessage::DetailsRequest(id) => write!(f, "DetailsRequest{{{id}}}"),
+            ProducerMessage::DetailsResponse(id, _) => write!(f, "DetailsResponse{{{id}}}"),
             ProducerMessage::Transaction { id, step } => step.fmt_with_id(*id, f),
         }
     }

@@ -2,7 +2,8 @@
 //! log](crate::partitioned_log).
 //!
 //! A cluster consists of a broker, consumers and producers. All of them report the progress of messages through the
-//! same [port](Messaging), so the same properties can be checked for queues and logs. Both also use the same producer.
+//! same [port](Messaging), so the same properties can be checked for queues and logs. Queues and logs also use the same
+//! [`Producer`].
 
 mod batching;
 mod message;

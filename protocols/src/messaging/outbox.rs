@@ -1,8 +1,8 @@
 //! The durable state of a producer, including its transactional outbox.
 //!
 //! Source: Richardson 2018 ("Microservices patterns"), section 3.3. Changing state and publishing the corresponding
-//! event are two writes on two machines, so a crash between them leaves the two inconsistent. The outbox pattern avoids
-//! this by persisting the event atomically with the state change.
+//! event are two writes on two machines. A crash between the writes leaves the state and the published events
+//! inconsistent. The outbox pattern avoids this by persisting the event atomically with the state change.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -18,12 +18,12 @@ use crate::atomic_commit::TransactionOutcome;
 /// A strategy for publishing the event that describes a state change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PublishStrategy {
-    /// Transactional outbox: the producer persists the event atomically with the change and publishes it until the
-    /// broker accepts it.
+    /// Transactional outbox: the producer persists the event atomically with the change, and retransmits the event
+    /// until the broker accepts it.
     Outbox,
     /// Dual write: the producer changes its state and then publishes the event.
     StateFirst,
-    /// Dual write: the producer publishes the event and changes its state after the broker has accepted it.
+    /// Dual write: the producer publishes the event, and changes its state once the broker has accepted the event.
     EventFirst,
     /// The state lives in a separate database. The database and the broker participate in a [two-phase
     /// commit](super::TransactionMessage).
@@ -33,7 +33,7 @@ pub enum PublishStrategy {
 /// The durable state of a producer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Outbox {
-    /// Events that the broker has not accepted or whose transactions have not finished, by ID.
+    /// Pending events, by ID. An event is pending until the broker accepts it or its transaction finishes.
     pub events: BTreeMap<MessageId, Publish>,
     /// Event ID of the most recent state change.
     pub last_change: Option<MessageId>,
@@ -67,7 +67,7 @@ pub enum OutboxWrite {
     /// The producer received the reply to this request, or the broker rejected the request.
     Replied(MessageId),
     /// The producer started a transaction.
-    Begun {
+    Started {
         /// Event ID.
         id: MessageId,
         /// Event content.
@@ -83,7 +83,7 @@ pub enum OutboxWrite {
         key: Text,
     },
     /// The database learned the decision of a transaction.
-    Ended(MessageId, TransactionOutcome),
+    Finished(MessageId, TransactionOutcome),
 }
 
 impl fmt::Display for OutboxWrite {
@@ -93,11 +93,11 @@ impl fmt::Display for OutboxWrite {
             OutboxWrite::Changed { id, .. } => write!(f, "change {id} with its event"),
             OutboxWrite::Sent(id) => write!(f, "{id} sent"),
             OutboxWrite::Requested { id, .. } => write!(f, "request {id}"),
-            OutboxWrite::Replied(id) => write!(f, "{id} has its reply"),
-            OutboxWrite::Begun { id, .. } => write!(f, "transaction {id}"),
+            OutboxWrite::Replied(id) => write!(f, "{id} reply received"),
+            OutboxWrite::Started { id, .. } => write!(f, "transaction {id}"),
             OutboxWrite::Decided(id, outcome) => write!(f, "transaction {id}: {outcome}"),
             OutboxWrite::Prepared { id, key } => write!(f, "{id} locks {key}"),
-            OutboxWrite::Ended(id, outcome) => write!(f, "{id} ended: {outcome}"),
+            OutboxWrite::Finished(id, outcome) => write!(f, "{id} finished: {outcome}"),
         }
     }
 }
@@ -105,8 +105,8 @@ impl fmt::Display for OutboxWrite {
 impl Disk for Outbox {
     type Write = OutboxWrite;
 
-    fn apply(&mut self, entry: OutboxWrite) {
-        match entry {
+    fn apply(&mut self, write: OutboxWrite) {
+        match write {
             OutboxWrite::Changed { id, event } => {
                 self.last_change = Some(id);
                 self.events.extend(event.map(|event| (id, event)));
@@ -121,14 +121,14 @@ impl Disk for Outbox {
             OutboxWrite::Replied(id) => {
                 self.requests.remove(&id);
             }
-            OutboxWrite::Begun { id, event } => {
+            OutboxWrite::Started { id, event } => {
                 self.events.insert(id, event);
             }
             OutboxWrite::Decided(id, outcome) => {
                 self.decisions.insert(id, outcome);
             }
             OutboxWrite::Prepared { id, key } => self.locks.lock(key, id),
-            OutboxWrite::Ended(id, outcome) => {
+            OutboxWrite::Finished(id, outcome) => {
                 self.locks.unlock(id);
                 if outcome == TransactionOutcome::Commit {
                     self.last_change = Some(id);

@@ -7,8 +7,9 @@
 //!
 //! Fault model: crash-recovery.
 //!
-//! Limitations: a crash loses all unconfirmed messages that are not in the producer's [`Outbox`], and the broker may or
-//! may not have them. If several messages are in flight and one is lost, its retransmission arrives out of order.
+//! Limitations: a crash loses all unconfirmed messages that are not in the producer's [`Outbox`]. The broker may or may
+//! not have received those messages. If several messages are in flight and one is lost, its retransmission arrives out
+//! of order.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -32,10 +33,10 @@ use crate::link::BatchConfig;
 pub struct ProducerSettings {
     /// Broker to publish to.
     pub broker: NodeId,
-    /// Mirror of the broker. Retransmissions go to both.
+    /// Mirror of the broker. Retransmissions go to both the broker and the mirror.
     pub mirror: Option<NodeId>,
-    /// Whether to wait for publisher confirms. Otherwise the producer sends each message once and treats it as
-    /// accepted. It always waits for confirms of events that describe its state changes.
+    /// Whether to wait for publisher confirms. If `false`, the producer sends each message once and treats it as
+    /// accepted. Events that describe state changes always wait for a confirm.
     pub await_confirms: bool,
     /// Time to wait for a confirm before retransmitting.
     pub retry_interval: SimDuration,
@@ -49,7 +50,7 @@ pub struct ProducerSettings {
     pub database: Option<NodeId>,
     /// Whether to persist pending requests, so that the producer can match their replies after a crash.
     pub persist_requests: bool,
-    /// Size of the response to a consumer that requests the details of a thin event.
+    /// Size of the `DetailsResponse` that a consumer receives for a thin event.
     pub details_size: MessageBody,
 }
 
@@ -66,13 +67,13 @@ pub struct SendTimer(pub MessageId);
 
 impl fmt::Display for SendTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} not confirmed", self.0)
+        write!(f, "send timeout {}", self.0)
     }
 }
 
 /// A producer, over links with the guarantee `Q`. `M` is the type of the other messages that the links carry.
 ///
-/// Marks `reply_unknown` for a reply to an unknown request, and `broker_message_refused` for an unexpected message.
+/// Marks `reply_unknown` for a reply to an unknown request, and `broker_message_rejected` for an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Producer<M, Q> {
     pub(super) settings: ProducerSettings,
@@ -144,14 +145,17 @@ where
                 msg: Either::Left(ProducerMessage::Reply { offset, id }),
             }) if self.is_broker(from) => {
                 self.on_reply(id.in_queue(0), fx);
-                fx.send(from, Either::Left(ProducerMessage::Taken { offset, id }));
+                fx.send(from, Either::Left(ProducerMessage::ReplyAck { offset, id }));
             }
             Event::Indication(Arrival {
                 from,
-                msg: Either::Left(ProducerMessage::Ask(id)),
+                msg: Either::Left(ProducerMessage::DetailsRequest(id)),
             }) => fx.send(
                 from,
-                Either::Left(ProducerMessage::Tell(id, self.settings.details_size)),
+                Either::Left(ProducerMessage::DetailsResponse(
+                    id,
+                    self.settings.details_size,
+                )),
             ),
             Event::Indication(Arrival {
                 from,
@@ -163,7 +167,7 @@ where
                     self.on_participant_response(from, id, &step, fx);
                 }
             }
-            Event::Indication(_) => fx.mark("broker_message_refused"),
+            Event::Indication(_) => fx.mark("broker_message_rejected"),
             Event::Timer(SendTimer(id)) if self.unconfirmed.contains_key(&id) => {
                 self.send(id, fx);
                 if let (Some(mirror), Some(msg)) = (self.settings.mirror, self.build_message(id)) {
@@ -187,8 +191,8 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
     fn on_boot(&mut self, boot: Boot<Outbox>, fx: &mut impl Effects<Self>) {
         self.incarnation = boot.incarnation;
         // The producer may have crashed after it persisted the change but before it reported the commit.
-        if let Some(last) = boot.disk.last_change {
-            fx.indicate(MessageEvent::Committed(last));
+        if let Some(last_change) = boot.disk.last_change {
+            fx.indicate(MessageEvent::Committed(last_change));
         }
         self.locks = boot.disk.locks;
         if self.settings.strategy == PublishStrategy::TwoPhaseCommit {
@@ -202,8 +206,9 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         let events = events.map(|(id, event)| (id, MessagingRequest::Change(event)));
         let requests = boot.disk.requests.into_iter();
         let requests = requests.map(|(id, request)| (id, MessagingRequest::Publish(request)));
-        let in_order: BTreeMap<MessageId, MessagingRequest> = events.chain(requests).collect();
-        for (id, demand) in in_order {
+        let recovered_requests: BTreeMap<MessageId, MessagingRequest> =
+            events.chain(requests).collect();
+        for (id, demand) in recovered_requests {
             self.enqueue(id, demand, fx);
         }
         self.send_pending(fx);
@@ -231,7 +236,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
                 PublishStrategy::EventFirst => (),
                 PublishStrategy::TwoPhaseCommit => {
                     let event = event.clone();
-                    fx.persist(OutboxWrite::Begun { id, event });
+                    fx.persist(OutboxWrite::Started { id, event });
                 }
             }
         }

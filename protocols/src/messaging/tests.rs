@@ -10,7 +10,7 @@ use sim_core::kernel::wire;
 use super::*;
 use crate::link::BatchConfig;
 
-type P = Producer<u8, FairLoss>;
+type TestProducer = Producer<u8, FairLoss>;
 
 const RETRY: SimDuration = SimDuration::from_millis(100);
 
@@ -27,16 +27,16 @@ const SETTINGS: ProducerSettings = ProducerSettings {
     details_size: MessageBody(0),
 };
 
-const fn id(number: u32) -> MessageId {
-    MessageId::in_first_incarnation(NodeId(0), number)
+const fn id(seq: u32) -> MessageId {
+    MessageId::in_first_incarnation(NodeId(0), seq)
 }
 
 fn publish() -> Publish {
     Publish::with_key("ann")
 }
 
-fn send_effects(number: u32) -> [Effect<P>; 2] {
-    let (id, publish) = (id(number), publish());
+fn send_effects(seq: u32) -> [Effect<TestProducer>; 2] {
+    let (id, publish) = (id(seq), publish());
     let (to, msg) = (
         Group::One(NodeId(1)),
         Either::Left(ProducerMessage::Publish { id, publish }),
@@ -48,10 +48,10 @@ fn send_effects(number: u32) -> [Effect<P>; 2] {
 }
 
 fn receive_confirm(
-    harness: &mut TestHarness<P>,
+    harness: &mut TestHarness<TestProducer>,
     id: MessageId,
     status: ConfirmStatus,
-) -> Vec<Effect<P>> {
+) -> Vec<Effect<TestProducer>> {
     let (from, msg) = (
         NodeId(1),
         Either::Left(ProducerMessage::Confirm { id, status }),
@@ -61,7 +61,7 @@ fn receive_confirm(
 
 #[test]
 fn retransmits_until_confirmed_then_sends_next() {
-    let mut harness = TestHarness::new(P::new(ProducerSettings {
+    let mut harness = TestHarness::new(TestProducer::new(ProducerSettings {
         max_in_flight: Some(1),
         ..SETTINGS
     }));
@@ -76,25 +76,28 @@ fn retransmits_until_confirmed_then_sends_next() {
         .effects();
     assert_eq!(second, [Effect::Indicate(MessageEvent::Published(id(1)))]);
     assert_eq!(harness.timer(SendTimer(id(0))).effects(), send_effects(0));
-    let confirmed = receive_confirm(&mut harness, id(0), ConfirmStatus::Accepted);
-    assert_eq!(confirmed[0], Effect::Disarm(SendTimer(id(0))));
+    let confirm_effects = receive_confirm(&mut harness, id(0), ConfirmStatus::Accepted);
+    assert_eq!(confirm_effects[0], Effect::Disarm(SendTimer(id(0))));
     assert_eq!(
-        confirmed[1],
+        confirm_effects[1],
         Effect::Indicate(MessageEvent::Accepted(id(0)))
     );
-    assert_eq!(confirmed[2..], send_effects(1));
+    assert_eq!(confirm_effects[2..], send_effects(1));
     assert_eq!(
-        receive_confirm(&mut harness, id(0), ConfirmStatus::Refused),
+        receive_confirm(&mut harness, id(0), ConfirmStatus::Rejected),
         [],
         "a duplicate confirm is ignored"
     );
-    let refused = receive_confirm(&mut harness, id(1), ConfirmStatus::Refused);
-    assert_eq!(refused[1], Effect::Indicate(MessageEvent::Refused(id(1))));
+    let rejection_effects = receive_confirm(&mut harness, id(1), ConfirmStatus::Rejected);
+    assert_eq!(
+        rejection_effects[1],
+        Effect::Indicate(MessageEvent::Rejected(id(1)))
+    );
 }
 
 /// Publishes `requests` messages, fires the send timer of the last one, and returns the sizes of the batches sent.
 fn batch_sizes(batching: BatchConfig, requests: u32) -> Vec<usize> {
-    let mut harness = TestHarness::new(P::new(ProducerSettings {
+    let mut harness = TestHarness::new(TestProducer::new(ProducerSettings {
         batching: Some(batching),
         ..SETTINGS
     }));
@@ -108,7 +111,7 @@ fn batch_sizes(batching: BatchConfig, requests: u32) -> Vec<usize> {
     }
     let linger_timer = SendTimer(id(requests - 1));
     effects.extend(harness.timer(linger_timer).effects());
-    let size = |effect: &Effect<P>| match effect {
+    let size = |effect: &Effect<TestProducer>| match effect {
         Effect::Request(Transmit {
             msg: Either::Left(ProducerMessage::Batch { messages, .. }),
             ..
@@ -120,39 +123,57 @@ fn batch_sizes(batching: BatchConfig, requests: u32) -> Vec<usize> {
 
 #[test]
 fn batch_is_sent_when_full_or_after_linger() {
-    let all = BatchConfig {
+    let config = BatchConfig {
         max_messages: 3,
         max_bytes: u64::MAX,
         linger: SimDuration::from_millis(5),
     };
-    assert_eq!(batch_sizes(all, 7), [3, 3, 1]);
+    assert_eq!(batch_sizes(config, 7), [3, 3, 1]);
     let max_bytes = 2 * wire::size(&publish()) as u64;
     // The third message does not fit, so the first two are sent as a batch.
-    assert_eq!(batch_sizes(BatchConfig { max_bytes, ..all }, 5), [2, 2, 1]);
+    assert_eq!(
+        batch_sizes(
+            BatchConfig {
+                max_bytes,
+                ..config
+            },
+            5
+        ),
+        [2, 2, 1]
+    );
     // Each message exceeds `max_bytes` and is sent immediately. The timer then retransmits the last one.
     let max_bytes = 1;
-    assert_eq!(batch_sizes(BatchConfig { max_bytes, ..all }, 2), [1, 1, 1]);
+    assert_eq!(
+        batch_sizes(
+            BatchConfig {
+                max_bytes,
+                ..config
+            },
+            2
+        ),
+        [1, 1, 1]
+    );
 }
 
 /// Returns the producer's effects for a state change, before and after the broker's confirm: `w` is a disk write, `c`
 /// is the `Committed` indication, and `m` is the message to the broker.
 fn effect_order(strategy: PublishStrategy) -> [Vec<char>; 2] {
-    let mut harness = TestHarness::new(P::new(ProducerSettings {
+    let mut harness = TestHarness::new(TestProducer::new(ProducerSettings {
         strategy,
         ..SETTINGS
     }));
-    let letter = |effect: &Effect<P>| match effect {
+    let letter = |effect: &Effect<TestProducer>| match effect {
         Effect::Persist(_) => Some('w'),
         Effect::Indicate(MessageEvent::Committed(_)) => Some('c'),
         Effect::Request(_) => Some('m'),
         _ => None,
     };
-    let requested = harness
+    let request_effects = harness
         .boot()
         .request(MessagingRequest::Change(publish()))
         .effects();
     let accepted = receive_confirm(&mut harness, id(0), ConfirmStatus::Accepted);
-    [requested, accepted].map(|effects| effects.iter().filter_map(letter).collect())
+    [request_effects, accepted].map(|effects| effects.iter().filter_map(letter).collect())
 }
 
 #[test]
@@ -178,7 +199,7 @@ fn outbox_is_published_after_restart() {
     let mut disk = Outbox::default();
     let (id, event) = (id(0), Some(publish()));
     disk.apply(OutboxWrite::Changed { id, event });
-    let mut harness = TestHarness::new(P::new(SETTINGS));
+    let mut harness = TestHarness::new(TestProducer::new(SETTINGS));
     let incarnation = 1;
     let effects = harness.boot_with(Boot { disk, incarnation }).effects();
     assert_eq!(effects[0], Effect::Indicate(MessageEvent::Committed(id)));

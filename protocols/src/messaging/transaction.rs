@@ -28,7 +28,7 @@ use crate::seen::SeenSet;
 /// A two-phase commit message between the coordinator and a participant.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TransactionMessage {
-    /// Coordinator to participant: requests a vote on the change that this event describes.
+    /// Coordinator to participant: requests a vote on the change that the enclosed event describes.
     Prepare(Publish),
     /// Participant to coordinator: the vote.
     Vote(TransactionOutcome),
@@ -54,33 +54,35 @@ impl TransactionMessage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct TransactionState {
     decision: Option<TransactionOutcome>,
-    /// Participants that have voted to commit or, after the decision, have acknowledged it.
-    responded: BTreeSet<NodeId>,
+    /// Participants that have responded in the current phase, with a vote to commit or an acknowledgment of the
+    /// decision.
+    responders: BTreeSet<NodeId>,
 }
 
 /// The durable lock table of a database. Each in-doubt transaction locks the key that it changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct LockTable {
     /// Lock holder of each locked key.
-    locked: BTreeMap<Text, MessageId>,
+    holders: BTreeMap<Text, MessageId>,
     /// Transactions whose decision the database has applied.
-    ended: SeenSet<ProducerId>,
+    finished_transactions: SeenSet<ProducerId>,
 }
 
 impl LockTable {
     /// Locks `key` for a transaction that the database votes to commit.
     pub(super) fn lock(&mut self, key: Text, id: MessageId) {
-        self.locked.insert(key, id);
+        self.holders.insert(key, id);
     }
 
     /// Releases the lock of a decided transaction and records that the transaction has ended.
     pub(super) fn unlock(&mut self, id: MessageId) {
-        self.locked.retain(|_, holder| *holder != id);
-        self.ended.insert_from(id.producer, id.seq);
+        self.holders.retain(|_, holder| *holder != id);
+        self.finished_transactions.insert_from(id.producer, id.seq);
     }
 
-    fn has_ended(&self, id: MessageId) -> bool {
-        self.ended.contains_from(id.producer, id.seq)
+    fn is_finished(&self, id: MessageId) -> bool {
+        self.finished_transactions
+            .contains_from(id.producer, id.seq)
     }
 }
 
@@ -90,25 +92,25 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
     /// because the participants may not have received it.
     pub(super) fn recover_transactions(
         &mut self,
-        begun: &BTreeMap<MessageId, Publish>,
+        started_transactions: &BTreeMap<MessageId, Publish>,
         decided: &BTreeMap<MessageId, TransactionOutcome>,
         fx: &mut impl Effects<Self>,
     ) {
-        for id in begun.keys() {
-            let known = decided.get(id).copied();
-            if known.is_none() {
+        for id in started_transactions.keys() {
+            let logged_decision = decided.get(id).copied();
+            if logged_decision.is_none() {
                 fx.persist(OutboxWrite::Decided(*id, TransactionOutcome::Abort));
             }
             let transaction = TransactionState {
-                decision: Some(known.unwrap_or(TransactionOutcome::Abort)),
-                responded: BTreeSet::new(),
+                decision: Some(logged_decision.unwrap_or(TransactionOutcome::Abort)),
+                responders: BTreeSet::new(),
             };
             self.transactions.insert(*id, transaction);
         }
     }
 
     /// Sends `Prepare` or the decision, depending on the phase, to the participants that have not responded.
-    pub(super) fn send_phase(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
+    pub(super) fn send_current_phase(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
         let Some([(_, MessagingRequest::Change(event))]) =
             self.unconfirmed.get(&id).map(|batch| &batch[..])
         else {
@@ -120,7 +122,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             None => TransactionMessage::Prepare(event.clone()),
         };
         for node in self.settings.participants() {
-            if !transaction.responded.contains(&node) {
+            if !transaction.responders.contains(&node) {
                 let step = step.clone();
                 fx.send(
                     node,
@@ -147,7 +149,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             }
             (TransactionMessage::Vote(TransactionOutcome::Commit), None)
             | (TransactionMessage::Ack, Some(_)) => {
-                transaction.responded.insert(from);
+                transaction.responders.insert(from);
             }
             // Ignore duplicate and late responses.
             _ => return,
@@ -155,7 +157,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         let participants = self.settings.participants();
         if !participants
             .into_iter()
-            .all(|node| transaction.responded.contains(&node))
+            .all(|node| transaction.responders.contains(&node))
         {
             return;
         }
@@ -163,18 +165,18 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             return self.decide(id, TransactionOutcome::Commit, fx);
         };
         self.transactions.remove(&id);
-        let answer = match decision {
+        let status = match decision {
             TransactionOutcome::Commit => ConfirmStatus::Accepted,
-            TransactionOutcome::Abort => ConfirmStatus::Refused,
+            TransactionOutcome::Abort => ConfirmStatus::Rejected,
         };
-        self.on_confirm(id, answer, fx);
+        self.on_confirm(id, status, fx);
     }
 
     fn decide(&mut self, id: MessageId, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
         fx.persist(OutboxWrite::Decided(id, decision));
         let transaction = TransactionState {
             decision: Some(decision),
-            responded: BTreeSet::new(),
+            responders: BTreeSet::new(),
         };
         self.transactions.insert(id, transaction);
         self.send(id, fx);
@@ -193,13 +195,13 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         match step {
             TransactionMessage::Prepare(event) => self.prepare(id, event.key, fx),
             TransactionMessage::Decision(decision) => {
-                if !self.locks.has_ended(id) {
+                if !self.locks.is_finished(id) {
                     self.apply_decision(id, decision, fx);
                 }
                 Self::reply(id, TransactionMessage::Ack, fx);
             }
             TransactionMessage::Vote(_) | TransactionMessage::Ack => {
-                fx.mark("broker_message_refused")
+                fx.mark("broker_message_rejected")
             }
         }
     }
@@ -207,10 +209,10 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
     /// Locks `key` and votes to commit. If another transaction holds the lock, the vote is deferred until the lock is
     /// released.
     fn prepare(&mut self, id: MessageId, key: Text, fx: &mut impl Effects<Self>) {
-        if self.locks.has_ended(id) {
+        if self.locks.is_finished(id) {
             return;
         }
-        match self.locks.locked.get(&key) {
+        match self.locks.holders.get(&key) {
             Some(holder) if *holder != id => {
                 let change = (id, key);
                 if !self.blocked.contains(&change) {
@@ -235,14 +237,14 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         fx: &mut impl Effects<Self>,
     ) {
         self.locks.unlock(id);
-        fx.persist(OutboxWrite::Ended(id, decision));
+        fx.persist(OutboxWrite::Finished(id, decision));
         if decision == TransactionOutcome::Commit {
             fx.indicate(MessageEvent::Committed(id));
         }
         self.report_in_doubt(fx);
         let blocked: VecDeque<_> = core::mem::take(&mut self.blocked);
-        for (other, key) in blocked {
-            self.prepare(other, key, fx);
+        for (blocked_id, key) in blocked {
+            self.prepare(blocked_id, key, fx);
         }
     }
 
@@ -252,7 +254,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
     }
 
     pub(super) fn report_in_doubt(&self, fx: &mut impl Effects<Self>) {
-        fx.gauge("in_doubt", self.locks.locked.len() as u64);
+        fx.gauge("in_doubt", self.locks.holders.len() as u64);
     }
 }
 
@@ -273,7 +275,7 @@ mod tests {
     const DATABASE: NodeId = NodeId(2);
 
     /// Boots node `me` of a three-node cluster from `disk`. Returns the harness and the effects of the boot.
-    fn process(me: NodeId, disk: Outbox) -> (TestHarness<P>, Vec<Effect<P>>) {
+    fn boot_node(me: NodeId, disk: Outbox) -> (TestHarness<P>, Vec<Effect<P>>) {
         let mut harness = TestHarness::new(P::new(ProducerSettings {
             broker: BROKER,
             mirror: None,
@@ -292,17 +294,17 @@ mod tests {
         (harness, effects)
     }
 
-    const fn id(number: u32) -> MessageId {
-        MessageId::in_first_incarnation(PRODUCER, number)
+    const fn id(seq: u32) -> MessageId {
+        MessageId::in_first_incarnation(PRODUCER, seq)
     }
 
     fn receive(
         harness: &mut TestHarness<P>,
         from: NodeId,
-        number: u32,
+        seq: u32,
         step: TransactionMessage,
     ) -> Vec<Effect<P>> {
-        let id = id(number);
+        let id = id(seq);
         let msg = Either::Left(ProducerMessage::Transaction { id, step });
         harness.indication(Arrival { from, msg }).effects()
     }
@@ -319,24 +321,24 @@ mod tests {
         effects.iter().filter_map(as_sent).collect()
     }
 
-    fn to_both(step: &TransactionMessage) -> [(NodeId, TransactionMessage); 2] {
+    fn to_both_participants(step: &TransactionMessage) -> [(NodeId, TransactionMessage); 2] {
         [DATABASE, BROKER].map(|node| (node, step.clone()))
     }
 
     #[test]
     fn commits_on_unanimous_vote_and_finishes_after_both_acks() {
         let event = Publish::with_key("ann");
-        for (vote, answer) in [
+        for (vote, status) in [
             (Commit, MessageEvent::Accepted(id(0))),
-            (Abort, MessageEvent::Refused(id(0))),
+            (Abort, MessageEvent::Rejected(id(0))),
         ] {
-            let (mut harness, _) = process(PRODUCER, Outbox::default());
+            let (mut harness, _) = boot_node(PRODUCER, Outbox::default());
             let requested = harness
                 .request(MessagingRequest::Change(event.clone()))
                 .effects();
             assert_eq!(
                 sent_steps(&requested),
-                to_both(&TransactionMessage::Prepare(event.clone()))
+                to_both_participants(&TransactionMessage::Prepare(event.clone()))
             );
             assert_eq!(
                 receive(&mut harness, DATABASE, 0, TransactionMessage::Vote(Commit)),
@@ -349,14 +351,14 @@ mod tests {
             );
             assert_eq!(
                 sent_steps(&decided),
-                to_both(&TransactionMessage::Decision(vote))
+                to_both_participants(&TransactionMessage::Decision(vote))
             );
             assert_eq!(
                 receive(&mut harness, BROKER, 0, TransactionMessage::Ack),
                 []
             );
-            let done = receive(&mut harness, DATABASE, 0, TransactionMessage::Ack);
-            assert!(done.contains(&Effect::Indicate(answer)));
+            let final_effects = receive(&mut harness, DATABASE, 0, TransactionMessage::Ack);
+            assert!(final_effects.contains(&Effect::Indicate(status)));
         }
     }
 
@@ -364,15 +366,15 @@ mod tests {
     fn undecided_transaction_aborts_after_restart() {
         for decided in [None, Some(Commit)] {
             let (mut disk, event) = (Outbox::default(), Publish::with_key("ann"));
-            disk.apply(OutboxWrite::Begun { id: id(0), event });
+            disk.apply(OutboxWrite::Started { id: id(0), event });
             if let Some(decision) = decided {
                 disk.apply(OutboxWrite::Decided(id(0), decision));
             }
-            let (_, effects) = process(PRODUCER, disk);
+            let (_, effects) = boot_node(PRODUCER, disk);
             let decision = decided.unwrap_or(Abort);
             assert_eq!(
                 sent_steps(&effects),
-                to_both(&TransactionMessage::Decision(decision))
+                to_both_participants(&TransactionMessage::Decision(decision))
             );
         }
     }
@@ -382,11 +384,11 @@ mod tests {
     #[test]
     fn database_locks_key_of_in_doubt_transaction() {
         let prepare = || TransactionMessage::Prepare(Publish::with_key("ann"));
-        let (mut harness, _) = process(DATABASE, Outbox::default());
-        let yes = [(PRODUCER, TransactionMessage::Vote(Commit))];
+        let (mut harness, _) = boot_node(DATABASE, Outbox::default());
+        let commit_vote = [(PRODUCER, TransactionMessage::Vote(Commit))];
         assert_eq!(
             sent_steps(&receive(&mut harness, PRODUCER, 0, prepare())),
-            yes
+            commit_vote
         );
         assert_eq!(receive(&mut harness, PRODUCER, 1, prepare()), []);
         let decided = receive(
@@ -398,7 +400,7 @@ mod tests {
         assert!(decided.contains(&Effect::Indicate(MessageEvent::Committed(id(0)))));
         assert_eq!(
             sent_steps(&decided),
-            [yes[0].clone(), (PRODUCER, TransactionMessage::Ack)]
+            [commit_vote[0].clone(), (PRODUCER, TransactionMessage::Ack)]
         );
         assert_eq!(
             receive(&mut harness, PRODUCER, 0, prepare()),
@@ -408,7 +410,7 @@ mod tests {
         let mut disk = Outbox::default();
         let (id, key) = (id(0), Text::from("ann"));
         disk.apply(OutboxWrite::Prepared { id, key });
-        let (mut harness, _) = process(DATABASE, disk);
+        let (mut harness, _) = boot_node(DATABASE, disk);
         assert_eq!(receive(&mut harness, PRODUCER, 1, prepare()), []);
     }
 }

@@ -18,13 +18,13 @@ use crate::seen::SeenSet;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct AckTracker<P> {
     ids: MsgIdGenerator,
-    pending: BTreeMap<MsgId, Pending<P>>,
+    pending: BTreeMap<MsgId, PendingMessage<P>>,
     delivered: SeenSet,
 }
 
 /// A message that has been relayed but not yet delivered.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Pending<P> {
+struct PendingMessage<P> {
     payload: P,
     acked_by: BTreeSet<NodeId>,
 }
@@ -57,15 +57,15 @@ impl<P: Payload> AckTracker<P> {
         is_new
     }
 
-    fn pending_entry(&mut self, id: MsgId, payload: P) -> &mut Pending<P> {
-        self.pending.entry(id).or_insert_with(|| Pending {
+    fn pending_entry(&mut self, id: MsgId, payload: P) -> &mut PendingMessage<P> {
+        self.pending.entry(id).or_insert_with(|| PendingMessage {
             payload,
             acked_by: BTreeSet::new(),
         })
     }
 
-    /// Marks a pending message as delivered and returns its indication, if `can_deliver` accepts its set of
-    /// acknowledgments.
+    /// If `can_deliver` accepts the acknowledgments of a pending message, marks the message as delivered and returns
+    /// its indication.
     pub(super) fn try_deliver(
         &mut self,
         id: MsgId,

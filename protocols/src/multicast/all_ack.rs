@@ -1,5 +1,5 @@
-//! All-Ack Uniform Reliable Broadcast. A process relays each new message and delivers it once every process that has
-//! not crashed has relayed it.
+//! All-Ack Uniform Reliable Broadcast. A process relays each new message. It delivers the message once all processes
+//! that have not crashed have relayed it.
 //!
 //! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.4. Uses best-effort broadcast and a perfect failure detector.
 //! Implements uniform reliable broadcast (URB1 to URB4).
@@ -10,8 +10,8 @@
 //! Model: fail-stop, any number of crashes.
 //!
 //! Limitations: the algorithm does not wait for suspected processes. A process that falsely suspects all others
-//! delivers alone. If it then crashes before its messages arrive, no other process delivers, which violates URB4. If a
-//! crash is never detected, no process delivers, which violates URB1.
+//! delivers without waiting for any of them. If that process then crashes before its messages arrive, no other process
+//! delivers, which violates URB4. If a crash is never detected, no process delivers, which violates URB1.
 
 use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
@@ -27,7 +27,7 @@ use crate::detector::{Accurate, Detector, DetectorEvent};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AllAck<P, G> {
     acks: AckTracker<P>,
-    /// Processes detected as crashed. Delivery requires an acknowledgment from all others.
+    /// Processes detected as crashed. Delivery requires an acknowledgment from every process that is not in this set.
     crashed: BTreeSet<NodeId>,
     lower_guarantee: PhantomData<fn() -> G>,
 }
@@ -127,7 +127,7 @@ mod tests {
 
     type LowerIndication = Either<Deliver<DataMessage<u8>>, DetectorEvent>;
 
-    fn from(from: u32, data: DataMessage<u8>) -> LowerIndication {
+    fn delivery_from(from: u32, data: DataMessage<u8>) -> LowerIndication {
         Either::Left(Deliver {
             origin: NodeId(from),
             payload: data,
@@ -138,28 +138,34 @@ mod tests {
         Either::Right(DetectorEvent::Suspect(NodeId(node)))
     }
 
-    fn delivers(origin: u32) -> Effect<Layer> {
+    fn deliver_effect(origin: u32) -> Effect<Layer> {
         Effect::Indicate(Deliver {
             origin: NodeId(origin),
             payload: 7,
         })
     }
 
-    fn relays(data: DataMessage<u8>) -> Effect<Layer> {
+    fn relay_effect(data: DataMessage<u8>) -> Effect<Layer> {
         Effect::Request(Either::Left(Broadcast(data)))
     }
 
     #[test]
     fn delivers_after_all_processes_relay() {
         let mut harness = TestHarness::new(Layer::new());
-        let first = harness.indication(from(1, message(1))).effects();
-        assert_eq!(first, [relays(message(1))]);
-        assert_eq!(harness.indication(from(0, message(1))).effects(), []);
+        let first = harness.indication(delivery_from(1, message(1))).effects();
+        assert_eq!(first, [relay_effect(message(1))]);
         assert_eq!(
-            harness.indication(from(2, message(1))).effects(),
-            [delivers(1)]
+            harness.indication(delivery_from(0, message(1))).effects(),
+            []
         );
-        assert_eq!(harness.indication(from(2, message(1))).effects(), []);
+        assert_eq!(
+            harness.indication(delivery_from(2, message(1))).effects(),
+            [deliver_effect(1)]
+        );
+        assert_eq!(
+            harness.indication(delivery_from(2, message(1))).effects(),
+            []
+        );
     }
 
     /// URB1 Validity: delivery does not wait for a crashed process, whether the crash is detected before or after the
@@ -169,16 +175,16 @@ mod tests {
         let mut harness = TestHarness::new(Layer::new());
         harness.request(Broadcast(7)).effects();
         harness
-            .indication(from(0, message(0)))
-            .indication(from(1, message(0)));
+            .indication(delivery_from(0, message(0)))
+            .indication(delivery_from(1, message(0)));
         assert_eq!(harness.effects(), []);
-        assert_eq!(harness.indication(crash(2)).effects(), [delivers(0)]);
+        assert_eq!(harness.indication(crash(2)).effects(), [deliver_effect(0)]);
 
-        harness.indication(from(1, message(1)));
-        assert_eq!(harness.effects(), [relays(message(1))]);
+        harness.indication(delivery_from(1, message(1)));
+        assert_eq!(harness.effects(), [relay_effect(message(1))]);
         assert_eq!(
-            harness.indication(from(0, message(1))).effects(),
-            [delivers(1)]
+            harness.indication(delivery_from(0, message(1))).effects(),
+            [deliver_effect(1)]
         );
         assert_eq!(harness.layer.acks.pending_ids(), []);
     }

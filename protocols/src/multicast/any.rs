@@ -1,9 +1,9 @@
 //! A broadcast layer whose algorithm is selected at run time. One type covers all algorithms, so the layer above is
 //! compiled only once.
 //!
-//! Cost and fault model are those of the selected algorithm. As with [`AnyLink`](crate::link::AnyLink), there is no
-//! check that the algorithm provides the guarantee that the type declares. This lets users run an ordering layer that
-//! requires reliable broadcast over best-effort broadcast and observe the violations.
+//! Cost and fault model are those of the selected algorithm. As with [`AnyLink`](crate::link::AnyLink), the declared
+//! guarantee is not checked against the algorithm. Users can therefore take an ordering layer that requires reliable
+//! broadcast, run it over best-effort broadcast, and observe the violations.
 
 use core::convert::identity;
 use core::marker::PhantomData;
@@ -55,7 +55,7 @@ impl<P: Payload, G: Guarantee> AnyMulticast<P, G> {
         let multicast = match kind {
             MulticastKind::BestEffort => Inner::BestEffort(Basic::new()),
             MulticastKind::Eager => {
-                Inner::Eager(Eager::new(Originator::AtOnce, Relaying::On).over(Basic::new()))
+                Inner::Eager(Eager::new(Originator::Immediate, Relaying::On).over(Basic::new()))
             }
             MulticastKind::MajorityAck => Inner::MajorityAck(MajorityAck::new().over(Basic::new())),
         };
@@ -90,26 +90,26 @@ trait Algorithm<P: Payload>:
     /// The algorithm's own wire message.
     type Message: Payload;
 
-    fn wrap(copy: Self::Message) -> AnyMulticastMessage<P>;
+    fn wrap(msg: Self::Message) -> AnyMulticastMessage<P>;
     /// Returns `None` if the message belongs to a different algorithm.
-    fn unwrap(copy: AnyMulticastMessage<P>) -> Option<Self::Message>;
+    fn unwrap(msg: AnyMulticastMessage<P>) -> Option<Self::Message>;
 }
 
 /// Implements [`Algorithm`]. The arguments are the stack type, its guarantee, its message type and the `Either` variant
 /// that wraps the message.
-macro_rules! alternative {
-    ($multicast:ty, $is:ty, $copy:ty, $side:path) => {
+macro_rules! impl_algorithm {
+    ($multicast:ty, $guarantee:ty, $message:ty, $variant:path) => {
         impl<P: Payload> Algorithm<P> for $multicast {
-            type Offered = $is;
-            type Message = $copy;
+            type Offered = $guarantee;
+            type Message = $message;
 
-            fn wrap(copy: $copy) -> AnyMulticastMessage<P> {
-                $side(copy)
+            fn wrap(msg: $message) -> AnyMulticastMessage<P> {
+                $variant(msg)
             }
 
-            fn unwrap(copy: AnyMulticastMessage<P>) -> Option<$copy> {
-                match copy {
-                    $side(copy) => Some(copy),
+            fn unwrap(msg: AnyMulticastMessage<P>) -> Option<$message> {
+                match msg {
+                    $variant(msg) => Some(msg),
                     _ => None,
                 }
             }
@@ -117,9 +117,9 @@ macro_rules! alternative {
     };
 }
 
-alternative!(BasicStack<P>, BestEffort, P, Either::Left);
-alternative!(EagerStack<P>, Reliable, DataMessage<P>, Either::Right);
-alternative!(MajorityAckStack<P>, Uniform, DataMessage<P>, Either::Right);
+impl_algorithm!(BasicStack<P>, BestEffort, P, Either::Left);
+impl_algorithm!(EagerStack<P>, Reliable, DataMessage<P>, Either::Right);
+impl_algorithm!(MajorityAckStack<P>, Uniform, DataMessage<P>, Either::Right);
 
 /// Dispatches an event to the selected algorithm.
 fn dispatch<P: Payload, G: Guarantee, M: Algorithm<P>>(
@@ -127,10 +127,15 @@ fn dispatch<P: Payload, G: Guarantee, M: Algorithm<P>>(
     event: Event<AnyMulticast<P, G>>,
     fx: &mut impl Effects<AnyMulticast<P, G>>,
 ) {
-    let copy = |arrival: Arrival<_>| arrival.filter_map(M::unwrap);
-    match event.filter_map(|()| M::Disk::default(), Some, copy, |never| match never {}) {
+    let unwrap = |arrival: Arrival<_>| arrival.filter_map(M::unwrap);
+    match event.filter_map(
+        |()| M::Disk::default(),
+        Some,
+        unwrap,
+        |never| match never {},
+    ) {
         Some(event) => multicast.on(event, &mut fx.map_effects(lift_effect)),
-        None => fx.mark("multicast_misplaced"),
+        None => fx.mark("multicast_wrong_protocol"),
     }
 }
 
@@ -138,12 +143,12 @@ fn dispatch<P: Payload, G: Guarantee, M: Algorithm<P>>(
 fn lift_effect<P: Payload, G: Guarantee, M: Algorithm<P>>(
     effect: Effect<M>,
 ) -> Effect<AnyMulticast<P, G>> {
-    let none = "these broadcast algorithms use neither timers nor a disk";
+    let reason = "these broadcast algorithms use neither timers nor a disk";
     effect.map(
-        |sent| sent.map(M::wrap),
+        |transmit| transmit.map(M::wrap),
         identity,
-        |_| unreachable!("{none}"),
-        |_| unreachable!("{none}"),
+        |_| unreachable!("{reason}"),
+        |_| unreachable!("{reason}"),
     )
 }
 
@@ -175,16 +180,16 @@ mod tests {
     /// receipt, and majority-ack delivers after two of three processes have relayed.
     #[test]
     fn runs_the_selected_algorithm() {
-        let sends = |msg| {
+        let send_effect = |msg| {
             let to = Group::All;
             Effect::<AnyReliable>::Request(Transmit { to, msg })
         };
-        let delivers = Effect::<AnyReliable>::Indicate(Deliver {
+        let deliver_effect = Effect::<AnyReliable>::Indicate(Deliver {
             origin: NodeId(1),
             payload: 7,
         });
         let copy = Either::Right(data_message());
-        let relays = sends(copy.clone());
+        let relay_effect = send_effect(copy.clone());
 
         let setup = |kind| {
             let mut harness = TestHarness::new(AnyReliable::new(kind));
@@ -194,18 +199,18 @@ mod tests {
         let mut harness = setup(MulticastKind::BestEffort);
         assert_eq!(
             harness.request(Broadcast(7)).effects(),
-            [sends(Either::Left(7))]
+            [send_effect(Either::Left(7))]
         );
         let effects = receive(&mut harness, 1, Either::Left(7));
-        assert_eq!(effects, core::slice::from_ref(&delivers));
+        assert_eq!(effects, core::slice::from_ref(&deliver_effect));
 
         let mut harness = setup(MulticastKind::Eager);
         let effects = receive(&mut harness, 1, copy.clone());
-        assert_eq!(effects, [delivers.clone(), relays.clone()]);
+        assert_eq!(effects, [deliver_effect.clone(), relay_effect.clone()]);
 
         let mut harness = setup(MulticastKind::MajorityAck);
-        assert_eq!(receive(&mut harness, 1, copy.clone()), [relays]);
-        assert_eq!(receive(&mut harness, 2, copy), [delivers]);
+        assert_eq!(receive(&mut harness, 1, copy.clone()), [relay_effect]);
+        assert_eq!(receive(&mut harness, 2, copy), [deliver_effect]);
     }
 
     #[test]
@@ -217,7 +222,7 @@ mod tests {
         ] {
             let mut harness = TestHarness::new(AnyReliable::new(kind));
             assert_eq!(receive(&mut harness, 1, copy), []);
-            assert_eq!(harness.marks(), ["multicast_misplaced"]);
+            assert_eq!(harness.marks(), ["multicast_wrong_protocol"]);
         }
     }
 }

@@ -3,8 +3,8 @@
 //! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.3. Uses best-effort broadcast. Implements reliable broadcast (RB1 to
 //! RB4).
 //!
-//! Cost: N²−1 messages per broadcast as published, or N(N−1) if the originator delivers immediately and sends only
-//! once. Delivery takes one message delay without failures.
+//! Cost: N²−1 messages per broadcast in the book's version, or N(N−1) if the originator delivers immediately and sends
+//! only once. Delivery takes one message delay without failures.
 //!
 //! Model: crash-stop, any number of crashes, no failure detector.
 //!
@@ -46,20 +46,20 @@ impl<P: Clone> DataMessage<P> {
     }
 }
 
-/// The way in which the originator handles its own message.
+/// Controls when the originator delivers its own message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Originator {
     /// The originator delivers immediately and sends once. A broadcast takes N(N−1) messages.
-    AtOnce,
-    /// As published: the originator delivers its own message on receipt and relays it like any other process. A
+    Immediate,
+    /// As in the book, the originator delivers its own message on receipt, and relays it as every other process does. A
     /// broadcast takes N²−1 messages.
-    Literal,
+    Textbook,
 }
 
 /// Controls whether a process relays new messages. Without relaying, the layer is only best-effort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Relaying {
-    /// Relaying is enabled, as published.
+    /// Relaying is enabled, as in the book.
     On,
     /// Relaying is disabled, for teaching. Agreement is violated if the sender crashes mid-broadcast.
     Off,
@@ -112,7 +112,7 @@ impl<P: Payload> Eager<P> {
     fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let id = self.ids.next(fx.me());
         let data = DataMessage { id, payload };
-        if self.originator == Originator::AtOnce {
+        if self.originator == Originator::Immediate {
             self.delivered.insert(id);
             fx.indicate(data.deliver());
         }
@@ -124,8 +124,8 @@ impl<P: Payload> Eager<P> {
             return;
         }
         if from != data.id.origin {
-            // The first copy came from a relay, so this process did not depend on the original sender.
-            fx.mark("relay_saved_a_node");
+            // The first copy came from a relaying process instead of the original sender.
+            fx.mark("delivered_via_relay");
         }
         // Deliver before relaying, as in the book. The process may crash between the two steps.
         fx.indicate(data.deliver());
@@ -150,7 +150,7 @@ mod tests {
         }
     }
 
-    fn from(from: u32, data: DataMessage<u8>) -> Deliver<DataMessage<u8>> {
+    fn delivery_from(from: u32, data: DataMessage<u8>) -> Deliver<DataMessage<u8>> {
         Deliver {
             origin: NodeId(from),
             payload: data,
@@ -160,14 +160,20 @@ mod tests {
     /// RB2 No duplication: a duplicate has no effect.
     #[test]
     fn delivers_and_relays_once() {
-        let mut harness = TestHarness::new(Eager::new(Originator::AtOnce, Relaying::On));
-        let first = harness.boot().indication(from(1, message(1))).effects();
+        let mut harness = TestHarness::new(Eager::new(Originator::Immediate, Relaying::On));
+        let first = harness
+            .boot()
+            .indication(delivery_from(1, message(1)))
+            .effects();
         let delivered = Effect::Indicate(Deliver {
             origin: NodeId(1),
             payload: 7,
         });
         assert_eq!(first, [delivered, Effect::Request(Broadcast(message(1)))]);
-        assert_eq!(harness.indication(from(2, message(1))).effects(), []);
+        assert_eq!(
+            harness.indication(delivery_from(2, message(1))).effects(),
+            []
+        );
     }
 
     /// The two variants of Alg. 3.3 differ only in how the originator handles its own message.
@@ -179,31 +185,37 @@ mod tests {
         });
         let sent = Effect::Request(Broadcast(message(0)));
 
-        let mut immediate = TestHarness::new(Eager::new(Originator::AtOnce, Relaying::On));
+        let mut immediate = TestHarness::new(Eager::new(Originator::Immediate, Relaying::On));
         assert_eq!(
             immediate.request(Broadcast(7)).effects(),
             [delivered.clone(), sent.clone()]
         );
-        assert_eq!(immediate.indication(from(0, message(0))).effects(), []);
+        assert_eq!(
+            immediate.indication(delivery_from(0, message(0))).effects(),
+            []
+        );
 
-        let mut literal = TestHarness::new(Eager::new(Originator::Literal, Relaying::On));
+        let mut literal = TestHarness::new(Eager::new(Originator::Textbook, Relaying::On));
         assert_eq!(
             literal.request(Broadcast(7)).effects(),
             core::slice::from_ref(&sent)
         );
         assert_eq!(
-            literal.indication(from(0, message(0))).effects(),
+            literal.indication(delivery_from(0, message(0))).effects(),
             [delivered, sent]
         );
     }
 
     #[test]
     fn marks_message_first_received_from_relay() {
-        let mut harness = TestHarness::new(Eager::new(Originator::AtOnce, Relaying::On));
+        let mut harness = TestHarness::new(Eager::new(Originator::Immediate, Relaying::On));
         assert_eq!(
-            harness.indication(from(2, message(1))).marks(),
-            ["relay_saved_a_node"]
+            harness.indication(delivery_from(2, message(1))).marks(),
+            ["delivered_via_relay"]
         );
-        assert_eq!(harness.indication(from(1, message(1))).marks(), [""; 0]);
+        assert_eq!(
+            harness.indication(delivery_from(1, message(1))).marks(),
+            [""; 0]
+        );
     }
 }

@@ -12,8 +12,9 @@
 //! violates RB4. A false suspicion only costs extra messages. Agreement is not uniform: a process may deliver a message
 //! and crash before any other process has received it, which violates URB4.
 //!
-//! Memory grows with every message, as published, because a sender may crash at any time and it is unknown which
-//! processes have received its messages. A message is discarded once it has been relayed.
+//! As in the book, memory grows with every message. The processes must keep a sender's messages because the sender may
+//! crash at any time, and they do not know which messages have been received everywhere. A message is discarded once it
+//! has been relayed.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::marker::PhantomData;
@@ -27,7 +28,7 @@ use crate::seen::SeenSet;
 
 /// The lazy reliable broadcast layer of one process.
 ///
-/// Records the mark `relay_saved_a_node` when a message is first received from a relay.
+/// Records the mark `delivered_via_relay` when a message is first received from a relay.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Lazy<P, G> {
     ids: MsgIdGenerator,
@@ -94,7 +95,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Lazy<P, G> {
             return;
         }
         if from != origin {
-            fx.mark("relay_saved_a_node");
+            fx.mark("delivered_via_relay");
         }
         fx.indicate(data.deliver());
         if self.crashed.contains(&origin) {
@@ -141,25 +142,25 @@ mod tests {
         }
     }
 
-    fn from(from: u32, data: DataMessage<u8>) -> LowerIndication {
+    fn delivery_from(from: u32, data: DataMessage<u8>) -> LowerIndication {
         Either::Left(Deliver {
             origin: NodeId(from),
             payload: data,
         })
     }
 
-    fn crash(node: u32) -> LowerIndication {
+    fn suspicion(node: u32) -> LowerIndication {
         Either::Right(DetectorEvent::Suspect(NodeId(node)))
     }
 
-    fn delivers(origin: u32) -> Effect<Layer> {
+    fn deliver_effect(origin: u32) -> Effect<Layer> {
         Effect::Indicate(Deliver {
             origin: NodeId(origin),
             payload: 7,
         })
     }
 
-    fn sends(data: DataMessage<u8>) -> Effect<Layer> {
+    fn broadcast_effect(data: DataMessage<u8>) -> Effect<Layer> {
         Effect::Request(Either::Left(Broadcast(data)))
     }
 
@@ -169,18 +170,27 @@ mod tests {
         let mut harness = TestHarness::new(Layer::new());
         assert_eq!(
             harness.request(Broadcast(7)).effects(),
-            [sends(message(0, 0))]
+            [broadcast_effect(message(0, 0))]
         );
         assert_eq!(
-            harness.indication(from(0, message(0, 0))).effects(),
-            [delivers(0)]
+            harness
+                .indication(delivery_from(0, message(0, 0)))
+                .effects(),
+            [deliver_effect(0)]
         );
         assert_eq!(
-            harness.indication(from(1, message(1, 0))).effects(),
-            [delivers(1)]
+            harness
+                .indication(delivery_from(1, message(1, 0)))
+                .effects(),
+            [deliver_effect(1)]
         );
-        assert_eq!(harness.indication(crash(2)).effects(), []);
-        assert_eq!(harness.indication(from(1, message(1, 0))).effects(), []);
+        assert_eq!(harness.indication(suspicion(2)).effects(), []);
+        assert_eq!(
+            harness
+                .indication(delivery_from(1, message(1, 0)))
+                .effects(),
+            []
+        );
     }
 
     /// RB4 Agreement: each message of a crashed process is relayed once, whether it arrives before or after the crash
@@ -189,21 +199,32 @@ mod tests {
     fn relays_and_discards_messages_of_crashed_sender() {
         let mut harness = TestHarness::new(Layer::new());
         harness
-            .indication(from(1, message(1, 0)))
-            .indication(from(1, message(1, 1)))
-            .indication(from(2, message(2, 0)))
+            .indication(delivery_from(1, message(1, 0)))
+            .indication(delivery_from(1, message(1, 1)))
+            .indication(delivery_from(2, message(2, 0)))
             .effects();
-        let relayed = harness.indication(crash(1)).effects();
-        assert_eq!(relayed, [sends(message(1, 0)), sends(message(1, 1))]);
+        let relays = harness.indication(suspicion(1)).effects();
+        assert_eq!(
+            relays,
+            [
+                broadcast_effect(message(1, 0)),
+                broadcast_effect(message(1, 1))
+            ]
+        );
         assert_eq!(
             harness.layer.retained.len(),
             1,
             "only the message from process 2 remains"
         );
 
-        let late = harness.indication(from(2, message(1, 2))).effects();
-        assert_eq!(late, [delivers(1), sends(message(1, 2))]);
-        assert_eq!(harness.marks(), ["relay_saved_a_node"]);
+        let late_effects = harness
+            .indication(delivery_from(2, message(1, 2)))
+            .effects();
+        assert_eq!(
+            late_effects,
+            [deliver_effect(1), broadcast_effect(message(1, 2))]
+        );
+        assert_eq!(harness.marks(), ["delivered_via_relay"]);
         assert_eq!(harness.layer.retained.len(), 1);
     }
 }

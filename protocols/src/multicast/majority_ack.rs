@@ -98,44 +98,50 @@ mod tests {
         }
     }
 
-    fn from(from: u32, data: DataMessage<u8>) -> Deliver<DataMessage<u8>> {
+    fn delivery_from(from: u32, data: DataMessage<u8>) -> Deliver<DataMessage<u8>> {
         Deliver {
             origin: NodeId(from),
             payload: data,
         }
     }
 
-    fn delivers(origin: u32) -> Effect<Layer> {
+    fn deliver_effect(origin: u32) -> Effect<Layer> {
         Effect::Indicate(Deliver {
             origin: NodeId(origin),
             payload: 7,
         })
     }
 
-    fn relays(data: DataMessage<u8>) -> Effect<Layer> {
+    fn broadcast_effect(data: DataMessage<u8>) -> Effect<Layer> {
         Effect::Request(Broadcast(data))
     }
 
-    /// URB4 Uniform agreement: a majority of five is three, and the sender's own message counts as an acknowledgment.
+    /// URB4 (uniform agreement): three of the five processes must acknowledge, and the sender's own message counts.
     #[test]
     fn relays_once_and_delivers_on_majority() {
         let mut harness = TestHarness::new(Layer::new());
         harness.as_node(NodeId(0), 5);
         assert_eq!(
             harness.request(Broadcast(7)).effects(),
-            [relays(message(0))]
+            [broadcast_effect(message(0))]
         );
-        assert_eq!(harness.indication(from(0, message(0))).effects(), []);
-        assert_eq!(harness.indication(from(1, message(0))).effects(), []);
-        let duplicate = harness.indication(from(1, message(0))).effects();
+        assert_eq!(
+            harness.indication(delivery_from(0, message(0))).effects(),
+            []
+        );
+        assert_eq!(
+            harness.indication(delivery_from(1, message(0))).effects(),
+            []
+        );
+        let duplicate = harness.indication(delivery_from(1, message(0))).effects();
         assert_eq!(duplicate, [], "a duplicate acknowledgment is not counted");
         assert_eq!(
-            harness.indication(from(2, message(0))).effects(),
-            [delivers(0)]
+            harness.indication(delivery_from(2, message(0))).effects(),
+            [deliver_effect(0)]
         );
 
-        let first = harness.indication(from(3, message(3))).effects();
-        assert_eq!(first, [relays(message(3))]);
+        let effects = harness.indication(delivery_from(3, message(3))).effects();
+        assert_eq!(effects, [broadcast_effect(message(3))]);
     }
 
     /// Exactly half of the processes is not a majority.
@@ -143,14 +149,14 @@ mod tests {
     fn half_is_not_a_majority() {
         let mut harness = TestHarness::new(Layer::new());
         harness.as_node(NodeId(0), 4);
-        harness.indication(from(1, message(1)));
+        harness.indication(delivery_from(1, message(1)));
         assert_eq!(
-            harness.indication(from(0, message(1))).effects(),
-            [relays(message(1))]
+            harness.indication(delivery_from(0, message(1))).effects(),
+            [broadcast_effect(message(1))]
         );
         assert_eq!(
-            harness.indication(from(2, message(1))).effects(),
-            [delivers(1)]
+            harness.indication(delivery_from(2, message(1))).effects(),
+            [deliver_effect(1)]
         );
     }
 
@@ -158,10 +164,13 @@ mod tests {
     #[test]
     fn ignores_duplicates_after_delivery() {
         let mut harness = TestHarness::new(Layer::new());
-        harness.indication(from(1, message(1)));
-        harness.indication(from(2, message(1))).effects();
+        harness.indication(delivery_from(1, message(1)));
+        harness.indication(delivery_from(2, message(1))).effects();
         assert_eq!(harness.layer.acks.pending_ids(), []);
-        assert_eq!(harness.indication(from(0, message(1))).effects(), []);
+        assert_eq!(
+            harness.indication(delivery_from(0, message(1))).effects(),
+            []
+        );
         assert_eq!(harness.layer.acks.pending_ids(), []);
     }
 }

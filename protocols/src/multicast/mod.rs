@@ -1,8 +1,8 @@
 //! Broadcast algorithms (Cachin, Guerraoui and Rodrigues, ch. 3).
 //!
-//! All algorithms use the same request, [`Cast`], and the same indication, [`Deliver`], so one workload can drive any
-//! of them. The guarantee is a type parameter of the port. A stronger guarantee includes the properties of the weaker
-//! ones.
+//! All algorithms use the same request, [`Broadcast`], and the same indication, [`Deliver`], so one workload can drive
+//! any of them. The guarantee is a type parameter of the port. A stronger guarantee includes the properties of the
+//! weaker ones.
 //!
 //! # Type-checked composition
 //!
@@ -17,7 +17,7 @@
 //! fn node(_: impl Node) {}
 //!
 //! node(MajorityAck::<u8, _>::new().over(Basic::new()).over(AssumedLink::<_, Perfect>::new()));
-//! let detector = ExcludeOnTimeout::every(SimDuration::from_secs(1));
+//! let detector = ExcludeOnTimeout::new(SimDuration::from_secs(1));
 //! node(AllAck::<u8, _>::new().over(Basic::new().beside(detector)).over(AssumedLink::<_, Perfect>::new()));
 //! ```
 //!

@@ -32,7 +32,7 @@ pub struct CausalPastMessage<P> {
 impl<P: fmt::Display> fmt::Display for CausalPastMessage<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let DataMessage { id, payload } = &self.message;
-        write!(f, "Data{{{id} {payload} after {}}}", self.past.len())
+        write!(f, "Data{{{id} {payload} past {}}}", self.past.len())
     }
 }
 
@@ -105,7 +105,7 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalPast<P, G> {
             return false;
         }
         fx.indicate(message.deliver());
-        // Local messages were added to the past when they were broadcast.
+        // This process's own messages were already added to `past` when they were broadcast.
         if message.id.origin != fx.me() {
             self.past.push(message);
         }
@@ -139,14 +139,15 @@ mod tests {
         }
     }
 
-    fn delivered(origin: u32, payload: char) -> Effect<Layer> {
+    fn deliver_effect(origin: u32, payload: char) -> Effect<Layer> {
         Effect::Indicate(Deliver {
             origin: NodeId(origin),
             payload,
         })
     }
 
-    /// CRB5 Causal delivery: the question is delivered from the answer's causal past and ignored when it arrives later.
+    /// CRB5 (causal delivery): message `q` is delivered from the causal past of its reply `a`. When `q` itself arrives
+    /// later, it is ignored.
     #[test]
     fn delivers_causal_past_first() {
         let (question, answer) = (data_message(1, 0, 'q'), data_message(2, 0, 'a'));
@@ -156,7 +157,7 @@ mod tests {
             harness
                 .indication(data(core::slice::from_ref(&question), answer))
                 .effects(),
-            [delivered(1, 'q'), delivered(2, 'a')]
+            [deliver_effect(1, 'q'), deliver_effect(2, 'a')]
         );
         assert_eq!(harness.marks(), ["causal_past_filled_a_gap"]);
         assert_eq!(harness.indication(data(&[], question)).effects(), []);

@@ -25,8 +25,8 @@ use crate::multicast::{Broadcast, CausalOrder, Deliver, Multicast, Reliable};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Data")]
 pub struct VectorClockMessage<P> {
-    /// Number of messages that the sender had delivered from each process. The sender's own entry is the number that it
-    /// had broadcast.
+    /// Number of messages that the sender had delivered from each process. The sender's own entry counts its earlier
+    /// broadcasts instead.
     pub vector_clock: Vec<u32>,
     /// The application payload.
     pub payload: P,
@@ -117,7 +117,7 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalWaiting<P, G> {
             && origin.index() < data.vector_clock.len();
         // Reject malformed vector clocks and messages that were already delivered.
         if !is_well_formed || data.vector_clock[origin.index()] < self.delivered[origin.index()] {
-            return fx.mark("causal_vector_refused");
+            return fx.mark("causal_vector_rejected");
         }
         let pending = Pending { origin, data };
         if !self.is_deliverable(&pending) {
@@ -127,7 +127,7 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalWaiting<P, G> {
         while let Some(index) = self
             .pending
             .iter()
-            .position(|held| self.is_deliverable(held))
+            .position(|candidate| self.is_deliverable(candidate))
         {
             let Pending { origin, data } = self.pending.remove(index);
             let count = &mut self.delivered[origin.index()];
@@ -168,14 +168,14 @@ mod tests {
         }
     }
 
-    fn delivered(origin: u32, payload: char) -> Effect<Layer> {
+    fn deliver_effect(origin: u32, payload: char) -> Effect<Layer> {
         Effect::Indicate(Deliver {
             origin: NodeId(origin),
             payload,
         })
     }
 
-    /// CRB5 Causal delivery: node 2's answer arrives before the question from node 1 on which it depends.
+    /// CRB5 (causal delivery): node 2's reply `a` arrives before the message `q` from node 1 that it depends on.
     #[test]
     fn holds_back_until_predecessors_are_delivered() {
         let mut harness = TestHarness::new(Layer::new());
@@ -184,7 +184,7 @@ mod tests {
         assert_eq!(harness.marks(), ["causal_waited"]);
         assert_eq!(
             harness.indication(data(1, [0, 0, 0], 'q')).effects(),
-            [delivered(1, 'q'), delivered(2, 'a')]
+            [deliver_effect(1, 'q'), deliver_effect(2, 'a')]
         );
     }
 
@@ -195,7 +195,7 @@ mod tests {
         for origin in [2, 1] {
             assert_eq!(
                 harness.indication(data(origin, [0; 3], 'x')).effects(),
-                [delivered(origin, 'x')]
+                [deliver_effect(origin, 'x')]
             );
         }
     }
@@ -222,16 +222,16 @@ mod tests {
     fn rejects_invalid_vector_clocks() {
         let mut harness = TestHarness::new(Layer::new());
         harness.boot().indication(data(1, [0; 3], 'x')).effects();
-        let short = Deliver {
+        let too_short = Deliver {
             origin: NodeId(1),
             payload: VectorClockMessage {
                 vector_clock: [0].into(),
                 payload: 'z',
             },
         };
-        for invalid in [short, data(1, [0; 3], 'x'), data(7, [0; 3], 'z')] {
+        for invalid in [too_short, data(1, [0; 3], 'x'), data(7, [0; 3], 'z')] {
             assert_eq!(harness.indication(invalid).effects(), []);
-            assert_eq!(harness.marks(), ["causal_vector_refused"]);
+            assert_eq!(harness.marks(), ["causal_vector_rejected"]);
         }
     }
 }

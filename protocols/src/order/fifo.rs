@@ -9,9 +9,9 @@
 //!
 //! Model: same as the underlying broadcast.
 //!
-//! Limitations: over best-effort broadcast, a message that is lost when its sender crashes permanently blocks all later
-//! messages from that sender. Sequence numbers are not persisted, so after a restart they no longer match the numbers
-//! that receivers expect.
+//! Limitations: over best-effort broadcast, a message can be lost when its sender crashes. The gap permanently blocks
+//! all later messages from that sender. Sequence numbers are not persisted, so after a restart they no longer match the
+//! numbers that receivers expect.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -102,7 +102,7 @@ impl<P: Payload, G: AtLeast<Reliable>> FifoBySequence<P, G> {
         });
         // Reject old messages. Also reject `u32::MAX`, whose successor would overflow.
         if data.seq < queue.next || data.seq == u32::MAX {
-            return fx.mark("fifo_number_refused");
+            return fx.mark("fifo_sequence_rejected");
         }
         if data.seq > queue.next {
             fx.mark("fifo_waited");
@@ -127,7 +127,7 @@ mod tests {
         }
     }
 
-    fn delivered(origin: u32, payload: char) -> Effect<FifoBySequence<char, Reliable>> {
+    fn deliver_effect(origin: u32, payload: char) -> Effect<FifoBySequence<char, Reliable>> {
         Effect::Indicate(Deliver {
             origin: NodeId(origin),
             payload,
@@ -145,7 +145,7 @@ mod tests {
         }
     }
 
-    /// FRB5 FIFO delivery: out-of-order messages are held back, independently for each sender.
+    /// FRB5 (FIFO delivery): out-of-order messages are held back, independently for each sender.
     #[test]
     fn holds_back_out_of_order_messages() {
         let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
@@ -154,11 +154,15 @@ mod tests {
         assert_eq!(harness.marks(), ["fifo_waited", "fifo_waited"]);
         assert_eq!(
             harness.indication(data(2, 0, 'x')).effects(),
-            [delivered(2, 'x')]
+            [deliver_effect(2, 'x')]
         );
         assert_eq!(
             harness.indication(data(1, 0, 'a')).effects(),
-            [delivered(1, 'a'), delivered(1, 'b'), delivered(1, 'c')]
+            [
+                deliver_effect(1, 'a'),
+                deliver_effect(1, 'b'),
+                deliver_effect(1, 'c')
+            ]
         );
     }
 
@@ -168,7 +172,7 @@ mod tests {
         harness.indication(data(1, 0, 'a')).effects();
         for seq in [0, u32::MAX] {
             assert_eq!(harness.indication(data(1, seq, 'z')).effects(), []);
-            assert_eq!(harness.marks(), ["fifo_number_refused"]);
+            assert_eq!(harness.marks(), ["fifo_sequence_rejected"]);
         }
     }
 }

@@ -22,7 +22,8 @@ use crate::multicast::{BestEffort, Broadcast, Deliver, Multicast, TotalOrder};
 /// A position in the total order. Priorities are compared by number, and the proposer's ID breaks ties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Priority {
-    /// A number greater than any that the proposer had proposed or seen as final.
+    /// A number greater than all of the proposer's earlier proposals and all final priorities that the proposer has
+    /// received.
     pub number: u32,
     /// The process that proposed the number.
     pub proposer: NodeId,
@@ -78,8 +79,8 @@ impl<P: fmt::Display> fmt::Display for IsisMessage<P> {
     }
 }
 
-/// Upper bound on valid priority numbers. No correct process reaches it, and accepting larger values could overflow the
-/// counter.
+/// Upper bound on valid priority numbers. No correct process reaches this bound, and accepting larger values could
+/// overflow the counter.
 const PRIORITY_LIMIT: u32 = u32::MAX / 2;
 
 /// The ISIS total-order broadcast layer of one process, over a link and a broadcast with guarantee `G`.
@@ -87,7 +88,7 @@ const PRIORITY_LIMIT: u32 = u32::MAX / 2;
 pub struct Isis<P, G> {
     /// Sequence number of the next local broadcast.
     next_seq: u32,
-    /// The highest priority number that this process has proposed or seen as final.
+    /// The highest number among this process's own proposals and the final priorities that it has received.
     highest_priority: u32,
     /// Proposals for local broadcasts that have no final priority yet, by sequence number.
     proposals: BTreeMap<u32, Proposals>,
@@ -174,7 +175,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Isis<P, G> {
 impl<P: Payload, G: AtLeast<BestEffort>> Isis<P, G> {
     fn on_data(&mut self, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
         if self.priorities.contains_key(&id) {
-            return fx.mark("isis_refused");
+            return fx.mark("isis_rejected");
         }
         self.highest_priority += 1;
         let (number, proposer) = (self.highest_priority, fx.me());
@@ -205,7 +206,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Isis<P, G> {
         let PriorityProposal { seq, number } = proposal;
         let nodes = fx.nodes() as usize;
         let Some(proposals) = self.proposals.get_mut(&seq) else {
-            return fx.mark("isis_refused");
+            return fx.mark("isis_rejected");
         };
         proposals.highest = proposals.highest.max(Priority {
             number,
@@ -230,7 +231,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Isis<P, G> {
             *proposed <= priority && priority.number < PRIORITY_LIMIT && is_unique
         };
         let Some(proposed) = self.priorities.get(&id).copied().filter(is_valid) else {
-            return fx.mark("isis_refused");
+            return fx.mark("isis_rejected");
         };
         self.highest_priority = self.highest_priority.max(priority.number);
         let mut queued = self
@@ -275,7 +276,12 @@ mod tests {
         Either::Right(Deliver { origin, payload })
     }
 
-    fn agreed(from: u32, seq: u32, number: u32, proposer: u32) -> Ind<<Layer as Protocol>::Needs> {
+    fn final_priority(
+        from: u32,
+        seq: u32,
+        number: u32,
+        proposer: u32,
+    ) -> Ind<<Layer as Protocol>::Needs> {
         let proposer = NodeId(proposer);
         let priority = Priority { number, proposer };
         let payload = IsisMessage::Final { seq, priority };
@@ -283,13 +289,13 @@ mod tests {
         Either::Right(Deliver { origin, payload })
     }
 
-    fn proposes(to: u32, seq: u32, number: u32) -> Effect<Layer> {
+    fn proposal_effect(to: u32, seq: u32, number: u32) -> Effect<Layer> {
         let to = NodeId(to).into();
         let msg = PriorityProposal { seq, number };
         Effect::Request(Either::Left(Transmit { to, msg }))
     }
 
-    fn delivered(origin: u32, payload: char) -> Effect<Layer> {
+    fn deliver_effect(origin: u32, payload: char) -> Effect<Layer> {
         let origin = NodeId(origin);
         Effect::Indicate(Deliver { origin, payload })
     }
@@ -300,16 +306,16 @@ mod tests {
         let mut harness = setup();
         assert_eq!(
             harness.indication(data(1, 0, 'a')).effects(),
-            [proposes(1, 0, 1)]
+            [proposal_effect(1, 0, 1)]
         );
         assert_eq!(
             harness.indication(data(2, 0, 'b')).effects(),
-            [proposes(2, 0, 2)]
+            [proposal_effect(2, 0, 2)]
         );
-        harness.indication(agreed(1, 0, 7, 2)).effects();
+        harness.indication(final_priority(1, 0, 7, 2)).effects();
         assert_eq!(
             harness.indication(data(1, 1, 'c')).effects(),
-            [proposes(1, 1, 8)]
+            [proposal_effect(1, 1, 8)]
         );
     }
 
@@ -337,20 +343,20 @@ mod tests {
         );
         harness.marks();
         harness.indication(proposed(0, 1));
-        assert_eq!(harness.marks(), ["isis_refused"]);
+        assert_eq!(harness.marks(), ["isis_rejected"]);
     }
 
-    /// TOB5 Total order: a message with a final priority waits for any message that could still be ordered before it.
+    /// TOB5 (total order): a message with a final priority waits for any message that could still be ordered before it.
     #[test]
     fn undeliverable_head_blocks_queue() {
         let mut harness = setup();
         harness.indication(data(1, 0, 'a'));
         harness.indication(data(2, 0, 'b')).effects();
-        assert_eq!(harness.indication(agreed(2, 0, 2, 0)).effects(), []);
+        assert_eq!(harness.indication(final_priority(2, 0, 2, 0)).effects(), []);
         assert_eq!(harness.marks(), ["isis_waited"]);
         assert_eq!(
-            harness.indication(agreed(1, 0, 3, 1)).effects(),
-            [delivered(2, 'b'), delivered(1, 'a')]
+            harness.indication(final_priority(1, 0, 3, 1)).effects(),
+            [deliver_effect(2, 'b'), deliver_effect(1, 'a')]
         );
     }
 
@@ -359,13 +365,13 @@ mod tests {
         let mut harness = setup();
         harness.indication(data(1, 0, 'a')).effects();
         for invalid in [
-            agreed(2, 0, 5, 1),
-            agreed(1, 0, 0, 1),
-            agreed(1, 0, u32::MAX, 1),
+            final_priority(2, 0, 5, 1),
+            final_priority(1, 0, 0, 1),
+            final_priority(1, 0, u32::MAX, 1),
             data(1, 0, 'a'),
         ] {
             assert_eq!(harness.indication(invalid).effects(), []);
-            assert_eq!(harness.marks(), ["isis_refused"]);
+            assert_eq!(harness.marks(), ["isis_rejected"]);
         }
     }
 }

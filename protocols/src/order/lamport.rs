@@ -48,8 +48,8 @@ impl<P: fmt::Display> fmt::Display for LamportOrderMessage<P> {
     }
 }
 
-/// Upper bound on valid timestamps. No correct clock reaches it, and accepting larger values could overflow every
-/// clock.
+/// Upper bound on valid timestamps. No correct clock reaches this bound, and accepting larger values could overflow
+/// every clock.
 const TIMESTAMP_LIMIT: u64 = u64::MAX / 2;
 
 /// A position in the total order. Keys are compared by timestamp, and the sender's ID breaks ties.
@@ -127,7 +127,7 @@ impl<P: Payload> LamportOrder<P> {
             fx.mark("lamport_out_of_order");
         }
         if time > TIMESTAMP_LIMIT || from.index() >= self.latest_timestamps.len() {
-            return fx.mark("lamport_refused");
+            return fx.mark("lamport_rejected");
         }
         let latest = &mut self.latest_timestamps[from.index()];
         *latest = time.max(*latest);
@@ -148,7 +148,8 @@ impl<P: Payload> LamportOrder<P> {
         while let Some((key, _)) = self.queue.first_key_value() {
             let key = *key;
             let mut others = (0..).map(NodeId).zip(&self.latest_timestamps);
-            // The message itself serves as its sender's acknowledgment.
+            // No later timestamp is needed from the message's sender, because the message itself counts as that
+            // sender's acknowledgment.
             let is_stable = others.all(|(origin, time)| {
                 let time = *time;
                 origin == me || origin == key.origin || OrderKey { time, origin } > key
@@ -189,12 +190,12 @@ mod tests {
         Arrival { from, msg }
     }
 
-    fn sends(msg: LamportOrderMessage<char>) -> Effect<Layer> {
+    fn send_effect(msg: LamportOrderMessage<char>) -> Effect<Layer> {
         let to = Group::Others;
         Effect::Request(Transmit { to, msg })
     }
 
-    fn delivered(origin: u32, payload: char) -> Effect<Layer> {
+    fn deliver_effect(origin: u32, payload: char) -> Effect<Layer> {
         let origin = NodeId(origin);
         Effect::Indicate(Deliver { origin, payload })
     }
@@ -205,9 +206,15 @@ mod tests {
         let mut harness = setup();
         let sent = harness.request(Broadcast('x')).effects();
         let (time, payload) = (1, 'x');
-        assert_eq!(sent, [sends(LamportOrderMessage::Data { time, payload })]);
+        assert_eq!(
+            sent,
+            [send_effect(LamportOrderMessage::Data { time, payload })]
+        );
         assert_eq!(harness.indication(ack(1, 2)).effects(), []);
-        assert_eq!(harness.indication(ack(2, 2)).effects(), [delivered(0, 'x')]);
+        assert_eq!(
+            harness.indication(ack(2, 2)).effects(),
+            [deliver_effect(0, 'x')]
+        );
     }
 
     /// The message serves as its sender's acknowledgment, so in a group of three only one more acknowledgment is
@@ -216,19 +223,25 @@ mod tests {
     fn message_counts_as_sender_acknowledgment() {
         let mut harness = setup();
         let effects = harness.indication(data(1, 1, 'x')).effects();
-        assert_eq!(effects, [sends(LamportOrderMessage::Ack { time: 2 })]);
-        assert_eq!(harness.indication(ack(2, 2)).effects(), [delivered(1, 'x')]);
+        assert_eq!(effects, [send_effect(LamportOrderMessage::Ack { time: 2 })]);
+        assert_eq!(
+            harness.indication(ack(2, 2)).effects(),
+            [deliver_effect(1, 'x')]
+        );
     }
 
-    /// TOB5 Total order: for equal timestamps, the lower process ID comes first, regardless of arrival order.
+    /// TOB5 (total order): for equal timestamps, the lower process ID comes first, regardless of arrival order.
     #[test]
     fn sender_id_breaks_timestamp_ties() {
         let mut harness = setup();
         harness.indication(data(2, 1, 'b')).effects();
-        let second = harness.indication(data(1, 1, 'a')).effects();
-        let acknowledgment = sends(LamportOrderMessage::Ack { time: 3 });
-        assert_eq!(second, [acknowledgment, delivered(1, 'a')]);
-        assert_eq!(harness.indication(ack(1, 2)).effects(), [delivered(2, 'b')]);
+        let effects = harness.indication(data(1, 1, 'a')).effects();
+        let acknowledgment = send_effect(LamportOrderMessage::Ack { time: 3 });
+        assert_eq!(effects, [acknowledgment, deliver_effect(1, 'a')]);
+        assert_eq!(
+            harness.indication(ack(1, 2)).effects(),
+            [deliver_effect(2, 'b')]
+        );
     }
 
     /// Without FIFO links, node 1's acknowledgment makes the queue look stable while an older message from node 1 is
@@ -238,10 +251,13 @@ mod tests {
         let mut harness = setup();
         harness.request(Broadcast('x')).effects();
         harness.indication(ack(2, 2));
-        assert_eq!(harness.indication(ack(1, 2)).effects(), [delivered(0, 'x')]);
+        assert_eq!(
+            harness.indication(ack(1, 2)).effects(),
+            [deliver_effect(0, 'x')]
+        );
         harness.marks();
-        // Node 1 sent this message before its acknowledgment. It has the same timestamp as 'x', so the sender IDs
-        // determine the order.
+        // Node 1 sent this message before its acknowledgment. The message has the same timestamp as 'x', so the sender
+        // IDs determine the order.
         harness.indication(data(1, 1, 'y'));
         assert_eq!(harness.marks(), ["lamport_out_of_order"]);
     }
@@ -250,6 +266,6 @@ mod tests {
     fn rejects_timestamp_above_limit() {
         let mut harness = setup();
         assert_eq!(harness.indication(data(1, u64::MAX, 'x')).effects(), []);
-        assert_eq!(harness.marks(), ["lamport_refused"]);
+        assert_eq!(harness.marks(), ["lamport_rejected"]);
     }
 }

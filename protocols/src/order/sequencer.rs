@@ -42,7 +42,7 @@ pub enum SequencerUnicast<P> {
     /// A payload for the sequencer to number and broadcast (UB).
     Submit(P),
     /// A request for a sequence number (UUB).
-    Ask,
+    SequenceRequest,
     /// The sequencer's response with a sequence number (UUB).
     Grant(u32),
 }
@@ -51,7 +51,7 @@ impl<P: fmt::Display> fmt::Display for SequencerUnicast<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             SequencerUnicast::Submit(payload) => write!(f, "Submit{{{payload}}}"),
-            SequencerUnicast::Ask => write!(f, "Ask"),
+            SequencerUnicast::SequenceRequest => write!(f, "SequenceRequest"),
             SequencerUnicast::Grant(seq) => write!(f, "Grant{{#{seq}}}"),
         }
     }
@@ -92,7 +92,7 @@ impl<P: fmt::Display> fmt::Display for SequencerBroadcast<P> {
                 seq,
                 origin,
                 payload,
-            } => write!(f, "Ordered{{#{seq} {payload} of {origin}}}"),
+            } => write!(f, "Ordered{{#{seq} {payload} from {origin}}}"),
             SequencerBroadcast::Data { id, payload } => write!(f, "Data{{{id} {payload}}}"),
             SequencerBroadcast::Order { seq, id } => write!(f, "Order{{#{seq} {id}}}"),
         }
@@ -177,7 +177,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
             SequencerVariant::Ub => send_unicast(sequencer, SequencerUnicast::Submit(payload), fx),
             SequencerVariant::Uub => {
                 self.awaiting_grant.push_back(payload);
-                send_unicast(sequencer, SequencerUnicast::Ask, fx);
+                send_unicast(sequencer, SequencerUnicast::SequenceRequest, fx);
             }
             SequencerVariant::Bb => {
                 let id = self.ids.next(fx.me());
@@ -205,7 +205,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
                     payload,
                 })));
             }
-            (SequencerUnicast::Ask, SequencerVariant::Uub) if is_sequencer => {
+            (SequencerUnicast::SequenceRequest, SequencerVariant::Uub) if is_sequencer => {
                 let seq = self.allocate_seq();
                 send_unicast(from, SequencerUnicast::Grant(seq), fx);
             }
@@ -223,7 +223,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
                     payload,
                 })));
             }
-            _ => fx.mark("sequencer_refused"),
+            _ => fx.mark("sequencer_rejected"),
         }
     }
 
@@ -233,7 +233,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
         message: SequencerBroadcast<P>,
         fx: &mut impl Effects<Self>,
     ) {
-        let by_sequencer = from == self.sequencer;
+        let is_from_sequencer = from == self.sequencer;
         match (message, self.variant) {
             (
                 SequencerBroadcast::Ordered {
@@ -242,7 +242,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
                     payload,
                 },
                 variant,
-            ) if variant == SequencerVariant::Ub && by_sequencer
+            ) if variant == SequencerVariant::Ub && is_from_sequencer
                 || variant == SequencerVariant::Uub && origin == from =>
             {
                 self.enqueue(seq, Slot::Message { origin, payload }, fx);
@@ -263,10 +263,10 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
                 }
                 self.deliver(fx);
             }
-            (SequencerBroadcast::Order { seq, id }, SequencerVariant::Bb) if by_sequencer => {
+            (SequencerBroadcast::Order { seq, id }, SequencerVariant::Bb) if is_from_sequencer => {
                 self.enqueue(seq, Slot::Id(id), fx);
             }
-            _ => fx.mark("sequencer_refused"),
+            _ => fx.mark("sequencer_rejected"),
         }
     }
 
@@ -280,7 +280,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
     fn enqueue(&mut self, seq: u32, slot: Slot<P>, fx: &mut impl Effects<Self>) {
         // Reject old sequence numbers. Also reject `u32::MAX`, whose successor would overflow.
         if seq < self.next_delivery || seq == u32::MAX {
-            return fx.mark("sequencer_refused");
+            return fx.mark("sequencer_rejected");
         }
         self.hold_back_queue.entry(seq).or_insert(slot);
         self.deliver(fx);
@@ -349,21 +349,21 @@ mod tests {
         Either::Right(Deliver { origin, payload })
     }
 
-    fn unicasts(to: u32, msg: SequencerUnicast<char>) -> Effect<Layer> {
+    fn unicast_effect(to: u32, msg: SequencerUnicast<char>) -> Effect<Layer> {
         let to = NodeId(to).into();
         Effect::Request(Either::Left(Transmit { to, msg }))
     }
 
-    fn broadcasts(payload: SequencerBroadcast<char>) -> Effect<Layer> {
+    fn broadcast_effect(payload: SequencerBroadcast<char>) -> Effect<Layer> {
         Effect::Request(Either::Right(Broadcast(payload)))
     }
 
-    fn delivered(origin: u32, payload: char) -> Effect<Layer> {
+    fn deliver_effect(origin: u32, payload: char) -> Effect<Layer> {
         let origin = NodeId(origin);
         Effect::Indicate(Deliver { origin, payload })
     }
 
-    fn ordered(seq: u32, origin: u32, payload: char) -> SequencerBroadcast<char> {
+    fn ordered_message(seq: u32, origin: u32, payload: char) -> SequencerBroadcast<char> {
         SequencerBroadcast::Ordered {
             seq,
             origin: NodeId(origin),
@@ -381,32 +381,32 @@ mod tests {
         let sent = setup(SequencerVariant::Ub, 1)
             .request(Broadcast('x'))
             .effects();
-        assert_eq!(sent, [unicasts(0, SequencerUnicast::Submit('x'))]);
+        assert_eq!(sent, [unicast_effect(0, SequencerUnicast::Submit('x'))]);
         let mut sequencer = setup(SequencerVariant::Ub, 0);
         for (seq, from) in [(0, 1), (1, 2)] {
             let effects = sequencer
                 .indication(unicast_from(from, SequencerUnicast::Submit('x')))
                 .effects();
-            assert_eq!(effects, [broadcasts(ordered(seq, from, 'x'))]);
+            assert_eq!(effects, [broadcast_effect(ordered_message(seq, from, 'x'))]);
         }
     }
 
-    /// TOB5 Total order: sequence numbers determine the delivery order, regardless of arrival order.
+    /// TOB5 (total order): sequence numbers determine the delivery order, regardless of arrival order.
     #[test]
     fn delivers_in_sequence_order() {
         let mut harness = setup(SequencerVariant::Ub, 1);
         assert_eq!(
             harness
-                .indication(broadcast_from(0, ordered(1, 2, 'b')))
+                .indication(broadcast_from(0, ordered_message(1, 2, 'b')))
                 .effects(),
             []
         );
         assert_eq!(harness.marks(), ["sequencer_waited"]);
         assert_eq!(
             harness
-                .indication(broadcast_from(0, ordered(0, 1, 'a')))
+                .indication(broadcast_from(0, ordered_message(0, 1, 'a')))
                 .effects(),
-            [delivered(1, 'a'), delivered(2, 'b')]
+            [deliver_effect(1, 'a'), deliver_effect(2, 'b')]
         );
     }
 
@@ -421,52 +421,65 @@ mod tests {
         let effects = setup(SequencerVariant::Bb, 1)
             .request(Broadcast('x'))
             .effects();
-        assert_eq!(effects, [broadcasts(data.clone())]);
-        let numbered = setup(SequencerVariant::Bb, 0)
+        assert_eq!(effects, [broadcast_effect(data.clone())]);
+        let sequencer_effects = setup(SequencerVariant::Bb, 0)
             .indication(broadcast_from(1, data.clone()))
             .effects();
-        assert_eq!(numbered, [broadcasts(order.clone())]);
+        assert_eq!(sequencer_effects, [broadcast_effect(order.clone())]);
 
-        let mut late = setup(SequencerVariant::Bb, 2);
+        let mut order_first = setup(SequencerVariant::Bb, 2);
         assert_eq!(
-            late.indication(broadcast_from(0, order.clone())).effects(),
+            order_first
+                .indication(broadcast_from(0, order.clone()))
+                .effects(),
             []
         );
         assert_eq!(
-            late.indication(broadcast_from(1, data.clone())).effects(),
-            [delivered(1, 'x')]
+            order_first
+                .indication(broadcast_from(1, data.clone()))
+                .effects(),
+            [deliver_effect(1, 'x')]
         );
-        let mut early = setup(SequencerVariant::Bb, 2);
-        assert_eq!(early.indication(broadcast_from(1, data)).effects(), []);
+        let mut data_first = setup(SequencerVariant::Bb, 2);
+        assert_eq!(data_first.indication(broadcast_from(1, data)).effects(), []);
         assert_eq!(
-            early.indication(broadcast_from(0, order)).effects(),
-            [delivered(1, 'x')]
+            data_first.indication(broadcast_from(0, order)).effects(),
+            [deliver_effect(1, 'x')]
         );
     }
 
     #[test]
     fn uub_sender_requests_sequence_number() {
         let mut sender = setup(SequencerVariant::Uub, 1);
-        let requested = sender.request(Broadcast('x')).effects();
-        assert_eq!(requested, [unicasts(0, SequencerUnicast::Ask)]);
-        let granted = setup(SequencerVariant::Uub, 0)
-            .indication(unicast_from(1, SequencerUnicast::Ask))
+        let request_effects = sender.request(Broadcast('x')).effects();
+        assert_eq!(
+            request_effects,
+            [unicast_effect(0, SequencerUnicast::SequenceRequest)]
+        );
+        let grant_effects = setup(SequencerVariant::Uub, 0)
+            .indication(unicast_from(1, SequencerUnicast::SequenceRequest))
             .effects();
-        assert_eq!(granted, [unicasts(1, SequencerUnicast::Grant(0))]);
+        assert_eq!(
+            grant_effects,
+            [unicast_effect(1, SequencerUnicast::Grant(0))]
+        );
         let effects = sender
             .indication(unicast_from(0, SequencerUnicast::Grant(0)))
             .effects();
-        assert_eq!(effects, [broadcasts(ordered(0, 1, 'x'))]);
+        assert_eq!(effects, [broadcast_effect(ordered_message(0, 1, 'x'))]);
     }
 
     #[test]
     fn rejects_invalid_sequencing_messages() {
         let order = SequencerBroadcast::Order { seq: 0, id: ID };
         let invalid = [
-            (SequencerVariant::Ub, broadcast_from(2, ordered(0, 2, 'x'))),
             (
                 SequencerVariant::Ub,
-                broadcast_from(0, ordered(u32::MAX, 2, 'x')),
+                broadcast_from(2, ordered_message(0, 2, 'x')),
+            ),
+            (
+                SequencerVariant::Ub,
+                broadcast_from(0, ordered_message(u32::MAX, 2, 'x')),
             ),
             (
                 SequencerVariant::Ub,
@@ -477,12 +490,15 @@ mod tests {
                 SequencerVariant::Uub,
                 unicast_from(0, SequencerUnicast::Grant(0)),
             ),
-            (SequencerVariant::Uub, broadcast_from(2, ordered(0, 1, 'x'))),
+            (
+                SequencerVariant::Uub,
+                broadcast_from(2, ordered_message(0, 1, 'x')),
+            ),
         ];
         for (variant, event) in invalid {
             let mut harness = setup(variant, 1);
             assert_eq!(harness.indication(event).effects(), [], "{variant:?}");
-            assert_eq!(harness.marks(), ["sequencer_refused"], "{variant:?}");
+            assert_eq!(harness.marks(), ["sequencer_rejected"], "{variant:?}");
         }
     }
 }

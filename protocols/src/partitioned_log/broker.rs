@@ -57,9 +57,9 @@ pub struct BrokerSettings {
     pub groups: ConsumerGroups,
     /// Starting position for a group without a valid committed offset (`auto.offset.reset`).
     pub offset_reset: OffsetReset,
-    /// Point at which consumers commit offsets.
+    /// When consumers commit offsets: before processing, after processing, or atomically with the results.
     pub commit_mode: CommitMode,
-    /// Whether the processing results are per-key record counts.
+    /// Whether the result of processing is a count of the records per key.
     pub count_by_key: bool,
     /// Maximum number of records per partition in one response (`max.poll.records`).
     pub max_poll_records: u32,
@@ -69,8 +69,8 @@ pub struct BrokerSettings {
     pub retention: Retention,
     /// Capacity limits.
     pub limits: LogLimits,
-    /// Time without a poll after which a consumer is removed from its group, on the broker's monotonic clock
-    /// (`session.timeout.ms`).
+    /// Time without a poll after which a consumer is removed from its group (`session.timeout.ms`). Measured on the
+    /// broker's monotonic clock.
     pub session_timeout: SimDuration,
 }
 
@@ -79,7 +79,7 @@ pub struct BrokerSettings {
 pub struct LogLimits {
     /// Maximum size of the whole log, in bytes. `None` means unlimited.
     pub max_bytes: Option<u64>,
-    /// Maximum number of records per partition that some group has not consumed. `None` means unlimited.
+    /// Maximum number of records by which the slowest group may lag in any partition. `None` means unlimited.
     pub max_lag: Option<u32>,
 }
 
@@ -89,7 +89,7 @@ pub struct SessionTimer(pub NodeId);
 
 impl fmt::Display for SessionTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "session of {}", self.0)
+        write!(f, "session timeout {}", self.0)
     }
 }
 
@@ -97,9 +97,9 @@ impl fmt::Display for SessionTimer {
 ///
 /// Marks:
 /// * `rebalanced`: a group rebalanced.
-/// * `begins_at_end`: a group without a committed offset skipped the existing records.
-/// * `commit_refused`: the broker rejected a commit from a stale generation.
-/// * `broker_message_refused`: the broker received an unexpected message.
+/// * `offset_reset_to_latest`: a group without a committed offset skipped the existing records.
+/// * `commit_rejected`: the broker rejected a commit from a stale generation.
+/// * `broker_message_rejected`: the broker received an unexpected message.
 ///
 /// Gauges: `lag` is the consumer lag. `log_bytes` is the size of the log, and is reported only if a disk limit,
 /// retention or compaction is configured.
@@ -143,9 +143,11 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => {
-                let new = || GroupState::new(self.settings.rebalance, boot.incarnation);
+                let new_group = || GroupState::new(self.settings.rebalance, boot.incarnation);
                 let groups = self.settings.groups.numbers();
-                self.groups = groups.map(|number| (number, new())).collect();
+                self.groups = groups
+                    .map(|group_number| (group_number, new_group()))
+                    .collect();
                 self.store = boot.disk;
                 if self.settings.commit_mode == CommitMode::WithResult && boot.incarnation > 0 {
                     // The broker may have crashed after it persisted a result but before it reported the result. Only
@@ -179,8 +181,8 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                     fetch_positions: positions,
                 }) => self.on_poll(from, incarnation, generation, &positions, fx),
                 Either::Right(GroupMessage::Leave { generation }) => {
-                    let number = self.settings.groups.group_of(from);
-                    if generation == self.group(number).generation() {
+                    let group_number = self.settings.groups.group_of(from);
+                    if generation == self.group(group_number).generation() {
                         fx.disarm(SessionTimer(from));
                         self.on_leave(from, fx);
                     }
@@ -190,7 +192,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                     from: position,
                     end: end_offset,
                 }) => self.on_commit(from, generation, position, end_offset, fx),
-                _ => fx.mark("broker_message_refused"),
+                _ => fx.mark("broker_message_rejected"),
             },
             Event::Timer(SessionTimer(member)) => self.on_leave(member, fx),
         }
@@ -199,7 +201,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
         if self.reported_lag.replace(lag) != Some(lag) {
             fx.gauge("lag", lag);
         }
-        if self.settings.limits.max_bytes.is_some() || self.settings.retention.is_limited() {
+        if self.settings.limits.max_bytes.is_some() || self.settings.retention.is_enabled() {
             let bytes = self.store.bytes();
             if self.reported_bytes.replace(bytes) != Some(bytes) {
                 fx.gauge("log_bytes", bytes);
@@ -214,14 +216,14 @@ impl<Q> Broker<Q> {
         self.groups.values().flat_map(GroupState::members)
     }
 
-    fn group(&mut self, number: u8) -> &mut GroupState {
-        self.groups.entry(number).or_default()
+    fn group(&mut self, group_number: u8) -> &mut GroupState {
+        self.groups.entry(group_number).or_default()
     }
 }
 
 /// Handlers for producer requests.
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Appends a batch in one atomic write, or rejects the whole batch if it exceeds a limit. With idempotence,
+    /// Appends a batch in one atomic write, or rejects the whole batch if it exceeds a limit. If `idempotent` is set,
     /// duplicate records are skipped.
     fn on_publish(
         &mut self,
@@ -232,7 +234,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if self.settings.idempotent {
             messages.retain(|(id, _)| !self.store.has_accepted(*id));
         }
-        let appended = self.store.appended();
+        let appended = self.store.appended_count();
         let records = (appended..).zip(messages).map(|(sequence, (id, publish))| {
             let version = version(&publish);
             let body = publish.body();
@@ -248,7 +250,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         });
         let records: Vec<(u32, LogRecord)> = records.collect();
         if !self.has_capacity(&records) {
-            return Self::confirm(id, ConfirmStatus::Refused, fx);
+            return Self::confirm(id, ConfirmStatus::Rejected, fx);
         }
         if self.settings.groups.count > 1 {
             for (_, LogRecord { id, .. }) in &records {
@@ -259,12 +261,12 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             }
         }
         let mut partitions: Vec<u32> = records.iter().map(|(partition, _)| *partition).collect();
-        let time = self.settings.retention.max_age.is_some();
-        let time = time.then(|| LogChange::Time(fx.now()));
+        let timestamp = self.settings.retention.max_age.is_some();
+        let timestamp = timestamp.then(|| LogChange::Timestamp(fx.now()));
         let appended = records
             .into_iter()
             .map(|(partition, record)| LogChange::Appended(partition, record));
-        self.write(time.into_iter().chain(appended).collect(), fx);
+        self.write(timestamp.into_iter().chain(appended).collect(), fx);
         partitions.sort();
         partitions.dedup();
         for partition in partitions {
@@ -299,8 +301,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 for (partition, _) in records {
                     *added.entry(*partition).or_default() += 1;
                 }
-                let mut all = added.iter();
-                all.all(|(partition, added)| {
+                let mut additions = added.iter();
+                additions.all(|(partition, added)| {
                     self.store.partition_lag(self.settings.groups, *partition) + added
                         <= u64::from(max_lag)
                 })
@@ -311,12 +313,13 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if !self.store.has_accepted(id) {
             fx.indicate(MessageEvent::Replayed(replay));
             let mut changes = vec![LogChange::Replayed { id, replay }];
-            if replay.from == 0 {
+            if replay.start_offset == 0 {
                 // A replay from offset 0 resets the counts of the affected groups.
                 let counts = self.store.counts().iter();
                 let counts = counts.filter(|count| replay.applies_to(count.group));
-                changes
-                    .extend(counts.map(|count| LogChange::Counted(KeyCount { count: 0, ..count })));
+                changes.extend(
+                    counts.map(|count| LogChange::CountUpdated(KeyCount { count: 0, ..count })),
+                );
             }
             self.write(changes, fx);
             Self::report_counts(self.store.counts(), fx);
@@ -339,7 +342,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         let change = match changes.len() {
             0 => return,
             1 => changes.remove(0),
-            _ => LogChange::Together(changes),
+            _ => LogChange::Batch(changes),
         };
         if self.settings.durability == Durability::OnDisk {
             fx.persist(change.clone());
@@ -358,45 +361,46 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         positions: &[PartitionOffset],
         fx: &mut impl Effects<Self>,
     ) {
-        // Ignore a poll from an earlier incarnation. It does not show that the current incarnation is alive.
-        let number = self.settings.groups.group_of(member);
-        let group = self.group(number);
+        // Ignore a poll from an earlier incarnation, because such a poll does not show that the current incarnation is
+        // alive.
+        let group_number = self.settings.groups.group_of(member);
+        let group = self.group(group_number);
         if group.is_stale_incarnation(member, incarnation) {
             return;
         }
         fx.arm(SessionTimer(member), self.settings.session_timeout);
-        let group = self.group(number);
+        let group = self.group(group_number);
         if group.join(member, incarnation) {
-            return self.rebalance(number, fx);
+            return self.rebalance(group_number, fx);
         }
         if generation != group.generation() {
-            return self.send_assignment(number, member, fx);
+            return self.send_assignment(group_number, member, fx);
         }
         if group.complete_revocation(member) {
             group.bump_generation();
-            return self.send_assignments(number, fx);
+            return self.send_assignments(group_number, fx);
         }
         for position in positions {
-            if self.group(number).owner(position.partition) == Some(member) {
-                self.serve_fetch(number, *position, fx);
+            if self.group(group_number).owner(position.partition) == Some(member) {
+                self.serve_fetch(group_number, *position, fx);
             }
         }
     }
 
-    /// Removes a member whose session has timed out or that has exceeded the maximum poll interval, and rebalances its
-    /// group.
+    /// Removes a member and rebalances its group. Called when the member's session times out or the member exceeds the
+    /// maximum poll interval.
     fn on_leave(&mut self, member: NodeId, fx: &mut impl Effects<Self>) {
-        let number = self.settings.groups.group_of(member);
-        self.group(number).leave(member);
-        self.rebalance(number, fx);
+        let group_number = self.settings.groups.group_of(member);
+        self.group(group_number).leave(member);
+        self.rebalance(group_number, fx);
     }
 
     /// Sends the records starting at `from` to the partition's owner in `group`. If there are none, the fetch stays
     /// pending until a record is appended.
     fn serve_fetch(&mut self, group: u8, from: PartitionOffset, fx: &mut impl Effects<Self>) {
-        let known = self.store.partition(from.partition);
+        let stored_partition = self.store.partition(from.partition);
         // If retention has deleted the requested offset, apply the offset reset policy.
-        let wanted = match known {
+        let fetch_offset = match stored_partition {
             Some(partition) if from.offset < partition.start_offset() => {
                 match self.reset_offset(group, from.partition, fx) {
                     Some(offset) => offset,
@@ -405,18 +409,20 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             }
             _ => from.offset,
         };
-        let next = known.map(|partition| partition.fetch(wanted, self.settings.max_poll_records));
-        let (offset, records) = next.unwrap_or_default();
+        let fetched = stored_partition
+            .map(|partition| partition.fetch(fetch_offset, self.settings.max_poll_records));
+        let (offset, records) = fetched.unwrap_or_default();
         if records.is_empty() {
-            self.pending_fetches.insert((group, from.partition), wanted);
-        } else if let Some(reader) = self.group(group).owner(from.partition) {
+            self.pending_fetches
+                .insert((group, from.partition), fetch_offset);
+        } else if let Some(owner) = self.group(group).owner(from.partition) {
             let generation = self.group(group).generation();
             let msg = GroupMessage::Records {
                 generation,
                 from: PartitionOffset { offset, ..from },
                 records,
             };
-            fx.send(reader, Either::Right(msg));
+            fx.send(owner, Either::Right(msg));
         }
     }
 
@@ -430,22 +436,29 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         end_offset: u64,
         fx: &mut impl Effects<Self>,
     ) {
-        let number = self.settings.groups.group_of(member);
-        let group = self.group(number);
+        let group_number = self.settings.groups.group_of(member);
+        let group = self.group(group_number);
         if generation != group.generation() || group.owner(from.partition) != Some(member) {
-            return fx.mark("commit_refused");
+            return fx.mark("commit_rejected");
         }
-        let committed = self.store.committed(number, from.partition);
-        let skipped = PartitionOffset {
+        let committed = self.store.committed_offset(group_number, from.partition);
+        let committed_position = PartitionOffset {
             offset: committed,
             ..from
         };
-        // A commit may skip a range that has no retained records. It may also start at a position that the offset
-        // reset policy chose.
+        // A commit may start after the committed offset in two cases: the skipped range has no retained records, or
+        // the offset reset policy chose the starting position.
         let started_from_reset = self.settings.offset_reset != OffsetReset::Earliest
-            && self.store.resume_offset(number, from.partition).is_none();
-        let is_contiguous =
-            started_from_reset || self.store.read(skipped, from.offset).next().is_none();
+            && self
+                .store
+                .resume_offset(group_number, from.partition)
+                .is_none();
+        let is_contiguous = started_from_reset
+            || self
+                .store
+                .read(committed_position, from.offset)
+                .next()
+                .is_none();
         let end = self
             .store
             .partition(from.partition)
@@ -456,21 +469,30 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             let from = PartitionOffset { offset, ..from };
             if self.settings.commit_mode == CommitMode::WithResult {
                 let records = self.store.read(from, end_offset);
-                let counted = records.filter(|_| self.settings.count_by_key);
-                let counted = counted.map(|(_, record)| &record.key);
-                let counted = self.store.counts().incremented(number, counted);
-                let mut changes = vec![LogChange::Committed(number, from, end_offset)];
-                changes.extend(counted.iter().map(LogChange::Counted));
+                let new_counts = records.filter(|_| self.settings.count_by_key);
+                let new_counts = new_counts.map(|(_, record)| &record.key);
+                let new_counts = self.store.counts().incremented(group_number, new_counts);
+                let mut changes = vec![LogChange::Committed(group_number, from, end_offset)];
+                changes.extend(new_counts.iter().map(LogChange::CountUpdated));
                 self.write(changes, fx);
                 let records = self.store.read(from, end_offset);
-                Self::report_results(records.map(|(at, record)| (number, at, record)), fx);
-                Self::report_counts(&counted, fx);
+                Self::report_results(
+                    records.map(|(position, record)| (group_number, position, record)),
+                    fx,
+                );
+                Self::report_counts(&new_counts, fx);
             } else {
-                self.write(vec![LogChange::Committed(number, from, end_offset)], fx);
+                self.write(
+                    vec![LogChange::Committed(group_number, from, end_offset)],
+                    fx,
+                );
             }
         }
         let end_offset = PartitionOffset {
-            offset: self.store.committed(number, from.partition).min(end_offset),
+            offset: self
+                .store
+                .committed_offset(group_number, from.partition)
+                .min(end_offset),
             ..from
         };
         let msg = GroupMessage::Committed {
@@ -480,7 +502,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx.send(member, Either::Right(msg));
     }
 
-    /// Reports these records as processed, after their results have been written.
+    /// Reports `records` as processed. Their results must already have been written.
     fn report_results<'a>(
         records: impl Iterator<Item = (u8, PartitionOffset, &'a LogRecord)>,
         fx: &mut impl Effects<Self>,
@@ -498,33 +520,34 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Reassigns a group's partitions after a membership change or a change of its offsets.
-    fn rebalance(&mut self, number: u8, fx: &mut impl Effects<Self>) {
+    /// Reassigns a group's partitions after the group's membership or offsets have changed.
+    fn rebalance(&mut self, group_number: u8, fx: &mut impl Effects<Self>) {
         fx.mark("rebalanced");
         let partitions = self.settings.partitions;
-        self.group(number).assign_partitions(partitions);
-        self.send_assignments(number, fx);
+        self.group(group_number).assign_partitions(partitions);
+        self.send_assignments(group_number, fx);
     }
 
     /// Cancels a group's pending fetches and sends each member its assignment.
-    fn send_assignments(&mut self, number: u8, fx: &mut impl Effects<Self>) {
+    fn send_assignments(&mut self, group_number: u8, fx: &mut impl Effects<Self>) {
         self.pending_fetches
-            .retain(|(group, _), _| *group != number);
-        let members: Vec<NodeId> = self.group(number).members().collect();
+            .retain(|(group, _), _| *group != group_number);
+        let members: Vec<NodeId> = self.group(group_number).members().collect();
         for member in members {
-            self.send_assignment(number, member, fx);
+            self.send_assignment(group_number, member, fx);
         }
     }
 
-    /// Sends a member its assigned partitions and their starting offsets, or `NoOffset` if a partition has no valid
-    /// offset.
-    fn send_assignment(&self, number: u8, member: NodeId, fx: &mut impl Effects<Self>) {
-        let group = &self.groups[&number];
+    /// Sends a member its assigned partitions and their starting offsets. Sends `NoOffset` instead if any of those
+    /// partitions has no valid offset.
+    fn send_assignment(&self, group_number: u8, member: NodeId, fx: &mut impl Effects<Self>) {
+        let group = &self.groups[&group_number];
         let generation = group.generation();
         let mut positions = Vec::new();
         for partition in group.assignment(member) {
-            let offset = self.store.resume_offset(number, partition);
-            let Some(offset) = offset.or_else(|| self.reset_offset(number, partition, fx)) else {
+            let offset = self.store.resume_offset(group_number, partition);
+            let Some(offset) = offset.or_else(|| self.reset_offset(group_number, partition, fx))
+            else {
                 let msg = GroupMessage::NoOffset {
                     generation,
                     partition,
@@ -541,18 +564,18 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     }
 
     /// Returns the starting offset for a group without a valid committed offset in `partition`. Returns `None` if the
-    /// reset policy is `None` and no replay has set an offset.
+    /// policy is `OffsetReset::None` and no replay has set an offset.
     fn reset_offset(&self, group: u8, partition: u32, fx: &mut impl Effects<Self>) -> Option<u64> {
-        let known = self.store.partition(partition);
+        let stored_partition = self.store.partition(partition);
         match (
             self.settings.offset_reset,
             self.store.replay_start(group, partition),
         ) {
-            (OffsetReset::Earliest, _) => Some(known.map_or(0, Partition::start_offset)),
+            (OffsetReset::Earliest, _) => Some(stored_partition.map_or(0, Partition::start_offset)),
             (_, Some(offset)) => Some(offset),
             (OffsetReset::Latest, None) => {
-                fx.mark("begins_at_end");
-                Some(known.map_or(0, Partition::end_offset))
+                fx.mark("offset_reset_to_latest");
+                Some(stored_partition.map_or(0, Partition::end_offset))
             }
             (OffsetReset::None, None) => None,
         }

@@ -51,24 +51,24 @@ pub struct LogConsumerSettings {
     pub broker: NodeId,
     /// Assignment of consumers to groups.
     pub groups: ConsumerGroups,
-    /// Point at which the consumer commits offsets.
+    /// When the consumer commits offsets: before processing, after processing, or atomically with the results.
     pub commit_mode: CommitMode,
-    /// Whether to count records per key. The counts are stored on the consumer's disk, or at the broker if results are
-    /// committed with the offset.
+    /// Whether to count records per key. With `CommitMode::WithResult`, the broker stores the counts. In the other
+    /// modes, they are stored on the consumer's disk.
     pub count_by_key: bool,
     /// Whether events are self-contained or the consumer must fetch their details from the producer.
     pub events: EventStyle,
     /// Handling of records with an unknown version. If `None`, the consumer understands all versions. A log has no
     /// dead-letter queue, so `Fail` behaves like `Stop`.
     pub unknown_version: Option<UnknownVersionPolicy>,
-    /// Maximum number of records per partition that the consumer holds (`max.poll.records`).
+    /// Maximum number of records that the consumer buffers per partition (`max.poll.records`).
     pub max_poll_records: u32,
     /// Distribution of the processing time per record. `None` means zero.
     pub processing_time: Option<Sampler>,
     /// Interval between heartbeats and between retries of unanswered requests.
     pub heartbeat_interval: SimDuration,
-    /// Maximum processing time per batch (`max.poll.interval.ms`). A consumer that exceeds it leaves the group and
-    /// rejoins after it finishes the batch. `None` means unlimited.
+    /// Maximum processing time per batch (`max.poll.interval.ms`). A consumer that exceeds this limit leaves the group,
+    /// and rejoins after finishing the batch. `None` means unlimited.
     pub max_poll_interval: Option<SimDuration>,
     /// Rebalance protocol.
     pub rebalance: RebalanceProtocol,
@@ -78,19 +78,19 @@ pub struct LogConsumerSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum LogConsumerTimer {
     /// Processing of a record finished.
-    Worked,
+    ProcessingDone,
     /// The heartbeat interval elapsed.
     Heartbeat,
     /// The current batch exceeded the maximum poll interval.
-    Overdue,
+    PollTimeout,
 }
 
 impl fmt::Display for LogConsumerTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            LogConsumerTimer::Worked => "worked",
+            LogConsumerTimer::ProcessingDone => "processing done",
             LogConsumerTimer::Heartbeat => "heartbeat",
-            LogConsumerTimer::Overdue => "overdue",
+            LogConsumerTimer::PollTimeout => "poll timeout",
         })
     }
 }
@@ -101,7 +101,7 @@ impl fmt::Display for LogConsumerTimer {
 /// * `poll_overdue`: the consumer exceeded the maximum poll interval and left its group.
 /// * `version_unknown`: a record has an unknown version.
 /// * `offset_missing`: the consumer stopped because it has no valid offset and no reset policy.
-/// * `broker_message_refused`: the consumer received an unexpected message.
+/// * `broker_message_rejected`: the consumer received an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LogConsumer<Q> {
     settings: LogConsumerSettings,
@@ -109,9 +109,9 @@ pub struct LogConsumer<Q> {
     generation: Generation,
     /// Current batch of each assigned partition.
     partitions: BTreeMap<u32, Batch>,
-    /// Partitions whose batch is ready for processing. The first one is in progress.
+    /// Partitions whose batch is ready for processing. The consumer is processing the batch of the first partition.
     work_queue: VecDeque<u32>,
-    /// Most recent thin event whose details the producer has returned.
+    /// ID of the last thin event for which the consumer received the details.
     details_received: Option<MessageId>,
     /// Number of processed records per key.
     counts: KeyCounts,
@@ -130,11 +130,11 @@ struct Batch {
     records: Vec<LogRecord>,
     /// Number of records processed so far.
     processed: usize,
-    stage: Stage,
+    state: BatchState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Stage {
+enum BatchState {
     /// Waiting for records.
     Polling,
     /// Waiting for the response to an offset commit.
@@ -144,16 +144,16 @@ enum Stage {
 }
 
 impl Batch {
-    const fn at(offset: u64) -> Self {
+    const fn starting_at(offset: u64) -> Self {
         Batch {
             offset,
             records: Vec::new(),
             processed: 0,
-            stage: Stage::Polling,
+            state: BatchState::Polling,
         }
     }
 
-    fn end(&self) -> u64 {
+    fn end_offset(&self) -> u64 {
         self.offset + self.records.len() as u64
     }
 }
@@ -223,24 +223,24 @@ impl<Q: AtLeast<FairLoss>> Protocol for LogConsumer<Q> {
                     | GroupMessage::Committed { .. }
                     | GroupMessage::NoOffset { .. },
                 ) => (),
-                _ => fx.mark("broker_message_refused"),
+                _ => fx.mark("broker_message_rejected"),
             },
             Event::Indication(Arrival {
                 from,
-                msg: Either::Left(ProducerMessage::Tell(id, _)),
+                msg: Either::Left(ProducerMessage::DetailsResponse(id, _)),
             }) if from == id.producer.node => {
-                if self.awaiting_details() == Some(id) {
+                if self.event_awaiting_details() == Some(id) {
                     self.details_received = Some(id);
                     self.process(fx);
                 }
             }
-            Event::Indication(_) => fx.mark("broker_message_refused"),
-            Event::Timer(LogConsumerTimer::Worked) => {
+            Event::Indication(_) => fx.mark("broker_message_rejected"),
+            Event::Timer(LogConsumerTimer::ProcessingDone) => {
                 self.finish_record(fx);
                 self.process(fx);
             }
             Event::Timer(LogConsumerTimer::Heartbeat) => self.on_heartbeat(fx),
-            Event::Timer(LogConsumerTimer::Overdue) => self.on_poll_timeout(fx),
+            Event::Timer(LogConsumerTimer::PollTimeout) => self.on_poll_timeout(fx),
         }
     }
 
@@ -248,12 +248,12 @@ impl<Q: AtLeast<FairLoss>> Protocol for LogConsumer<Q> {
         vec![Invariant::global::<Self>(
             "bounded_buffer",
             "No consumer holds more than one batch of records per partition.",
-            bounded_buffer,
+            check_bounded_buffer,
         )]
     }
 }
 
-fn bounded_buffer<Q: AtLeast<FairLoss>>(
+fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
     members: &[NodeView<'_, LogConsumer<Q>>],
 ) -> InvariantResult {
     for process in members {
@@ -262,11 +262,11 @@ fn bounded_buffer<Q: AtLeast<FairLoss>>(
         };
         let limit = member.settings.max_poll_records;
         for (partition, batch) in &member.partitions {
-            let held = batch.records.len();
-            if held > limit as usize {
+            let record_count = batch.records.len();
+            if record_count > limit as usize {
                 let node = process.node.0;
                 return Err(format!(
-                    "node {node} holds {held} records of p{partition}, but the batch size is {limit}"
+                    "node {node} holds {record_count} records of p{partition}, but the batch size is {limit}"
                 ));
             }
         }
@@ -289,12 +289,17 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
 
     /// Sends a poll, which also serves as a heartbeat, and retries all pending requests.
     fn send_heartbeat_and_retry(&mut self, fx: &mut impl Effects<Self>) {
-        let in_stage = |stage| {
+        let partitions_in_state = |stage| {
             let partitions = self.partitions.iter();
-            let found = partitions.filter(move |(_, batch)| batch.stage == stage);
-            found.map(|(partition, _)| *partition).collect::<Vec<u32>>()
+            let matching = partitions.filter(move |(_, batch)| batch.state == stage);
+            matching
+                .map(|(partition, _)| *partition)
+                .collect::<Vec<u32>>()
         };
-        let (polling, committing) = (in_stage(Stage::Polling), in_stage(Stage::Committing));
+        let (polling, committing) = (
+            partitions_in_state(BatchState::Polling),
+            partitions_in_state(BatchState::Committing),
+        );
         self.poll(&polling, fx);
         for partition in committing {
             self.commit(partition, fx);
@@ -324,31 +329,32 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         self.generation = generation;
-        let mut old = mem::take(&mut self.partitions);
-        let kept = |position: &PartitionOffset| {
-            let batch = old.remove(&position.partition);
-            // Discard the batch if the group's offset is at neither its start nor its end.
-            let batch = batch.filter(|it| [it.offset, it.end()].contains(&position.offset));
-            let batch = batch.unwrap_or_else(|| Batch::at(position.offset));
+        let mut old_batches = mem::take(&mut self.partitions);
+        let keep_batch = |position: &PartitionOffset| {
+            let batch = old_batches.remove(&position.partition);
+            // Discard the batch unless the group's offset matches the start or the end of the batch.
+            let batch =
+                batch.filter(|batch| [batch.offset, batch.end_offset()].contains(&position.offset));
+            let batch = batch.unwrap_or_else(|| Batch::starting_at(position.offset));
             (position.partition, batch)
         };
-        self.partitions = positions.iter().map(kept).collect();
-        let working = self.work_queue.front().copied();
+        self.partitions = positions.iter().map(keep_batch).collect();
+        let current_partition = self.work_queue.front().copied();
         let partitions = &self.partitions;
-        let is_processing = |batch: &Batch| batch.stage == Stage::Processing;
+        let is_processing = |batch: &Batch| batch.state == BatchState::Processing;
         self.work_queue
-            .retain(|it| partitions.get(it).is_some_and(is_processing));
-        for (partition, batch) in old {
-            let done = batch.offset + batch.processed as u64;
+            .retain(|partition| partitions.get(partition).is_some_and(is_processing));
+        for (partition, batch) in old_batches {
+            let processed_offset = batch.offset + batch.processed as u64;
             if batch.processed > 0 && self.settings.commit_mode != CommitMode::BeforeProcessing {
-                self.send_commit(partition, batch.offset, done, fx);
+                self.send_commit(partition, batch.offset, processed_offset, fx);
             }
         }
         // A poll in the new generation also acknowledges the revocation.
         self.send_heartbeat_and_retry(fx);
-        if working != self.work_queue.front().copied() {
+        if current_partition != self.work_queue.front().copied() {
             self.reset_poll_timer(fx);
-            fx.disarm(LogConsumerTimer::Worked);
+            fx.disarm(LogConsumerTimer::ProcessingDone);
             self.process(fx);
         }
     }
@@ -365,21 +371,23 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
             return;
         }
         self.has_left = false;
-        // After a broker restart or a replay, committing the current batch could skip records.
+        // A broker restart or a replay can move the group's offsets back. Committing a batch that was fetched earlier
+        // could then skip records.
         let keeps_offsets = generation.incarnation == self.generation.incarnation
             && generation.rewinds == self.generation.rewinds;
         if self.settings.rebalance == RebalanceProtocol::Cooperative && keeps_offsets {
             return self.on_cooperative_assignment(generation, positions, fx);
         }
         self.generation = generation;
-        let batch = |position: &PartitionOffset| (position.partition, Batch::at(position.offset));
+        let batch =
+            |position: &PartitionOffset| (position.partition, Batch::starting_at(position.offset));
         self.partitions = positions.iter().map(batch).collect();
         self.work_queue.clear();
         self.reset_poll_timer(fx);
-        fx.disarm(LogConsumerTimer::Worked);
-        let all: Vec<u32> = self.partitions.keys().copied().collect();
-        if !all.is_empty() {
-            self.poll(&all, fx);
+        fx.disarm(LogConsumerTimer::ProcessingDone);
+        let assigned_partitions: Vec<u32> = self.partitions.keys().copied().collect();
+        if !assigned_partitions.is_empty() {
+            self.poll(&assigned_partitions, fx);
         }
     }
 
@@ -394,7 +402,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         };
         // Ignore duplicate responses. The records may start after the requested offset if retention or compaction has
         // removed some.
-        if batch.stage == Stage::Polling && batch.offset <= from.offset {
+        if batch.state == BatchState::Polling && batch.offset <= from.offset {
             batch.offset = from.offset;
             batch.records = records;
             match self.settings.commit_mode {
@@ -410,8 +418,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         let Some(batch) = self.partitions.get_mut(&partition) else {
             return;
         };
-        batch.stage = Stage::Committing;
-        let (offset, end) = (batch.offset, batch.end());
+        batch.state = BatchState::Committing;
+        let (offset, end) = (batch.offset, batch.end_offset());
         self.send_commit(partition, offset, end, fx);
     }
 
@@ -427,10 +435,11 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
 
     fn on_committed(&mut self, end: PartitionOffset, fx: &mut impl Effects<Self>) {
         let partition = end.partition;
-        let known = self.partitions.get(&partition);
-        let is_awaited =
-            |batch: &Batch| batch.stage == Stage::Committing && batch.end() == end.offset;
-        if known.is_some_and(is_awaited) {
+        let current_batch = self.partitions.get(&partition);
+        let is_awaited = |batch: &Batch| {
+            batch.state == BatchState::Committing && batch.end_offset() == end.offset
+        };
+        if current_batch.is_some_and(is_awaited) {
             match self.settings.commit_mode {
                 CommitMode::BeforeProcessing => self.start_batch(partition, fx),
                 CommitMode::AfterProcessing | CommitMode::WithResult => {
@@ -446,7 +455,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     /// Queues a partition's batch for processing, and starts processing if the consumer is idle.
     fn start_batch(&mut self, partition: u32, fx: &mut impl Effects<Self>) {
         if let Some(batch) = self.partitions.get_mut(&partition) {
-            batch.stage = Stage::Processing;
+            batch.state = BatchState::Processing;
             self.work_queue.push_back(partition);
             if self.work_queue.len() == 1 {
                 self.reset_poll_timer(fx);
@@ -459,8 +468,10 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     /// empty.
     fn reset_poll_timer(&self, fx: &mut impl Effects<Self>) {
         match self.settings.max_poll_interval {
-            Some(limit) if !self.work_queue.is_empty() => fx.arm(LogConsumerTimer::Overdue, limit),
-            Some(_) => fx.disarm(LogConsumerTimer::Overdue),
+            Some(limit) if !self.work_queue.is_empty() => {
+                fx.arm(LogConsumerTimer::PollTimeout, limit)
+            }
+            Some(_) => fx.disarm(LogConsumerTimer::PollTimeout),
             None => (),
         }
     }
@@ -474,8 +485,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         fx.send(self.settings.broker, msg);
     }
 
-    /// Rejoins the group after finishing an overdue batch. The partitions have been reassigned by then, so the broker
-    /// rejects the batch's commit.
+    /// Rejoins the group after finishing a batch that exceeded the maximum poll interval. The consumer's partitions
+    /// have already been reassigned, so the broker rejects the batch's commit.
     fn rejoin(&mut self, partition: u32, fx: &mut impl Effects<Self>) {
         if self.settings.commit_mode != CommitMode::BeforeProcessing {
             self.commit(partition, fx);
@@ -483,8 +494,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         self.has_left = false;
         self.partitions.clear();
         self.work_queue.clear();
-        // The `Leave` message may have been lost. Resetting the generation makes the broker send an assignment in
-        // either case.
+        // Reset the generation so that the broker sends an assignment even if the `Leave` message was lost.
         self.generation = Generation::default();
         self.poll(&[], fx);
     }
@@ -507,11 +517,11 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
                         self.commit(partition, fx)
                     }
                 }
-            } else if self.awaiting_details().is_some() {
+            } else if self.event_awaiting_details().is_some() {
                 return self.request_details(fx);
             } else if let Some(distribution) = &self.settings.processing_time {
                 let time = fx.draw("work", distribution);
-                return fx.arm(LogConsumerTimer::Worked, time);
+                return fx.arm(LogConsumerTimer::ProcessingDone, time);
             } else {
                 self.finish_record(fx);
             }
@@ -519,7 +529,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     }
 
     /// Returns the ID of the next record if it is a thin event whose details have not arrived yet.
-    fn awaiting_details(&self) -> Option<MessageId> {
+    fn event_awaiting_details(&self) -> Option<MessageId> {
         let batch = self.partitions.get(self.work_queue.front()?)?;
         let record = batch.records.get(batch.processed)?;
         let needs_details =
@@ -528,8 +538,11 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     }
 
     fn request_details(&self, fx: &mut impl Effects<Self>) {
-        if let Some(id) = self.awaiting_details() {
-            fx.send(id.producer.node, Either::Left(ProducerMessage::Ask(id)));
+        if let Some(id) = self.event_awaiting_details() {
+            fx.send(
+                id.producer.node,
+                Either::Left(ProducerMessage::DetailsRequest(id)),
+            );
         }
     }
 
@@ -551,21 +564,21 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         };
         // Each restart upgrades the consumer to the next release.
         let release = self.incarnation + 1;
-        let unknown = self.settings.unknown_version.filter(|_| version > release);
-        if unknown.is_some() {
+        let version_policy = self.settings.unknown_version.filter(|_| version > release);
+        if version_policy.is_some() {
             fx.mark("version_unknown");
         }
-        if let Some(UnknownVersionPolicy::Stop | UnknownVersionPolicy::Fail) = unknown {
+        if let Some(UnknownVersionPolicy::Stop | UnknownVersionPolicy::Fail) = version_policy {
             self.has_stopped = true;
             return;
         }
         batch.processed += 1;
-        if unknown.is_none() && self.settings.commit_mode != CommitMode::WithResult {
+        if version_policy.is_none() && self.settings.commit_mode != CommitMode::WithResult {
             let group = self.settings.groups.group_of(fx.me());
-            let counted = self
+            let new_counts = self
                 .counts
                 .incremented(group, self.settings.count_by_key.then_some(&key));
-            for count in counted.iter() {
+            for count in new_counts.iter() {
                 self.counts.apply(count.clone());
                 fx.persist(count.clone());
                 fx.indicate(count.into());
@@ -579,7 +592,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     /// Advances past the finished batch and polls for the next one.
     fn poll_next_batch(&mut self, partition: u32, fx: &mut impl Effects<Self>) {
         if let Some(batch) = self.partitions.get_mut(&partition) {
-            *batch = Batch::at(batch.end());
+            *batch = Batch::starting_at(batch.end_offset());
             self.poll(&[partition], fx);
         }
     }

@@ -16,7 +16,7 @@ use crate::messaging::MessageEvent;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct KeyCounts(BTreeMap<(u8, Text), u64>);
 
-/// The number of records with one key that a group has processed so far.
+/// A group's running count of the processed records for one key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct KeyCount {
     /// Record key.
@@ -29,10 +29,10 @@ pub struct KeyCount {
 
 impl fmt::Display for KeyCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} counted {}", self.key, self.count)?;
+        write!(f, "count[{}] = {}", self.key, self.count)?;
         match self.group {
             0 => Ok(()),
-            group => write!(f, " by group {group}"),
+            group => write!(f, " in group {group}"),
         }
     }
 }
@@ -62,7 +62,8 @@ impl KeyCounts {
         })
     }
 
-    /// Returns only the counts that change if `group` processes one record for each of `keys`, with their new values.
+    /// Returns the counts that result from incrementing each key in `keys` for `group`. The result contains only those
+    /// keys, and `self` is not modified.
     #[must_use]
     pub fn incremented<'a>(
         &self,
@@ -71,9 +72,9 @@ impl KeyCounts {
     ) -> KeyCounts {
         let mut changed = BTreeMap::new();
         for key in keys {
-            let name = (group, key.clone());
-            let known = self.0.get(&name).copied().unwrap_or(0);
-            *changed.entry(name).or_insert(known) += 1;
+            let group_and_key = (group, key.clone());
+            let old_count = self.0.get(&group_and_key).copied().unwrap_or(0);
+            *changed.entry(group_and_key).or_insert(old_count) += 1;
         }
         KeyCounts(changed)
     }

@@ -15,7 +15,7 @@ use sim_core::kernel::id::NodeId;
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Generation {
-    /// The broker's incarnation. A crash loses the group's membership.
+    /// The broker's incarnation. The broker loses all group memberships when it crashes.
     pub incarnation: u32,
     /// Number of group changes in this incarnation.
     pub number: u32,
@@ -51,7 +51,7 @@ impl ConsumerGroups {
         }
     }
 
-    /// Returns the number of the group that a consumer belongs to.
+    /// Returns the ID of the consumer group that `member` belongs to.
     #[must_use]
     pub fn group_of(self, member: NodeId) -> u8 {
         if self.count <= 1 {
@@ -116,11 +116,11 @@ impl GroupState {
 
     /// Returns `true` if a later incarnation of `node` has joined the group.
     pub(super) fn is_stale_incarnation(&self, node: NodeId, incarnation: u32) -> bool {
-        let known = self.members.get(&node);
-        known.is_some_and(|known| *known > incarnation)
+        let member_incarnation = self.members.get(&node);
+        member_incarnation.is_some_and(|member_incarnation| *member_incarnation > incarnation)
     }
 
-    /// Adds a member. Returns `true` and starts a new generation if the node or its incarnation is new.
+    /// Adds a member. If the node or its incarnation is new, starts a new generation and returns `true`.
     pub(super) fn join(&mut self, node: NodeId, incarnation: u32) -> bool {
         let is_new = self.members.insert(node, incarnation) != Some(incarnation);
         if is_new {
@@ -168,46 +168,51 @@ impl GroupState {
             .retain(|_, owner| members.contains_key(&owner.node));
         let mut remaining_quotas = self.quotas(partitions);
         let mut take_quota = |node: &NodeId| match remaining_quotas.get_mut(node) {
-            Some(left) if *left > 0 => {
-                *left -= 1;
+            Some(quota) if *quota > 0 => {
+                *quota -= 1;
                 true
             }
             _ => false,
         };
         // Sticky assignment: each owner keeps its partitions up to its quota.
-        let mut free = Vec::new();
+        let mut unassigned = Vec::new();
         for partition in 0..partitions {
             match self.owners.get_mut(&partition) {
                 Some(owner) if take_quota(&owner.node) => owner.next_owner = None,
-                _ => free.push(partition),
+                _ => unassigned.push(partition),
             }
         }
-        let others = remaining_quotas
+        let recipients = remaining_quotas
             .into_iter()
-            .flat_map(|(node, left)| (0..left).map(move |_| node));
-        for (partition, node) in free.into_iter().zip(others) {
+            .flat_map(|(node, quota)| (0..quota).map(move |_| node));
+        for (partition, node) in unassigned.into_iter().zip(recipients) {
             let owner = self.owners.entry(partition);
-            let new = PartitionOwner {
+            let new_owner = PartitionOwner {
                 node,
                 next_owner: None,
             };
             owner
                 .and_modify(|owner| owner.next_owner = Some(node))
-                .or_insert(new);
+                .or_insert(new_owner);
         }
     }
 
     /// Returns the target number of partitions for each member. If the partitions do not divide evenly, the members
-    /// that currently own the most get one extra.
+    /// that currently own the most partitions each get one more.
     fn quotas(&self, partitions: u32) -> BTreeMap<NodeId, u32> {
         let mut members: Vec<NodeId> = self.members().collect();
-        let owned = |node: &NodeId| self.owners.values().filter(|it| it.node == *node).count();
-        members.sort_by_key(|node| Reverse(owned(node)));
+        let owned_count = |node: &NodeId| {
+            self.owners
+                .values()
+                .filter(|owner| owner.node == *node)
+                .count()
+        };
+        members.sort_by_key(|node| Reverse(owned_count(node)));
         let count = u32::try_from(members.len()).unwrap_or(u32::MAX).max(1);
-        let more = (0..).map(|index| u32::from(index < partitions % count));
-        let members = members.into_iter().zip(more);
+        let extra = (0..).map(|index| u32::from(index < partitions % count));
+        let members = members.into_iter().zip(extra);
         members
-            .map(|(node, more)| (node, partitions / count + more))
+            .map(|(node, extra)| (node, partitions / count + extra))
             .collect()
     }
 

@@ -69,7 +69,7 @@ pub enum GroupMessage {
         /// Committed position (exclusive).
         end: PartitionOffset,
     },
-    /// Broker to consumer: the group has no valid offset in an assigned partition, and no reset policy.
+    /// Broker to consumer: the group has no valid offset in an assigned partition, and no reset policy is configured.
     NoOffset {
         /// Current generation.
         generation: Generation,
@@ -85,7 +85,7 @@ pub enum GroupMessage {
 
 impl fmt::Display for GroupMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |f: &mut fmt::Formatter<'_>, positions: &[PartitionOffset]| {
+        let write_positions = |f: &mut fmt::Formatter<'_>, positions: &[PartitionOffset]| {
             for position in positions {
                 write!(f, " {position}")?;
             }
@@ -98,7 +98,7 @@ impl fmt::Display for GroupMessage {
                 ..
             } => {
                 write!(f, "Poll{{{generation}")?;
-                list(f, fetch_positions)
+                write_positions(f, fetch_positions)
             }
             GroupMessage::Leave { generation } => write!(f, "Leave{{{generation}}}"),
             GroupMessage::Assign {
@@ -106,7 +106,7 @@ impl fmt::Display for GroupMessage {
                 positions,
             } => {
                 write!(f, "Assign{{{generation}")?;
-                list(f, positions)
+                write_positions(f, positions)
             }
             GroupMessage::Records { from, records, .. } => {
                 write!(f, "Records{{{from}, {}}}", records.len())

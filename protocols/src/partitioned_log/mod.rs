@@ -5,8 +5,8 @@
 //! chapter 11. Reading a record does not remove it. Instead, each group has a committed offset in each partition.
 //! Records are ordered within a partition.
 //!
-//! Without failures, a single record costs 6 messages: publish, confirm, poll, records, commit and committed. Records
-//! in the same batch share the last four.
+//! Without failures, a single record costs 6 messages: `Publish`, `Confirm`, `Poll`, `Records`, `Commit` and
+//! `Committed`. Records in the same batch share the last four.
 
 mod broker;
 mod captured;

@@ -65,25 +65,25 @@ impl Partition {
         records.map(|stored| (stored.offset, &stored.record))
     }
 
-    /// Returns up to `limit` records with consecutive offsets, starting at or after `from`, and the offset of the first
-    /// one.
+    /// Returns up to `limit` records with consecutive offsets, starting at or after `from`. Also returns the offset of
+    /// the first record.
     #[must_use]
     pub fn fetch(&self, from: u64, limit: u32) -> (u64, Vec<LogRecord>) {
         let records = self.records.range(self.index_of(from)..);
-        let first = records.clone().next().map_or(from, |stored| stored.offset);
+        let first_offset = records.clone().next().map_or(from, |stored| stored.offset);
         let contiguous = records
-            .zip(first..first.saturating_add(limit.into()))
+            .zip(first_offset..first_offset.saturating_add(limit.into()))
             .take_while(|(stored, offset)| stored.offset == *offset);
         (
-            first,
+            first_offset,
             contiguous
                 .map(|(stored, _)| stored.record.clone())
                 .collect(),
         )
     }
 
-    /// Returns the offset below which retention deletes records. This covers the records appended before `cutoff` and,
-    /// oldest first, those that must go for the partition to fit in `bytes`.
+    /// Returns the offset below which retention deletes records. Retention deletes all records appended before
+    /// `cutoff`, and then the oldest records until the partition fits in `bytes`.
     #[must_use]
     pub fn retention_offset(&self, cutoff: Option<LocalTime>, bytes: Option<u64>) -> u64 {
         let mut remaining = self.bytes;
@@ -99,17 +99,18 @@ impl Partition {
     /// Returns `true` if more than half of the records before `end` have not been compacted yet.
     #[must_use]
     pub fn needs_compaction(&self, end: u64) -> bool {
-        let (clean, read) = (self.index_of(self.compacted_offset), self.index_of(end));
-        read > 2 * clean
+        let (compacted_count, record_count) =
+            (self.index_of(self.compacted_offset), self.index_of(end));
+        record_count > 2 * compacted_count
     }
 
-    /// Returns the records before `end` that a later record with the same key, also before `end`, supersedes. Each
-    /// comes with its offset.
-    pub fn superseded(&self, end: u64) -> impl Iterator<Item = (u64, &LogRecord)> {
-        let mut later = BTreeSet::new();
+    /// Returns the records that compaction up to `end` would remove, with their offsets. A record is superseded if a
+    /// later record before `end` has the same key.
+    pub fn superseded_records(&self, end: u64) -> impl Iterator<Item = (u64, &LogRecord)> {
+        let mut later_keys = BTreeSet::new();
         let before = self.records.range(..self.index_of(end)).rev();
         before.filter_map(move |StoredRecord { offset, record, .. }| {
-            (!later.insert(&record.key)).then_some((*offset, record))
+            (!later_keys.insert(&record.key)).then_some((*offset, record))
         })
     }
 
@@ -142,9 +143,12 @@ impl Partition {
     }
 
     pub(super) fn compact(&mut self, end: u64) {
-        let replaced: BTreeSet<u64> = self.superseded(end).map(|(offset, _)| offset).collect();
+        let superseded_offsets: BTreeSet<u64> = self
+            .superseded_records(end)
+            .map(|(offset, _)| offset)
+            .collect();
         self.records
-            .retain(|stored| !replaced.contains(&stored.offset));
+            .retain(|stored| !superseded_offsets.contains(&stored.offset));
         self.bytes = self.records.iter().map(|stored| stored.bytes).sum();
         self.compacted_offset = end;
     }

@@ -8,13 +8,13 @@
 //! Fault model: the same as the replicated log's. A broker persists nothing itself and rebuilds its state from the
 //! replicated log after a restart.
 //!
-//! The leader of the replicated log runs the single-node broker. It appends each of the broker's disk writes to the
-//! replicated log, tagged with its term and a sequence number. The effects of a write become visible only after the
-//! entry commits.
+//! The leader of the replicated log runs the single-node broker. The leader appends each of the broker's disk writes to
+//! the replicated log, tagged with the leader's term and a sequence number. The effects of a write become visible only
+//! after the entry commits.
 //!
-//! A new leader first appends a `Begun` entry. All brokers apply only the changes from the latest term that has a
-//! `Begun` entry, in order and exactly once. They ignore all other entries, which is safe because the effects of those
-//! entries were never visible.
+//! A new leader first appends a `LeaderChange` entry. Brokers apply only the changes from the term of the latest
+//! `LeaderChange` entry, in order and exactly once. They ignore all other entries, which is safe because the effects of
+//! those entries were never visible.
 
 use alloc::collections::VecDeque;
 use core::fmt;
@@ -36,14 +36,14 @@ const SNAPSHOT_INTERVAL: u64 = 1_000;
 /// A command in the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum QuorumCommand {
-    /// The leader of this term serves as the broker from this entry on.
-    Begun(u64),
+    /// Marks the start of a term. The leader of that term serves as the broker from this entry on.
+    LeaderChange(u64),
     /// A change to the partitioned log.
-    Changed {
+    Write {
         /// Term of the leader that made the change.
         term: u64,
         /// Sequence number of the change within the term, starting at 0.
-        number: u64,
+        sequence_number: u64,
         /// Change to apply.
         change: LogChange,
     },
@@ -52,8 +52,8 @@ pub enum QuorumCommand {
 impl fmt::Display for QuorumCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            QuorumCommand::Begun(term) => write!(f, "term {term} begun"),
-            QuorumCommand::Changed { change, .. } => write!(f, "{change}"),
+            QuorumCommand::LeaderChange(term) => write!(f, "leader change, term {term}"),
+            QuorumCommand::Write { change, .. } => write!(f, "{change}"),
         }
     }
 }
@@ -61,17 +61,17 @@ impl fmt::Display for QuorumCommand {
 /// A timer of a quorum broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum QuorumTimer {
-    /// The leader announces its leadership again.
-    Tell,
+    /// The interval between leader announcements elapsed.
+    AnnounceLeader,
     /// A consumer's session timed out.
-    Member(SessionTimer),
+    ConsumerSession(SessionTimer),
 }
 
 impl fmt::Display for QuorumTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            QuorumTimer::Tell => f.write_str("time to say who leads"),
-            QuorumTimer::Member(timer) => write!(f, "{timer}"),
+            QuorumTimer::AnnounceLeader => f.write_str("announce leader"),
+            QuorumTimer::ConsumerSession(timer) => write!(f, "{timer}"),
         }
     }
 }
@@ -80,10 +80,10 @@ impl fmt::Display for QuorumTimer {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct CommittedState {
     store: LogStore,
-    /// Term of the latest `Begun` entry.
+    /// Term of the latest `LeaderChange` entry.
     term: u64,
-    /// Number of changes applied in that term.
-    changes: u64,
+    /// Number of changes applied in `term`.
+    applied_changes: u64,
 }
 
 /// One broker of a consensus-replicated log, over links with the guarantee `Q`.
@@ -105,7 +105,7 @@ pub struct QuorumBroker<Q: AtLeast<FairLoss>> {
 struct LeaderState<Q: AtLeast<FairLoss>> {
     broker: Broker<Q>,
     /// Number of changes appended in this term.
-    changes: u64,
+    appended_changes: u64,
     /// Withheld broker effects, each with the number of changes that must commit before it is released.
     deferred: VecDeque<(u64, Effect<Broker<Q>>)>,
 }
@@ -146,48 +146,54 @@ impl<Q: AtLeast<FairLoss>> Protocol for QuorumBroker<Q> {
                 Either::Left(msg) => {
                     self.run_broker(Event::Indication(Arrival { from, msg }), fx);
                 }
-                Either::Right(ReplicationMessage::WhoLeads) => self.send_leader(from, fx),
-                Either::Right(ReplicationMessage::Leads(_)) => (),
-                Either::Right(_) => fx.mark("broker_message_refused"),
+                Either::Right(ReplicationMessage::MetadataRequest) => self.send_leader(from, fx),
+                Either::Right(ReplicationMessage::LeaderAndIsr(_)) => (),
+                Either::Right(_) => fx.mark("broker_message_rejected"),
             },
-            Event::Timer(QuorumTimer::Member(timer)) => self.run_broker(Event::Timer(timer), fx),
-            Event::Timer(QuorumTimer::Tell) if self.leader_state.is_some() => {
+            Event::Timer(QuorumTimer::ConsumerSession(timer)) => {
+                self.run_broker(Event::Timer(timer), fx)
+            }
+            Event::Timer(QuorumTimer::AnnounceLeader) if self.leader_state.is_some() => {
                 self.announce_leader(fx)
             }
-            Event::Timer(QuorumTimer::Tell) => (),
+            Event::Timer(QuorumTimer::AnnounceLeader) => (),
         }
     }
 }
 
 impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
     fn on_leader(&mut self, term: u64, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
-        self.resign(fx);
+        self.step_down(fx);
         self.leader_term = (leader == Some(fx.me())).then_some(term);
         if self.leader_term.is_some() {
-            fx.request(Either::Left(LogRequest::Append(QuorumCommand::Begun(term))));
+            fx.request(Either::Left(LogRequest::Append(
+                QuorumCommand::LeaderChange(term),
+            )));
         }
     }
 
     fn on_committed(&mut self, index: u64, command: QuorumCommand, fx: &mut impl Effects<Self>) {
         match command {
-            QuorumCommand::Begun(term) if term > self.committed.term => {
-                (self.committed.term, self.committed.changes) = (term, 0);
-                self.resign(fx);
+            QuorumCommand::LeaderChange(term) if term > self.committed.term => {
+                (self.committed.term, self.committed.applied_changes) = (term, 0);
+                self.step_down(fx);
                 if self.leader_term == Some(term) {
                     self.become_leader(fx);
                 }
             }
-            QuorumCommand::Changed {
+            QuorumCommand::Write {
                 term,
-                number,
+                sequence_number,
                 change,
-            } if (term, number) == (self.committed.term, self.committed.changes) => {
-                self.committed.changes += 1;
+            } if (term, sequence_number)
+                == (self.committed.term, self.committed.applied_changes) =>
+            {
+                self.committed.applied_changes += 1;
                 self.committed.store.apply(change);
                 self.emit_committed(fx);
             }
             // Ignore duplicate entries and entries from a deposed leader.
-            QuorumCommand::Begun(_) | QuorumCommand::Changed { .. } => (),
+            QuorumCommand::LeaderChange(_) | QuorumCommand::Write { .. } => (),
         }
         if index.saturating_sub(self.snapshot_index) >= SNAPSHOT_INTERVAL {
             self.snapshot_index = index;
@@ -202,16 +208,16 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
                 self.committed = committed;
                 self.snapshot_index = index;
             }
-            None => fx.mark("broker_message_refused"),
+            None => fx.mark("broker_message_rejected"),
         }
     }
 
-    /// Starts serving as the broker after this leader's `Begun` entry has committed. The committed state is then
-    /// complete, because no later entry from an earlier term is applied.
+    /// Starts serving as the broker after this leader's `LeaderChange` entry has committed. The committed state is then
+    /// complete, because brokers ignore any entry from an earlier term that follows the `LeaderChange`.
     fn become_leader(&mut self, fx: &mut impl Effects<Self>) {
         self.leader_state = Some(LeaderState {
             broker: Broker::new(self.settings.clone()),
-            changes: 0,
+            appended_changes: 0,
             deferred: VecDeque::new(),
         });
         let boot = Boot {
@@ -222,12 +228,12 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
         self.announce_leader(fx);
     }
 
-    fn resign(&mut self, fx: &mut impl Effects<Self>) {
+    fn step_down(&mut self, fx: &mut impl Effects<Self>) {
         if let Some(leader_state) = self.leader_state.take() {
             for member in leader_state.broker.members() {
-                fx.disarm(QuorumTimer::Member(SessionTimer(member)));
+                fx.disarm(QuorumTimer::ConsumerSession(SessionTimer(member)));
             }
-            fx.disarm(QuorumTimer::Tell);
+            fx.disarm(QuorumTimer::AnnounceLeader);
             fx.gauge("lag", 0);
         }
     }
@@ -235,17 +241,17 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
     /// Announces this leader to all other nodes, three times per session timeout.
     fn announce_leader(&mut self, fx: &mut impl Effects<Self>) {
         self.send_leader(Group::Others, fx);
-        let session = self.settings.session_timeout.as_nanos();
+        let timeout_nanos = self.settings.session_timeout.as_nanos();
         fx.arm(
-            QuorumTimer::Tell,
-            SimDuration::from_nanos((session / 3).max(1)),
+            QuorumTimer::AnnounceLeader,
+            SimDuration::from_nanos((timeout_nanos / 3).max(1)),
         );
     }
 
     fn send_leader(&self, to: impl Into<Group>, fx: &mut impl Effects<Self>) {
         if self.leader_state.is_some() {
             let (to, epoch) = (to.into(), epoch(self.committed.term));
-            let msg = Either::Right(ReplicationMessage::Leads(LeaderAndIsr {
+            let msg = Either::Right(ReplicationMessage::LeaderAndIsr(LeaderAndIsr {
                 epoch,
                 leader: Some((fx.me(), epoch)),
                 ..LeaderAndIsr::default()
@@ -265,26 +271,28 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
         for effect in captured.effects {
             match effect {
                 Effect::Persist(change) => {
-                    let command = QuorumCommand::Changed {
+                    let command = QuorumCommand::Write {
                         term: self.committed.term,
-                        number: leader_state.changes,
+                        sequence_number: leader_state.appended_changes,
                         change,
                     };
-                    leader_state.changes += 1;
+                    leader_state.appended_changes += 1;
                     fx.request(Either::Left(LogRequest::Append(command)));
                 }
-                Effect::Arm(timer, duration) => fx.arm(QuorumTimer::Member(timer), duration),
-                Effect::Disarm(timer) => fx.disarm(QuorumTimer::Member(timer)),
+                Effect::Arm(timer, duration) => {
+                    fx.arm(QuorumTimer::ConsumerSession(timer), duration)
+                }
+                Effect::Disarm(timer) => fx.disarm(QuorumTimer::ConsumerSession(timer)),
                 Effect::Mark(name) => fx.mark(name),
                 Effect::Gauge(name, value) => fx.gauge(name, value),
-                // `Routed` makes no durability guarantee. It must be reported before the write, which may survive a
-                // crash of this leader.
+                // `Routed` makes no durability guarantee, so report it immediately. If it were deferred and this
+                // leader crashed, the write could survive without the report.
                 Effect::Indicate(indication @ MessageEvent::Routed { .. }) => {
                     fx.indicate(indication)
                 }
-                visible => leader_state
+                output => leader_state
                     .deferred
-                    .push_back((leader_state.changes, visible)),
+                    .push_back((leader_state.appended_changes, output)),
             }
         }
         self.emit_committed(fx);
@@ -295,7 +303,7 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
         let Some(leader_state) = &mut self.leader_state else {
             return;
         };
-        let committed = self.committed.changes;
+        let committed = self.committed.applied_changes;
         while leader_state
             .deferred
             .front()
@@ -303,7 +311,7 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
             && let Some((_, effect)) = leader_state.deferred.pop_front()
         {
             match effect {
-                Effect::Request(sent) => fx.request(Either::Right(sent.map(Either::Left))),
+                Effect::Request(transmit) => fx.request(Either::Right(transmit.map(Either::Left))),
                 Effect::Indicate(indication) => fx.indicate(indication),
                 _ => unreachable!("only requests and indications are deferred"),
             }

@@ -19,57 +19,60 @@ pub struct Retention {
     pub max_age: Option<SimDuration>,
     /// Maximum size of a partition, in bytes. `None` means unlimited.
     pub max_bytes: Option<u64>,
-    /// Whether to keep records beyond these limits until every group has consumed them.
+    /// Whether to keep records that exceed `max_age` or `max_bytes` until every group has consumed them.
     pub keep_unconsumed: bool,
     /// Whether to remove a record once a later record has the same key.
     pub compact: bool,
 }
 
 impl Retention {
-    pub(super) const fn is_limited(&self) -> bool {
+    pub(super) const fn is_enabled(&self) -> bool {
         self.max_age.is_some() || self.max_bytes.is_some() || self.compact
     }
 }
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Lets go what need not stay.
+    /// Deletes the records that exceed the retention limits, and compacts the partitions that need it.
     pub(super) fn apply_retention(&mut self, fx: &mut impl Effects<Self>) {
         let retention = self.settings.retention.clone();
-        if !retention.is_limited() {
+        if !retention.is_enabled() {
             return;
         }
-        let cutoff = retention.max_age.map(|time| {
-            let time = i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);
-            LocalTime::from_nanos(fx.now().as_nanos().saturating_sub(time))
+        let cutoff = retention.max_age.map(|max_age| {
+            let max_age = i64::try_from(max_age.as_nanos()).unwrap_or(i64::MAX);
+            LocalTime::from_nanos(fx.now().as_nanos().saturating_sub(max_age))
         });
         let mut removed: Vec<(LogRecord, RemovalReason)> = Vec::new();
         let mut changes = Vec::new();
         for (number, partition) in self.store.partitions() {
-            let at = |offset| PartitionOffset {
+            let position = |offset| PartitionOffset {
                 partition: number,
                 offset,
             };
-            let committed = self.store.min_committed(self.settings.groups, number);
+            let committed = self
+                .store
+                .min_committed_offset(self.settings.groups, number);
             let mut delete_before = partition.retention_offset(cutoff, retention.max_bytes);
             if retention.keep_unconsumed {
                 delete_before = delete_before.min(committed);
             }
             let deleted = partition.read(0, delete_before);
-            let before = removed.len();
+            let previous_len = removed.len();
             removed.extend(deleted.map(|(_, record)| (record.clone(), RemovalReason::Deleted)));
-            if removed.len() > before {
-                changes.push(LogChange::Deleted(at(delete_before)));
+            if removed.len() > previous_len {
+                changes.push(LogChange::Deleted(position(delete_before)));
             } else if retention.compact && partition.needs_compaction(committed) {
-                let replaced = partition.superseded(committed);
-                removed
-                    .extend(replaced.map(|(_, record)| (record.clone(), RemovalReason::Replaced)));
-                changes.push(LogChange::Compacted(at(committed)));
+                let superseded = partition.superseded_records(committed);
+                removed.extend(
+                    superseded.map(|(_, record)| (record.clone(), RemovalReason::Compacted)),
+                );
+                changes.push(LogChange::Compacted(position(committed)));
             }
         }
-        // It says so first: after a crash it may say it again, but never forgets to.
+        // Report the removals before the write. A crash can then cause a duplicate report, but never a missing one.
         for (LogRecord { id, .. }, reason) in removed {
             let failures = 0;
-            fx.indicate(MessageEvent::Ended {
+            fx.indicate(MessageEvent::Removed {
                 id,
                 reason,
                 failures,

@@ -35,24 +35,24 @@ pub struct LogStore {
     partitions: BTreeMap<u32, Partition>,
     /// Committed offsets of the consumer groups.
     offsets: CommittedOffsets,
-    accepted: SeenSet<ProducerId>,
+    accepted_ids: SeenSet<ProducerId>,
     /// Most recently recorded wall-clock time, used as the timestamp of appended records.
     now: LocalTime,
-    /// Processing results, if they are per-key counts.
+    /// Record counts per key, which are the processing results if `count_by_key` is set.
     counts: KeyCounts,
     /// Records of the latest commit, with their offsets, by group and partition. They are saved before retention or
     /// compaction removes them, so that a broker can report their results again after a failover. Each entry holds at
     /// most one batch and does not count toward the size of the log.
-    saved: BTreeMap<(u8, u32), Vec<(u64, LogRecord)>>,
+    saved_results: BTreeMap<(u8, u32), Vec<(u64, LogRecord)>>,
 }
 
 /// A change to the store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum LogChange {
-    /// A record was appended to this partition.
+    /// A record was appended to the given partition.
     Appended(u32, LogRecord),
-    /// A group committed the range from this position to this offset. With `CommitMode::WithResult`, the same write
-    /// contains the processing results.
+    /// An offset commit: the group, the start position and the end offset. With `CommitMode::WithResult`, the same
+    /// write contains the processing results.
     Committed(u8, PartitionOffset, u64),
     /// Committed offsets were rewound for a replay.
     Replayed {
@@ -62,15 +62,15 @@ pub enum LogChange {
         replay: Replay,
     },
     /// Several changes in one atomic write.
-    Together(Vec<LogChange>),
+    Batch(Vec<LogChange>),
     /// The broker's wall-clock time, which is the timestamp of subsequently appended records.
-    Time(LocalTime),
-    /// Retention deleted all records of a partition before this position.
+    Timestamp(LocalTime),
+    /// Retention deleted all records of a partition before the given position.
     Deleted(PartitionOffset),
-    /// Compaction kept only the latest record per key before this position.
+    /// Compaction kept only the latest record per key before the given position.
     Compacted(PartitionOffset),
     /// The record count of a key changed.
-    Counted(KeyCount),
+    CountUpdated(KeyCount),
 }
 
 impl fmt::Display for LogChange {
@@ -82,23 +82,23 @@ impl fmt::Display for LogChange {
                 write!(f, "{from} to {end} committed by group {group}")
             }
             LogChange::Replayed { replay, .. } => write!(f, "replayed {replay}"),
-            LogChange::Together(changes) => {
+            LogChange::Batch(changes) => {
                 for (index, change) in changes.iter().enumerate() {
                     let comma = if index == 0 { "" } else { ", " };
                     write!(f, "{comma}{change}")?;
                 }
                 Ok(())
             }
-            LogChange::Time(now) => {
+            LogChange::Timestamp(now) => {
                 write!(
                     f,
-                    "at {}",
+                    "timestamp {}",
                     SimDuration::from_nanos(now.as_nanos().unsigned_abs())
                 )
             }
             LogChange::Deleted(end) => write!(f, "deleted up to {end}"),
             LogChange::Compacted(end) => write!(f, "compacted up to {end}"),
-            LogChange::Counted(count) => count.fmt(f),
+            LogChange::CountUpdated(count) => count.fmt(f),
         }
     }
 }
@@ -109,17 +109,17 @@ impl LogChange {
     pub fn is_offset_commit(&self) -> bool {
         match self {
             LogChange::Committed(..) => true,
-            LogChange::Together(changes) => changes.iter().any(LogChange::is_offset_commit),
+            LogChange::Batch(changes) => changes.iter().any(LogChange::is_offset_commit),
             _ => false,
         }
     }
 }
 
 impl LogStore {
-    /// Returns `true` if this message was ever accepted. The broker uses this to detect retransmissions.
+    /// Returns `true` if the message `id` was ever accepted. The broker uses this check to detect retransmissions.
     #[must_use]
     pub fn has_accepted(&self, id: MessageId) -> bool {
-        self.accepted.contains_from(id.producer, id.seq)
+        self.accepted_ids.contains_from(id.producer, id.seq)
     }
 
     /// Returns the partitions that have ever received a record, with their numbers.
@@ -134,10 +134,10 @@ impl LogStore {
         self.partitions.get(&number)
     }
 
-    /// Returns a group's committed offset in a partition, or the log start offset if that is greater or the group has
-    /// no commit.
+    /// Returns a group's committed offset in a partition. Returns the log start offset instead if the group has no
+    /// commit or its offset is below the log start.
     #[must_use]
-    pub fn committed(&self, group: u8, partition: u32) -> u64 {
+    pub fn committed_offset(&self, group: u8, partition: u32) -> u64 {
         let start = self.partition(partition).map_or(0, Partition::start_offset);
         let committed = self.offsets.committed(group, partition);
         committed.unwrap_or(0).max(start)
@@ -152,21 +152,21 @@ impl LogStore {
         committed.filter(|offset| *offset >= start)
     }
 
-    /// Returns the offset at which a replay makes a group start if it has no committed offset. The result is at least
-    /// the log start offset.
+    /// Returns the starting offset that a replay set for a group without a committed offset. The result is at least the
+    /// log start offset.
     #[must_use]
     pub fn replay_start(&self, group: u8, partition: u32) -> Option<u64> {
         let start = self.partition(partition).map_or(0, Partition::start_offset);
-        let replayed = self.offsets.replay_start(group, partition);
-        replayed.map(|offset| offset.max(start))
+        let replay_offset = self.offsets.replay_start(group, partition);
+        replay_offset.map(|offset| offset.max(start))
     }
 
     /// Returns the lowest committed offset of all groups in a partition.
     #[must_use]
-    pub fn min_committed(&self, groups: ConsumerGroups, partition: u32) -> u64 {
+    pub fn min_committed_offset(&self, groups: ConsumerGroups, partition: u32) -> u64 {
         let committed = groups
             .numbers()
-            .map(|group| self.committed(group, partition));
+            .map(|group| self.committed_offset(group, partition));
         committed.min().unwrap_or(0)
     }
 
@@ -176,8 +176,8 @@ impl LogStore {
         from: PartitionOffset,
         end: u64,
     ) -> impl Iterator<Item = (PartitionOffset, &LogRecord)> {
-        let known = self.partition(from.partition).into_iter();
-        known.flat_map(move |partition| {
+        let stored_partition = self.partition(from.partition).into_iter();
+        stored_partition.flat_map(move |partition| {
             let records = partition.read(from.offset, end);
             records.map(move |(offset, record)| (PartitionOffset { offset, ..from }, record))
         })
@@ -188,7 +188,7 @@ impl LogStore {
         &'s self,
     ) -> impl Iterator<Item = (u8, PartitionOffset, &'s LogRecord)> {
         let saved = self
-            .saved
+            .saved_results
             .iter()
             .flat_map(|(&(group, partition), records)| {
                 let result = move |(offset, record): &'s (u64, LogRecord)| {
@@ -198,26 +198,27 @@ impl LogStore {
                 records.iter().map(result)
             });
         let retained = self.offsets.last_commits();
-        let retained =
-            retained.filter(|(group, from, _)| !self.saved.contains_key(&(*group, from.partition)));
+        let retained = retained
+            .filter(|(group, from, _)| !self.saved_results.contains_key(&(*group, from.partition)));
         saved.chain(retained.flat_map(|(group, from, end)| {
             self.read(from, end)
-                .map(move |(at, record)| (group, at, record))
+                .map(move |(position, record)| (group, position, record))
         }))
     }
 
-    /// Saves the records of each group's latest commit if removing records before `removed_before` could affect them.
+    /// Saves the records of each group's latest commit if they start before `removed_before`, because retention or
+    /// compaction may then remove some of them.
     fn save_last_results(&mut self, removed_before: PartitionOffset) {
         for (group, from, end) in self.offsets.last_commits() {
             let key = (group, from.partition);
             if from.partition == removed_before.partition
                 && from.offset < removed_before.offset
-                && !self.saved.contains_key(&key)
+                && !self.saved_results.contains_key(&key)
             {
                 let records = self
                     .read(from, end)
-                    .map(|(at, record)| (at.offset, record.clone()));
-                self.saved.insert(key, records.collect());
+                    .map(|(position, record)| (position.offset, record.clone()));
+                self.saved_results.insert(key, records.collect());
             }
         }
     }
@@ -230,7 +231,7 @@ impl LogStore {
 
     /// Returns the number of records ever appended.
     #[must_use]
-    pub fn appended(&self) -> u64 {
+    pub fn appended_count(&self) -> u64 {
         self.partitions.values().map(Partition::end_offset).sum()
     }
 
@@ -244,15 +245,17 @@ impl LogStore {
     #[must_use]
     pub fn lag(&self, groups: ConsumerGroups) -> u64 {
         let partitions = self.partitions.keys();
-        partitions.map(|it| self.partition_lag(groups, *it)).sum()
+        partitions
+            .map(|partition| self.partition_lag(groups, *partition))
+            .sum()
     }
 
     /// Returns the consumer lag in one partition.
     #[must_use]
     pub fn partition_lag(&self, groups: ConsumerGroups, partition: u32) -> u64 {
-        let read = self.min_committed(groups, partition);
+        let min_offset = self.min_committed_offset(groups, partition);
         let partition = self.partition(partition);
-        partition.map_or(0, |partition| partition.count_from(read))
+        partition.map_or(0, |partition| partition.count_from(min_offset))
     }
 }
 
@@ -263,23 +266,23 @@ impl Disk for LogStore {
         match change {
             LogChange::Appended(partition, record) => {
                 let id = record.id;
-                self.accepted.insert_from(id.producer, id.seq);
+                self.accepted_ids.insert_from(id.producer, id.seq);
                 let partition = self.partitions.entry(partition).or_default();
                 partition.append(record, self.now);
             }
             LogChange::Committed(group, from, end) => {
-                self.saved.remove(&(group, from.partition));
+                self.saved_results.remove(&(group, from.partition));
                 self.offsets.commit(group, from, end);
             }
             LogChange::Replayed { id, replay } => {
-                self.accepted.insert_from(id.producer, id.seq);
+                self.accepted_ids.insert_from(id.producer, id.seq);
                 let bounds = |(number, partition): (&u32, &Partition)| {
                     (*number, [partition.start_offset(), partition.end_offset()])
                 };
                 let bounds = self.partitions.iter().map(bounds).collect();
                 self.offsets.rewind(replay, &bounds);
                 // Deleted records are not replayed, so their results must still be reported after a failover.
-                for ((group, partition), records) in &mut self.saved {
+                for ((group, partition), records) in &mut self.saved_results {
                     let start = self
                         .partitions
                         .get(partition)
@@ -287,12 +290,12 @@ impl Disk for LogStore {
                     records.retain(|(offset, _)| !replay.applies_to(*group) || *offset < start);
                 }
             }
-            LogChange::Together(changes) => {
+            LogChange::Batch(changes) => {
                 for change in changes {
                     self.apply(change);
                 }
             }
-            LogChange::Time(now) => self.now = now,
+            LogChange::Timestamp(now) => self.now = now,
             LogChange::Deleted(end) => {
                 self.save_last_results(end);
                 if let Some(partition) = self.partitions.get_mut(&end.partition) {
@@ -305,7 +308,7 @@ impl Disk for LogStore {
                     partition.compact(end.offset);
                 }
             }
-            LogChange::Counted(count) => self.counts.apply(count),
+            LogChange::CountUpdated(count) => self.counts.apply(count),
         }
     }
 }

@@ -14,8 +14,8 @@ use crate::messaging::{
     UnknownVersionPolicy,
 };
 
-type B = Broker<FairLoss>;
-type M = LogConsumer<FairLoss>;
+type TestBroker = Broker<FairLoss>;
+type TestConsumer = LogConsumer<FairLoss>;
 
 const PRODUCER: NodeId = NodeId(3);
 
@@ -36,7 +36,7 @@ const fn generation(number: u32) -> Generation {
     }
 }
 
-const fn at(partition: u32, offset: u64) -> PartitionOffset {
+const fn position(partition: u32, offset: u64) -> PartitionOffset {
     PartitionOffset { partition, offset }
 }
 
@@ -50,7 +50,7 @@ fn record(number: u32) -> LogRecord {
     }
 }
 
-fn broker(commit: CommitMode, idempotent: bool) -> TestHarness<B> {
+fn broker(commit: CommitMode, idempotent: bool) -> TestHarness<TestBroker> {
     let mut harness = TestHarness::new(Broker::new(settings(commit, idempotent)));
     harness.boot();
     harness
@@ -75,7 +75,11 @@ fn settings(commit_mode: CommitMode, idempotent: bool) -> BrokerSettings {
 }
 
 /// Delivers `msg` to the broker and returns the messages that it sends to consumers, with their receivers.
-fn receive(harness: &mut TestHarness<B>, from: NodeId, msg: Message) -> Vec<(u32, GroupMessage)> {
+fn receive(
+    harness: &mut TestHarness<TestBroker>,
+    from: NodeId,
+    msg: Message,
+) -> Vec<(u32, GroupMessage)> {
     let sent = |effect| match effect {
         Effect::Request(Transmit {
             to: Group::One(to),
@@ -87,7 +91,11 @@ fn receive(harness: &mut TestHarness<B>, from: NodeId, msg: Message) -> Vec<(u32
     effects.into_iter().filter_map(sent).collect()
 }
 
-fn publish(harness: &mut TestHarness<B>, number: u32, key: &str) -> Vec<(u32, GroupMessage)> {
+fn publish(
+    harness: &mut TestHarness<TestBroker>,
+    number: u32,
+    key: &str,
+) -> Vec<(u32, GroupMessage)> {
     let publish = Publish {
         key: Text::from(key),
         priority: 0,
@@ -103,15 +111,15 @@ fn publish(harness: &mut TestHarness<B>, number: u32, key: &str) -> Vec<(u32, Gr
 }
 
 fn poll(
-    harness: &mut TestHarness<B>,
+    harness: &mut TestHarness<TestBroker>,
     member: u32,
     number: u32,
-    wants: &[PartitionOffset],
+    positions: &[PartitionOffset],
 ) -> Vec<(u32, GroupMessage)> {
     let msg = GroupMessage::Poll {
         incarnation: 0,
         generation: generation(number),
-        fetch_positions: wants.to_vec(),
+        fetch_positions: positions.to_vec(),
     };
     receive(harness, NodeId(member), Either::Right(msg))
 }
@@ -144,46 +152,52 @@ fn poll_returns_stored_records_then_waits_for_new_ones() {
     let mut harness = broker(CommitMode::AfterProcessing, true);
     assert_eq!(
         poll(&mut harness, 1, 0, &[]),
-        [(1, assign(1, &[at(0, 0), at(1, 0)]))]
+        [(1, assign(1, &[position(0, 0), position(1, 0)]))]
     );
     publish(&mut harness, 0, "ann");
     publish(&mut harness, 1, "ann");
     publish(&mut harness, 1, "ann");
-    let read = poll(&mut harness, 1, 1, &[at(0, 0)]);
+    let response = poll(&mut harness, 1, 1, &[position(0, 0)]);
     assert_eq!(
-        read,
-        [(1, records(1, at(0, 0), &[0, 1]))],
+        response,
+        [(1, records(1, position(0, 0), &[0, 1]))],
         "the retransmitted record is not appended again"
     );
-    assert_eq!(poll(&mut harness, 1, 1, &[at(0, 2)]), []);
+    assert_eq!(poll(&mut harness, 1, 1, &[position(0, 2)]), []);
     assert_eq!(
         publish(&mut harness, 2, "eve"),
         [],
         "the record goes to the other partition"
     );
     let fetched = publish(&mut harness, 3, "ann");
-    assert_eq!(fetched, [(1, records(1, at(0, 2), &[3]))]);
+    assert_eq!(fetched, [(1, records(1, position(0, 2), &[3]))]);
 }
 
 #[test]
 fn session_timeout_reassigns_partitions() {
     let mut harness = broker(CommitMode::AfterProcessing, true);
     poll(&mut harness, 1, 0, &[]);
-    let both = [(1, assign(2, &[at(0, 0)])), (2, assign(2, &[at(1, 0)]))];
-    assert_eq!(poll(&mut harness, 2, 0, &[]), both);
+    let two_assignments = [
+        (1, assign(2, &[position(0, 0)])),
+        (2, assign(2, &[position(1, 0)])),
+    ];
+    assert_eq!(poll(&mut harness, 2, 0, &[]), two_assignments);
     publish(&mut harness, 0, "ann");
     harness.timer(SessionTimer(NodeId(1))).effects();
-    assert_eq!(receive(&mut harness, NodeId(1), commit(2, at(0, 0), 1)), []);
-    assert!(harness.marks().contains(&"commit_refused"));
-    let own = poll(&mut harness, 2, 3, &[at(0, 0)]);
-    assert_eq!(own, [(2, records(3, at(0, 0), &[0]))]);
+    assert_eq!(
+        receive(&mut harness, NodeId(1), commit(2, position(0, 0), 1)),
+        []
+    );
+    assert!(harness.marks().contains(&"commit_rejected"));
+    let new_owner_response = poll(&mut harness, 2, 3, &[position(0, 0)]);
+    assert_eq!(new_owner_response, [(2, records(3, position(0, 0), &[0]))]);
 }
 
 /// The log holds two records before the first consumer joins.
 #[test]
 fn group_without_offset_follows_reset_policy() {
-    let begins = |offset_reset| {
-        let mut harness = TestHarness::new(B::new(BrokerSettings {
+    let join_with_policy = |offset_reset| {
+        let mut harness = TestHarness::new(TestBroker::new(BrokerSettings {
             partitions: 1,
             offset_reset,
             ..settings(CommitMode::AfterProcessing, true)
@@ -193,21 +207,21 @@ fn group_without_offset_follows_reset_policy() {
         publish(&mut harness, 1, "ann");
         (poll(&mut harness, 1, 0, &[]), harness)
     };
-    let first = [(1, assign(1, &[at(0, 0)]))];
-    assert_eq!(begins(OffsetReset::Earliest).0, first);
+    let from_start = [(1, assign(1, &[position(0, 0)]))];
+    assert_eq!(join_with_policy(OffsetReset::Earliest).0, from_start);
     let (generation, partition) = (generation(1), 0);
     let no_offset = GroupMessage::NoOffset {
         generation,
         partition,
     };
-    assert_eq!(begins(OffsetReset::None).0, [(1, no_offset)]);
-    let (assigned, mut harness) = begins(OffsetReset::Latest);
-    assert_eq!(assigned, [(1, assign(1, &[at(0, 2)]))]);
+    assert_eq!(join_with_policy(OffsetReset::None).0, [(1, no_offset)]);
+    let (assigned, mut harness) = join_with_policy(OffsetReset::Latest);
+    assert_eq!(assigned, [(1, assign(1, &[position(0, 2)]))]);
     // The commit is accepted even though the group skipped the earlier records.
     publish(&mut harness, 2, "ann");
-    let end = at(0, 3);
+    let end = position(0, 3);
     let committed = GroupMessage::Committed { generation, end };
-    let sent = receive(&mut harness, NodeId(1), commit(1, at(0, 2), 3));
+    let sent = receive(&mut harness, NodeId(1), commit(1, position(0, 2), 3));
     assert_eq!(sent, [(1, committed)]);
 }
 
@@ -215,28 +229,28 @@ fn group_without_offset_follows_reset_policy() {
 #[test]
 fn every_group_reads_all_records() {
     let (commits, count) = (CommitMode::AfterProcessing, 2);
-    let mut harness = TestHarness::new(B::new(BrokerSettings {
+    let mut harness = TestHarness::new(TestBroker::new(BrokerSettings {
         groups: ConsumerGroups { count, ..GROUPS },
         ..settings(commits, true)
     }));
     harness.boot();
-    let all = |offset| assign(1, &[at(0, offset), at(1, 0)]);
-    assert_eq!(poll(&mut harness, 1, 0, &[]), [(1, all(0))]);
-    assert_eq!(poll(&mut harness, 2, 0, &[]), [(2, all(0))]);
-    poll(&mut harness, 1, 1, &[at(0, 0)]);
-    poll(&mut harness, 2, 1, &[at(0, 0)]);
-    let fetched = [1, 2].map(|member| (member, records(1, at(0, 0), &[0])));
+    let expected = |offset| assign(1, &[position(0, offset), position(1, 0)]);
+    assert_eq!(poll(&mut harness, 1, 0, &[]), [(1, expected(0))]);
+    assert_eq!(poll(&mut harness, 2, 0, &[]), [(2, expected(0))]);
+    poll(&mut harness, 1, 1, &[position(0, 0)]);
+    poll(&mut harness, 2, 1, &[position(0, 0)]);
+    let fetched = [1, 2].map(|member| (member, records(1, position(0, 0), &[0])));
     assert_eq!(publish(&mut harness, 0, "ann"), fetched);
-    receive(&mut harness, NodeId(1), commit(1, at(0, 0), 1));
-    assert_eq!(poll(&mut harness, 1, 0, &[]), [(1, all(1))]);
-    assert_eq!(poll(&mut harness, 2, 0, &[]), [(2, all(0))]);
+    receive(&mut harness, NodeId(1), commit(1, position(0, 0), 1));
+    assert_eq!(poll(&mut harness, 1, 0, &[]), [(1, expected(1))]);
+    assert_eq!(poll(&mut harness, 2, 0, &[]), [(2, expected(0))]);
 }
 
 /// Returns the partitions assigned to each of `members`, and checks that each member owns its partitions.
 fn assignments(group: &group::GroupState, members: [u32; 3]) -> [Vec<u32>; 3] {
     let assigned = members.map(|node| group.assignment(NodeId(node)).collect::<Vec<u32>>());
-    for (node, share) in members.into_iter().zip(&assigned) {
-        for partition in share {
+    for (node, partitions) in members.into_iter().zip(&assigned) {
+        for partition in partitions {
             assert_eq!(group.owner(*partition), Some(NodeId(node)));
         }
     }
@@ -271,20 +285,20 @@ fn cooperative_rebalance_moves_only_necessary_partitions() {
     );
     assert_eq!(group.owner(5), Some(NodeId(2)));
     assert!(group.complete_revocation(NodeId(2)) && !group.complete_revocation(NodeId(2)));
-    let both = [vec![0, 1, 2], vec![3, 4, 5], vec![]];
-    assert_eq!(assignments(&group, [2, 4, 7]), both);
+    let two_members = [vec![0, 1, 2], vec![3, 4, 5], vec![]];
+    assert_eq!(assignments(&group, [2, 4, 7]), two_members);
     group.join(NodeId(7), 0);
     group.assign_partitions(6);
     assert!(group.complete_revocation(NodeId(2)) && group.complete_revocation(NodeId(4)));
-    let all = [vec![0, 1], vec![3, 4], vec![2, 5]];
-    assert_eq!(assignments(&group, [2, 4, 7]), all);
+    let expected = [vec![0, 1], vec![3, 4], vec![2, 5]];
+    assert_eq!(assignments(&group, [2, 4, 7]), expected);
     group.leave(NodeId(4));
     group.assign_partitions(6);
-    let left = [vec![0, 1, 3], vec![], vec![2, 4, 5]];
-    assert_eq!(assignments(&group, [2, 4, 7]), left);
+    let after_leave = [vec![0, 1, 3], vec![], vec![2, 4, 5]];
+    assert_eq!(assignments(&group, [2, 4, 7]), after_leave);
 }
 
-/// Accepting the poll would cause two extra rebalances: one for the old incarnation and another for the new one.
+/// Accepting the stale poll would cause two extra rebalances: one for the old incarnation and another for the new one.
 #[test]
 fn poll_from_earlier_incarnation_is_ignored() {
     let mut harness = broker(CommitMode::AfterProcessing, true);
@@ -296,15 +310,15 @@ fn poll_from_earlier_incarnation_is_ignored() {
             fetch_positions,
         })
     };
-    let all = [at(0, 0), at(1, 0)];
-    let joined = receive(&mut harness, NodeId(1), poll(1));
-    assert_eq!(joined, [(1, assign(1, &all))]);
+    let expected = [position(0, 0), position(1, 0)];
+    let join_response = receive(&mut harness, NodeId(1), poll(1));
+    assert_eq!(join_response, [(1, assign(1, &expected))]);
     let (from, msg) = (NodeId(1), poll(0));
     assert_eq!(harness.indication(Arrival { from, msg }).effects(), []);
-    let known = receive(&mut harness, NodeId(1), poll(1));
+    let repeat_response = receive(&mut harness, NodeId(1), poll(1));
     assert_eq!(
-        known,
-        [(1, assign(1, &all))],
+        repeat_response,
+        [(1, assign(1, &expected))],
         "the generation does not change"
     );
 }
@@ -315,18 +329,22 @@ fn duplicate_commit_reports_result_once() {
     let mut harness = broker(CommitMode::WithResult, true);
     poll(&mut harness, 1, 0, &[]);
     publish(&mut harness, 0, "ann");
-    let reported = |harness: &mut TestHarness<B>| {
-        let (from, msg) = (NodeId(1), commit(1, at(0, 0), 1));
+    let commit_effects = |harness: &mut TestHarness<TestBroker>| {
+        let (from, msg) = (NodeId(1), commit(1, position(0, 0), 1));
         let effects = harness.indication(Arrival { from, msg }).effects();
-        let is_indication = |effect: &&Effect<B>| matches!(effect, Effect::Indicate(_));
+        let is_indication = |effect: &&Effect<TestBroker>| matches!(effect, Effect::Indicate(_));
         (effects.iter().filter(is_indication).count(), effects.len())
     };
     assert_eq!(
-        reported(&mut harness),
+        commit_effects(&mut harness),
         (1, 3),
-        "a write, an indication and a response"
+        "the first commit should cause a write, an indication and a response"
     );
-    assert_eq!(reported(&mut harness), (0, 1), "only a response");
+    assert_eq!(
+        commit_effects(&mut harness),
+        (0, 1),
+        "the duplicate should cause only a response"
+    );
 }
 
 /// A crash can occur between two writes, but a single write is atomic.
@@ -340,9 +358,9 @@ fn counts_are_written_atomically_with_the_offset() {
     poll(&mut harness, 1, 0, &[]);
     publish(&mut harness, 0, "ann");
     publish(&mut harness, 1, "ann");
-    let counted = |harness: &mut TestHarness<B>, from, msg| {
+    let persisted_changes = |harness: &mut TestHarness<TestBroker>, from, msg| {
         let effects = harness.indication(Arrival { from, msg }).effects();
-        let Some(Effect::Persist(LogChange::Together(changes))) = effects
+        let Some(Effect::Persist(LogChange::Batch(changes))) = effects
             .into_iter()
             .find(|effect| matches!(effect, Effect::Persist(_)))
         else {
@@ -350,20 +368,26 @@ fn counts_are_written_atomically_with_the_offset() {
         };
         changes
     };
-    let ann = |count| {
+    let count_update = |count| {
         let key = Text::from("ann");
-        LogChange::Counted(KeyCount {
+        LogChange::CountUpdated(KeyCount {
             key,
             count,
             group: 0,
         })
     };
-    let read = counted(&mut harness, NodeId(1), commit(1, at(0, 0), 2));
-    assert_eq!(read, [LogChange::Committed(0, at(0, 0), 2), ann(2)]);
+    let commit_changes = persisted_changes(&mut harness, NodeId(1), commit(1, position(0, 0), 2));
+    assert_eq!(
+        commit_changes,
+        [LogChange::Committed(0, position(0, 0), 2), count_update(2)]
+    );
     let (id, replay) = (id(2), Replay::for_all_groups(0));
-    let again = Either::Left(ProducerMessage::Replay { id, replay });
-    let replayed = counted(&mut harness, PRODUCER, again);
-    assert_eq!(replayed, [LogChange::Replayed { id, replay }, ann(0)]);
+    let replay_request = Either::Left(ProducerMessage::Replay { id, replay });
+    let replayed = persisted_changes(&mut harness, PRODUCER, replay_request);
+    assert_eq!(
+        replayed,
+        [LogChange::Replayed { id, replay }, count_update(0)]
+    );
 }
 
 #[test]
@@ -373,11 +397,17 @@ fn replay_starts_new_generation_at_requested_offset() {
     for number in 0..3 {
         publish(&mut harness, number, "ann");
     }
-    receive(&mut harness, NodeId(1), commit(1, at(0, 0), 3));
+    receive(&mut harness, NodeId(1), commit(1, position(0, 0), 3));
     let (id, replay) = (id(3), Replay::for_all_groups(2));
     let replay = Either::Left(ProducerMessage::Replay { id, replay });
-    let again = [(1, rewound(assign(2, &[at(0, 2), at(1, 0)])))];
-    assert_eq!(receive(&mut harness, PRODUCER, replay.clone()), again);
+    let reassignment = [(
+        1,
+        with_one_rewind(assign(2, &[position(0, 2), position(1, 0)])),
+    )];
+    assert_eq!(
+        receive(&mut harness, PRODUCER, replay.clone()),
+        reassignment
+    );
     assert_eq!(
         receive(&mut harness, PRODUCER, replay),
         [],
@@ -386,18 +416,18 @@ fn replay_starts_new_generation_at_requested_offset() {
 }
 
 /// Returns `assignment` with a generation that records one rewind.
-fn rewound(mut assignment: GroupMessage) -> GroupMessage {
+fn with_one_rewind(mut assignment: GroupMessage) -> GroupMessage {
     if let GroupMessage::Assign { generation, .. } = &mut assignment {
         generation.rewinds = 1;
     }
     assignment
 }
 
-/// The other group keeps its offsets.
+/// A replay for one group does not change the other group's offsets.
 #[test]
 fn replay_can_target_a_single_group() {
     let (commits, count) = (CommitMode::AfterProcessing, 2);
-    let mut harness = TestHarness::new(B::new(BrokerSettings {
+    let mut harness = TestHarness::new(TestBroker::new(BrokerSettings {
         groups: ConsumerGroups { count, ..GROUPS },
         ..settings(commits, true)
     }));
@@ -405,19 +435,28 @@ fn replay_can_target_a_single_group() {
     publish(&mut harness, 0, "ann");
     for member in [1, 2] {
         poll(&mut harness, member, 0, &[]);
-        receive(&mut harness, NodeId(member), commit(1, at(0, 0), 1));
+        receive(&mut harness, NodeId(member), commit(1, position(0, 0), 1));
     }
-    let (id, replay) = (id(1), Replay { from: 0, group: 2 });
+    let (id, replay) = (
+        id(1),
+        Replay {
+            start_offset: 0,
+            group: 2,
+        },
+    );
     let replay = Either::Left(ProducerMessage::Replay { id, replay });
-    let again = [(2, rewound(assign(2, &[at(0, 0), at(1, 0)])))];
-    assert_eq!(receive(&mut harness, PRODUCER, replay), again);
+    let reassignment = [(
+        2,
+        with_one_rewind(assign(2, &[position(0, 0), position(1, 0)])),
+    )];
+    assert_eq!(receive(&mut harness, PRODUCER, replay), reassignment);
 }
 
-/// Delivers three records to a release 1 consumer. The second record has version 2. Returns the number of records
-/// processed and the committed offset.
-fn new_version(unknown: UnknownVersionPolicy) -> (usize, Option<u64>) {
-    let mut harness = TestHarness::new(M::new(LogConsumerSettings {
-        unknown_version: Some(unknown),
+/// Delivers three records to a consumer that understands only version 1. The second record has version 2. Returns the
+/// number of records processed and the committed offset.
+fn process_new_version(policy: UnknownVersionPolicy) -> (usize, Option<u64>) {
+    let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {
+        unknown_version: Some(policy),
         ..consumer_settings(CommitMode::AfterProcessing)
     }));
     harness.boot();
@@ -425,16 +464,16 @@ fn new_version(unknown: UnknownVersionPolicy) -> (usize, Option<u64>) {
         let (from, msg) = (NodeId(0), Either::Right(message));
         harness.indication(Arrival { from, msg }).effects()
     };
-    deliver(assign(1, &[at(0, 0)]));
+    deliver(assign(1, &[position(0, 0)]));
     let mut records = [0, 1, 2].map(record);
     records[1].version = 2;
-    let (generation, from, records) = (generation(1), at(0, 0), records.to_vec());
+    let (generation, from, records) = (generation(1), position(0, 0), records.to_vec());
     let effects = deliver(GroupMessage::Records {
         generation,
         from,
         records,
     });
-    let is_processed = |effect: &&Effect<M>| matches!(effect, Effect::Indicate(_));
+    let is_processed = |effect: &&Effect<TestConsumer>| matches!(effect, Effect::Indicate(_));
     let committed = effects.iter().find_map(|effect| match effect {
         Effect::Request(Transmit {
             msg: Either::Right(GroupMessage::Commit { end, .. }),
@@ -447,8 +486,11 @@ fn new_version(unknown: UnknownVersionPolicy) -> (usize, Option<u64>) {
 
 #[test]
 fn old_release_skips_new_version_or_stops() {
-    assert_eq!(new_version(UnknownVersionPolicy::Drop), (2, Some(3)));
-    assert_eq!(new_version(UnknownVersionPolicy::Stop), (1, None));
+    assert_eq!(
+        process_new_version(UnknownVersionPolicy::Drop),
+        (2, Some(3))
+    );
+    assert_eq!(process_new_version(UnknownVersionPolicy::Stop), (1, None));
 }
 
 fn consumer_settings(commit_mode: CommitMode) -> LogConsumerSettings {
@@ -469,27 +511,29 @@ fn consumer_settings(commit_mode: CommitMode) -> LogConsumerSettings {
 
 /// Returns the order in which a consumer processes two records (`p`) and commits their offsets (`c`).
 fn effect_order(commit: CommitMode) -> Vec<char> {
-    let work = Delay::Fixed(SimDuration::from_millis(10)).sampler();
-    let mut harness = TestHarness::new(M::new(LogConsumerSettings {
-        processing_time: Some(work.expect("a valid distribution")),
+    let processing_time = Delay::Fixed(SimDuration::from_millis(10)).sampler();
+    let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {
+        processing_time: Some(
+            processing_time.expect("the processing time distribution should be valid"),
+        ),
         ..consumer_settings(commit)
     }));
     harness.boot().choices(&[10_000, 10_000]);
-    let deliver = |harness: &mut TestHarness<M>, message| {
+    let deliver = |harness: &mut TestHarness<TestConsumer>, message| {
         let (from, msg) = (NodeId(0), Either::Right(message));
         harness.indication(Arrival { from, msg }).effects()
     };
-    deliver(&mut harness, assign(1, &[at(0, 0)]));
+    deliver(&mut harness, assign(1, &[position(0, 0)]));
     let committed = GroupMessage::Committed {
         generation: generation(1),
-        end: at(0, 2),
+        end: position(0, 2),
     };
-    let mut effects = deliver(&mut harness, records(1, at(0, 0), &[0, 1]));
+    let mut effects = deliver(&mut harness, records(1, position(0, 0), &[0, 1]));
     if commit == CommitMode::BeforeProcessing {
         effects.extend(deliver(&mut harness, committed.clone()));
     }
     for _ in 0..2 {
-        effects.extend(harness.timer(LogConsumerTimer::Worked).effects());
+        effects.extend(harness.timer(LogConsumerTimer::ProcessingDone).effects());
     }
     if commit != CommitMode::BeforeProcessing {
         effects.extend(deliver(&mut harness, committed));
@@ -497,13 +541,13 @@ fn effect_order(commit: CommitMode) -> Vec<char> {
     let Some(Effect::Request(Transmit { msg, .. })) = effects.last() else {
         panic!("expected a poll for the next batch");
     };
-    let on = GroupMessage::Poll {
+    let next_poll = GroupMessage::Poll {
         incarnation: 0,
         generation: generation(1),
-        fetch_positions: vec![at(0, 2)],
+        fetch_positions: vec![position(0, 2)],
     };
-    assert_eq!(*msg, Either::Right(on));
-    let letter = |effect: &Effect<M>| match effect {
+    assert_eq!(*msg, Either::Right(next_poll));
+    let letter = |effect: &Effect<TestConsumer>| match effect {
         Effect::Indicate(MessageEvent::Read { .. }) => Some('p'),
         Effect::Request(Transmit {
             msg: Either::Right(GroupMessage::Commit { .. }),
@@ -523,34 +567,39 @@ fn commit_mode_determines_order_of_processing_and_commit() {
 
 #[test]
 fn consumer_fetches_details_of_thin_event() {
-    let mut harness = TestHarness::new(M::new(LogConsumerSettings {
+    let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {
         events: EventStyle::Thin,
         ..consumer_settings(CommitMode::AfterProcessing)
     }));
     harness.boot();
-    let deliver = |harness: &mut TestHarness<M>, from, msg| {
+    let deliver = |harness: &mut TestHarness<TestConsumer>, from, msg| {
         harness.indication(Arrival { from, msg }).effects()
     };
     let broker = NodeId(0);
-    deliver(&mut harness, broker, Either::Right(assign(1, &[at(0, 0)])));
+    deliver(
+        &mut harness,
+        broker,
+        Either::Right(assign(1, &[position(0, 0)])),
+    );
     let request_details = |number| {
         Effect::Request(Transmit {
             to: PRODUCER.into(),
-            msg: Either::Left(ProducerMessage::Ask(id(number))),
+            msg: Either::Left(ProducerMessage::DetailsRequest(id(number))),
         })
     };
-    let both = records(1, at(0, 0), &[0, 1]);
+    let two_records = records(1, position(0, 0), &[0, 1]);
     assert_eq!(
-        deliver(&mut harness, broker, Either::Right(both)),
+        deliver(&mut harness, broker, Either::Right(two_records)),
         [request_details(0)]
     );
-    let details = |number| Either::Left(ProducerMessage::Tell(id(number), MessageBody(0)));
-    let reported = deliver(&mut harness, PRODUCER, details(0));
+    let details =
+        |number| Either::Left(ProducerMessage::DetailsResponse(id(number), MessageBody(0)));
+    let details_effects = deliver(&mut harness, PRODUCER, details(0));
     assert!(matches!(
-        reported[0],
+        details_effects[0],
         Effect::Indicate(MessageEvent::Read { .. })
     ));
-    assert_eq!(reported[1..], [request_details(1)]);
+    assert_eq!(details_effects[1..], [request_details(1)]);
     assert_eq!(
         deliver(&mut harness, PRODUCER, details(0)),
         [],
@@ -559,7 +608,7 @@ fn consumer_fetches_details_of_thin_event() {
 }
 
 /// Returns the group protocol messages that a consumer sends in `effects`.
-fn sent_messages(effects: Vec<Effect<M>>) -> Vec<GroupMessage> {
+fn sent_messages(effects: Vec<Effect<TestConsumer>>) -> Vec<GroupMessage> {
     let sent = |effect| match effect {
         Effect::Request(Transmit {
             msg: Either::Right(message),
@@ -574,26 +623,31 @@ fn sent_messages(effects: Vec<Effect<M>>) -> Vec<GroupMessage> {
 /// reject the commit.
 #[test]
 fn slow_consumer_leaves_and_rejoins() {
-    let work = Delay::Fixed(SimDuration::from_millis(10)).sampler();
-    let mut harness = TestHarness::new(M::new(LogConsumerSettings {
-        processing_time: Some(work.expect("a valid distribution")),
+    let processing_time = Delay::Fixed(SimDuration::from_millis(10)).sampler();
+    let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {
+        processing_time: Some(
+            processing_time.expect("the processing time distribution should be valid"),
+        ),
         max_poll_interval: Some(SimDuration::from_millis(5)),
         ..consumer_settings(CommitMode::AfterProcessing)
     }));
     harness.boot().choices(&[10_000]);
-    for message in [assign(1, &[at(0, 0)]), records(1, at(0, 0), &[0])] {
+    for message in [
+        assign(1, &[position(0, 0)]),
+        records(1, position(0, 0), &[0]),
+    ] {
         let (from, msg) = (NodeId(0), Either::Right(message));
         harness.indication(Arrival { from, msg }).effects();
     }
-    let late = sent_messages(harness.timer(LogConsumerTimer::Overdue).effects());
+    let on_timeout = sent_messages(harness.timer(LogConsumerTimer::PollTimeout).effects());
     let generation = generation(1);
-    assert_eq!(late, [GroupMessage::Leave { generation }]);
+    assert_eq!(on_timeout, [GroupMessage::Leave { generation }]);
     assert_eq!(
         sent_messages(harness.timer(LogConsumerTimer::Heartbeat).effects()),
         []
     );
-    let done = sent_messages(harness.timer(LogConsumerTimer::Worked).effects());
-    let (from, end) = (at(0, 0), 1);
+    let on_completion = sent_messages(harness.timer(LogConsumerTimer::ProcessingDone).effects());
+    let (from, end) = (position(0, 0), 1);
     let commits = GroupMessage::Commit {
         generation,
         from,
@@ -604,7 +658,7 @@ fn slow_consumer_leaves_and_rejoins() {
         generation: Generation::default(),
         fetch_positions: vec![],
     };
-    assert_eq!(done, [commits, rejoin]);
+    assert_eq!(on_completion, [commits, rejoin]);
 }
 
 #[test]
@@ -621,6 +675,6 @@ fn leave_triggers_immediate_rebalance() {
         [],
         "a stale Leave is ignored"
     );
-    let all = [(2, assign(3, &[at(0, 0), at(1, 0)]))];
-    assert_eq!(receive(&mut harness, NodeId(1), leave(2)), all);
+    let expected = [(2, assign(3, &[position(0, 0), position(1, 0)]))];
+    assert_eq!(receive(&mut harness, NodeId(1), leave(2)), expected);
 }

@@ -19,8 +19,8 @@ use crate::signature::{Signature, SignatureKeys};
 pub struct Settings {
     /// Number of Byzantine replicas to tolerate (f), and the quorum size.
     pub quorums: Quorums,
-    /// Request timeout. After one timeout, a replica broadcasts its pending requests. After a second one, it starts a
-    /// view change. The timeout doubles with each consecutive view change.
+    /// Request timeout. When it first expires, a replica broadcasts its pending requests. When it expires again, the
+    /// replica starts a view change. The timeout doubles with each consecutive view change.
     pub timeout: SimDuration,
     /// Checkpoint interval, in sequence numbers.
     pub checkpoint_interval: u64,
@@ -39,11 +39,11 @@ pub enum Bug {
 ///
 /// Marks:
 /// * `view_change`: the replica started a view change.
-/// * `view_begun`: the replica entered a new view.
+/// * `view_entered`: the replica entered a new view.
 /// * `checkpoint_stable`: a checkpoint became stable.
-/// * `signature_refused`: a signature or certificate failed verification.
-/// * `demand_not_supported`: the layer above made a request other than `Append`.
-/// * `pbft_message_refused`: the replica dropped an invalid message.
+/// * `signature_rejected`: a signature or certificate failed verification.
+/// * `request_not_supported`: the layer above made a request other than `Append`.
+/// * `pbft_message_rejected`: the replica dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Pbft<C> {
     pub(super) settings: Settings,
@@ -80,7 +80,7 @@ pub(super) enum Status {
     Normal,
     /// The replica has sent `ViewChange` and waits for `NewView`.
     ViewChanging,
-    /// The replica has restarted. It no longer participates, because it has lost the record of the messages that it
+    /// The replica has restarted. It no longer participates, because it has lost the record of which messages it
     /// signed.
     Crashed,
 }
@@ -150,17 +150,18 @@ impl<C: Payload> Protocol for Pbft<C> {
             _ if self.status == Status::Crashed => (),
             Event::Request(LogRequest::Append(command)) => {
                 self.add_pending_request(command.clone(), fx);
-                // The other replicas may have moved on without this one, so its timeouts would not make
-                // them order the command. A client that suspects the primary broadcasts (§4.1).
+                // If this replica has already timed out, the other replicas may be in a different view, and its
+                // timeouts alone would not make them order the command. Broadcast the command, as a client does when
+                // it suspects the primary (§4.1).
                 if self.has_broadcast_pending {
                     fx.send(Group::Others, Message::Request(command.clone()));
                 }
                 self.forward_to_primary(command, fx);
             }
-            Event::Request(_) => fx.mark("demand_not_supported"),
+            Event::Request(_) => fx.mark("request_not_supported"),
             Event::Indication(Arrival { from, msg }) => {
                 if !msg.is_valid() || from.0 >= fx.nodes() {
-                    return fx.mark("pbft_message_refused");
+                    return fx.mark("pbft_message_rejected");
                 }
                 self.on_message(from, msg, fx);
             }
@@ -215,13 +216,14 @@ impl<C: Payload> Pbft<C> {
         }
     }
 
-    /// Handles a request timeout: first broadcasts the pending requests, and the next time starts a view change.
+    /// Handles a request timeout. The first timeout broadcasts the pending requests, and the next one starts a view
+    /// change.
     fn on_timeout(&mut self, fx: &mut impl Effects<Self>) {
         if self.pending_requests.is_empty() {
             return;
         }
         if !self.has_broadcast_pending {
-            // A view change needs a quorum, so the other replicas must also time out on these requests.
+            // A view change needs a quorum. Broadcast the requests so that the other replicas time out on them too.
             self.has_broadcast_pending = true;
             for command in self.pending_requests.clone() {
                 fx.send(Group::Others, Message::Request(command));
@@ -270,11 +272,11 @@ impl<C: Payload> Pbft<C> {
     pub(super) fn is_signed_by_quorum<T: Serialize>(
         &self,
         statement: &T,
-        signed: &[EchoSignature],
+        signatures: &[EchoSignature],
         fx: &mut impl Effects<Self>,
     ) -> bool {
         let mut signers = Vec::new();
-        for EchoSignature { signer, signature } in signed {
+        for EchoSignature { signer, signature } in signatures {
             let is_new = signer.0 < fx.nodes() && !signers.contains(signer);
             if is_new && self.signatures.verify(*signer, statement, signature) {
                 signers.push(*signer);

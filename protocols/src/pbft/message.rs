@@ -13,7 +13,7 @@ use crate::signature::Signature;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum OrderedRequest<C> {
     /// The null request, which a new primary uses to fill gaps in the log (§4.4).
-    Nothing,
+    Null,
     /// A client command.
     Command(C),
 }
@@ -21,7 +21,7 @@ pub enum OrderedRequest<C> {
 impl<C: fmt::Display> fmt::Display for OrderedRequest<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            OrderedRequest::Nothing => f.write_str("nothing"),
+            OrderedRequest::Null => f.write_str("null"),
             OrderedRequest::Command(command) => command.fmt(f),
         }
     }
@@ -94,8 +94,8 @@ pub struct ViewChange<C> {
 pub struct SignedViewChange<C> {
     /// The contents that the signature covers.
     pub view_change: ViewChange<C>,
-    /// The replica's id and signature.
-    pub signed: EchoSignature,
+    /// The replica's ID and signature.
+    pub sender_signature: EchoSignature,
 }
 
 /// A message between PBFT replicas.
@@ -168,6 +168,6 @@ pub struct ViewChangeTimer;
 
 impl fmt::Display for ViewChangeTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("patience")
+        f.write_str("view change timeout")
     }
 }

@@ -17,38 +17,46 @@ use crate::signature::Signature;
 pub(super) const PROPOSAL_TAG: &str = "pbft proposal";
 const CHECKPOINT_TAG: &str = "pbft checkpoint";
 
-/// Distance from the low watermark to the high watermark (k in §4.3). Replicas reject messages with higher sequence
-/// numbers.
+/// Distance from the low watermark to the high watermark (k in §4.3). Replicas reject messages whose sequence number is
+/// above the high watermark.
 const WATERMARK_WINDOW: u64 = 1 << 16;
 
 fn is_command<C: PartialEq>(request: &OrderedRequest<C>, command: &C) -> bool {
-    matches!(request, OrderedRequest::Command(known) if known == command)
+    matches!(request, OrderedRequest::Command(existing) if existing == command)
 }
 
 /// Primary side.
 impl<C: Payload> Pbft<C> {
     /// Returns whether `command` was executed recently.
     ///
-    /// A command that is committed after a gap in the log does not count, because filling the gap may require a view
-    /// change (§4.4).
+    /// A command that is committed after a gap in the log does not count as executed. It cannot execute until the gap
+    /// is filled, which may require a view change (§4.4).
     pub(super) fn was_executed(&self, command: &C) -> bool {
         let executed = self.slots.range(..=self.last_executed);
-        let committed = executed.filter_map(|(_, it)| it.committed.as_ref());
-        let last = self
+        let committed = executed.filter_map(|(_, slot)| slot.committed.as_ref());
+        let checkpoint_requests = self
             .stable_checkpoint
             .iter()
-            .flat_map(|it| &it.checkpoint.requests);
-        let mut done = committed.chain(&self.executed_since_checkpoint).chain(last);
-        done.any(|request| is_command(request, command))
+            .flat_map(|stable| &stable.checkpoint.requests);
+        let mut executed_requests = committed
+            .chain(&self.executed_since_checkpoint)
+            .chain(checkpoint_requests);
+        executed_requests.any(|request| is_command(request, command))
     }
 
     /// Returns whether `command` already has a sequence number.
     fn has_sequence_number(&self, command: &C) -> bool {
-        let accepted = self.slots.values().filter_map(|it| it.accepted.as_ref());
+        let accepted = self
+            .slots
+            .values()
+            .filter_map(|slot| slot.accepted.as_ref());
         let accepted = accepted
-            .filter(|it| it.view == self.view)
-            .map(|it| &it.request);
-        let committed = self.slots.values().filter_map(|it| it.committed.as_ref());
+            .filter(|proposal| proposal.view == self.view)
+            .map(|proposal| &proposal.request);
+        let committed = self
+            .slots
+            .values()
+            .filter_map(|slot| slot.committed.as_ref());
         accepted
             .chain(committed)
             .any(|request| is_command(request, command))
@@ -118,7 +126,7 @@ impl<C: Payload> Pbft<C> {
             ..
         } = proposal;
         if from != self.primary(view, fx) || !self.is_below_high_watermark(sequence_number) {
-            return fx.mark("pbft_message_refused");
+            return fx.mark("pbft_message_rejected");
         }
         if view > self.view || view == self.view && self.status == Status::ViewChanging {
             if (self.buffered_pre_prepares.len() as u64) < WATERMARK_WINDOW {
@@ -129,22 +137,22 @@ impl<C: Payload> Pbft<C> {
         }
         let slot = self.slots.get(&sequence_number);
         let accepted = slot.and_then(|slot| slot.accepted.as_ref());
-        let is_stale = view < self.view || accepted.is_some_and(|known| known.view >= view);
+        let is_stale = view < self.view || accepted.is_some_and(|existing| existing.view >= view);
         if is_stale || sequence_number <= self.low_watermark() {
             return;
         }
         let is_expected = match self.reproposals.get(&sequence_number) {
             Some(request) => *request == proposal.request,
-            None => proposal.request != OrderedRequest::Nothing,
+            None => proposal.request != OrderedRequest::Null,
         };
         if !is_expected {
-            return fx.mark("pbft_message_refused");
+            return fx.mark("pbft_message_rejected");
         }
         if !self.log_prepare(from, &proposal, signature, fx) {
             return;
         }
-        let own = self.accept_proposal(&proposal, fx);
-        fx.send(Group::Others, Message::Prepare(proposal, own));
+        let own_signature = self.accept_proposal(&proposal, fx);
+        fx.send(Group::Others, Message::Prepare(proposal, own_signature));
         self.advance_slot(sequence_number, fx);
     }
 
@@ -175,12 +183,12 @@ impl<C: Payload> Pbft<C> {
     ) -> bool {
         let statement = (PROPOSAL_TAG, proposal);
         if !self.signatures.verify(from, &statement, &signature) {
-            fx.mark("signature_refused");
+            fx.mark("signature_rejected");
             return false;
         }
         let slot = self.slots.entry(proposal.sequence_number).or_default();
-        let known = slot.prepares.get(&from);
-        let is_newer = known.is_none_or(|(known, _)| known.view < proposal.view);
+        let existing = slot.prepares.get(&from);
+        let is_newer = existing.is_none_or(|(existing, _)| existing.view < proposal.view);
         if is_newer {
             let signed = (proposal.clone(), signature);
             slot.prepares.insert(from, signed);
@@ -200,8 +208,8 @@ impl<C: Payload> Pbft<C> {
             return;
         }
         let slot = self.slots.entry(sequence_number).or_default();
-        let known = slot.commits.get(&from);
-        if known.is_none_or(|known| known.view < proposal.view) {
+        let existing = slot.commits.get(&from);
+        if existing.is_none_or(|existing| existing.view < proposal.view) {
             slot.commits.insert(from, proposal);
             self.advance_slot(sequence_number, fx);
         }
@@ -222,16 +230,19 @@ impl<C: Payload> Pbft<C> {
         let Some(slot) = self.slots.get_mut(&sequence_number) else {
             return;
         };
-        let accepted = slot.accepted.clone().filter(|it| it.view == self.view);
+        let accepted = slot
+            .accepted
+            .clone()
+            .filter(|proposal| proposal.view == self.view);
         if let Some(proposal) = accepted.filter(|_| is_normal) {
-            let prepared = slot.certificate.as_ref().map(|known| &known.proposal);
+            let prepared = slot.certificate.as_ref().map(|existing| &existing.proposal);
             let matching = slot
                 .prepares
                 .iter()
                 .filter(|(_, (candidate, _))| *candidate == proposal);
             if prepared != Some(&proposal) && matching.clone().count() >= quorum {
-                let signed = matching.map(|(by, (_, signature))| EchoSignature {
-                    signer: *by,
+                let signed = matching.map(|(signer, (_, signature))| EchoSignature {
+                    signer: *signer,
                     signature: signature.clone(),
                 });
                 slot.certificate = Some(PreparedCertificate {
@@ -244,7 +255,10 @@ impl<C: Payload> Pbft<C> {
         }
         if slot.committed.is_none() {
             let count = |candidate: &&Proposal<C>| {
-                slot.commits.values().filter(|it| it == candidate).count()
+                slot.commits
+                    .values()
+                    .filter(|commit| commit == candidate)
+                    .count()
             };
             let committed = slot
                 .commits
@@ -259,7 +273,7 @@ impl<C: Payload> Pbft<C> {
 
     /// Executes committed requests in sequence number order, up to the first gap.
     fn execute(&mut self, fx: &mut impl Effects<Self>) {
-        let before = self.last_executed;
+        let previously_executed = self.last_executed;
         while let Some(request) = self
             .slots
             .get(&(self.last_executed + 1))
@@ -268,7 +282,7 @@ impl<C: Payload> Pbft<C> {
             self.last_executed += 1;
             self.executed_since_checkpoint.push(request.clone());
             if let OrderedRequest::Command(command) = request {
-                self.pending_requests.retain(|wanted| *wanted != command);
+                self.pending_requests.retain(|pending| *pending != command);
                 let index = self.last_executed;
                 fx.indicate(LogIndication::Committed { index, command });
             }
@@ -276,7 +290,7 @@ impl<C: Payload> Pbft<C> {
                 self.take_checkpoint(fx);
             }
         }
-        if self.last_executed > before {
+        if self.last_executed > previously_executed {
             self.consecutive_view_changes = 0;
             self.has_broadcast_pending = false;
             if self.pending_requests.is_empty() {
@@ -321,17 +335,17 @@ impl<C: Payload> Pbft<C> {
             return;
         }
         if !is_well_formed || !self.is_below_high_watermark(checkpoint.sequence_number) {
-            return fx.mark("pbft_message_refused");
+            return fx.mark("pbft_message_rejected");
         }
         let statement = (CHECKPOINT_TAG, &checkpoint);
         if !self.signatures.verify(from, &statement, &signature) {
-            return fx.mark("signature_refused");
+            return fx.mark("signature_rejected");
         }
-        let known = self
+        let existing = self
             .checkpoints
             .entry(checkpoint.sequence_number)
             .or_default();
-        known.entry(from).or_insert((checkpoint, signature));
+        existing.entry(from).or_insert((checkpoint, signature));
         self.process_checkpoints(fx);
     }
 
@@ -341,21 +355,23 @@ impl<C: Payload> Pbft<C> {
         let interval = self.settings.checkpoint_interval;
         let weak_quorum = self.settings.quorums.amplification_threshold(fx.nodes()) as usize;
         let quorum = self.quorum(fx);
-        let next = (self.last_executed / interval + 1).saturating_mul(interval);
-        if let Some(missed) = self.checkpoint_signed_by(next, weak_quorum) {
-            let sequence_numbers = next - interval + 1..=next;
-            for (sequence_number, request) in sequence_numbers.zip(missed.checkpoint.requests) {
+        let next_checkpoint = (self.last_executed / interval + 1).saturating_mul(interval);
+        if let Some(missed_checkpoint) = self.checkpoint_signed_by(next_checkpoint, weak_quorum) {
+            let sequence_numbers = next_checkpoint - interval + 1..=next_checkpoint;
+            for (sequence_number, request) in
+                sequence_numbers.zip(missed_checkpoint.checkpoint.requests)
+            {
                 let slot = self.slots.entry(sequence_number).or_default();
                 slot.committed.get_or_insert(request);
             }
             // `execute` calls this function again, which handles the remaining checkpoints.
             return self.execute(fx);
         }
-        let reached = self.checkpoints.range(..=self.last_executed).rev();
-        let reached: Vec<u64> = reached
+        let executed_checkpoints = self.checkpoints.range(..=self.last_executed).rev();
+        let executed_checkpoints: Vec<u64> = executed_checkpoints
             .map(|(sequence_number, _)| *sequence_number)
             .collect();
-        let stable = reached
+        let stable = executed_checkpoints
             .into_iter()
             .find_map(|sequence_number| self.checkpoint_signed_by(sequence_number, quorum));
         if let Some(stable) = stable {
@@ -363,19 +379,19 @@ impl<C: Payload> Pbft<C> {
         }
     }
 
-    /// Returns the checkpoint at a sequence number, if at least `count` replicas have signed identical ones.
+    /// Returns the checkpoint at `sequence_number` if at least `count` replicas have signed the same contents.
     fn checkpoint_signed_by(
         &self,
         sequence_number: u64,
         count: usize,
     ) -> Option<StableCheckpoint<C>> {
-        let known = self.checkpoints.get(&sequence_number)?;
-        known.values().find_map(|(checkpoint, _)| {
-            let same = known
+        let existing = self.checkpoints.get(&sequence_number)?;
+        existing.values().find_map(|(checkpoint, _)| {
+            let matching = existing
                 .iter()
                 .filter(|(_, (candidate, _))| candidate == checkpoint);
-            let proof = same.map(|(by, (_, signature))| EchoSignature {
-                signer: *by,
+            let proof = matching.map(|(signer, (_, signature))| EchoSignature {
+                signer: *signer,
                 signature: signature.clone(),
             });
             let proof: Vec<EchoSignature> = proof.collect();
@@ -385,12 +401,12 @@ impl<C: Payload> Pbft<C> {
     }
 
     fn make_checkpoint_stable(&mut self, stable: StableCheckpoint<C>, fx: &mut impl Effects<Self>) {
-        let upto = stable.checkpoint.sequence_number;
+        let sequence_number = stable.checkpoint.sequence_number;
         fx.mark("checkpoint_stable");
         self.stable_checkpoint = Some(stable);
-        self.slots = self.slots.split_off(&(upto + 1));
-        self.checkpoints = self.checkpoints.split_off(&(upto + 1));
-        self.reproposals = self.reproposals.split_off(&(upto + 1));
+        self.slots = self.slots.split_off(&(sequence_number + 1));
+        self.checkpoints = self.checkpoints.split_off(&(sequence_number + 1));
+        self.reproposals = self.reproposals.split_off(&(sequence_number + 1));
         if self.is_primary(fx) {
             for command in self.pending_requests.clone() {
                 self.order_request(command, fx);
@@ -398,18 +414,19 @@ impl<C: Payload> Pbft<C> {
         }
     }
 
-    /// Logs the signatures of a stable checkpoint from a `ViewChange` message, and catches up if possible.
+    /// Logs the signatures of a stable checkpoint that a `ViewChange` message carried, and catches up to that
+    /// checkpoint if possible.
     pub(super) fn adopt_stable_checkpoint(
         &mut self,
         stable: &StableCheckpoint<C>,
         fx: &mut impl Effects<Self>,
     ) {
-        let upto = stable.checkpoint.sequence_number;
-        if upto > self.low_watermark() {
-            let known = self.checkpoints.entry(upto).or_default();
+        let sequence_number = stable.checkpoint.sequence_number;
+        if sequence_number > self.low_watermark() {
+            let existing = self.checkpoints.entry(sequence_number).or_default();
             for EchoSignature { signer, signature } in &stable.proof {
                 let signed = (stable.checkpoint.clone(), signature.clone());
-                known.entry(*signer).or_insert(signed);
+                existing.entry(*signer).or_insert(signed);
             }
             self.process_checkpoints(fx);
         }
@@ -422,12 +439,12 @@ impl<C: Payload> Pbft<C> {
         fx: &mut impl Effects<Self>,
     ) -> bool {
         let statement = (CHECKPOINT_TAG, &stable.checkpoint);
-        let (items, interval) = (
+        let (request_count, interval) = (
             stable.checkpoint.requests.len(),
             self.settings.checkpoint_interval,
         );
         let is_well_formed =
-            items as u64 == interval && stable.checkpoint.sequence_number % interval == 0;
+            request_count as u64 == interval && stable.checkpoint.sequence_number % interval == 0;
         is_well_formed && self.is_signed_by_quorum(&statement, &stable.proof, fx)
     }
 }

@@ -47,12 +47,12 @@ fn proposal(view: u64, sequence_number: u64, command: char) -> Proposal<char> {
     }
 }
 
-fn signature(by: u32, proposal: &Proposal<char>) -> Signature {
-    KEYS.sign(NodeId(by), &(PROPOSAL_TAG, proposal))
+fn signature(signer: u32, proposal: &Proposal<char>) -> Signature {
+    KEYS.sign(NodeId(signer), &(PROPOSAL_TAG, proposal))
 }
 
-fn prepare(by: u32, proposal: &Proposal<char>) -> Message<char> {
-    Message::Prepare(proposal.clone(), signature(by, proposal))
+fn prepare(signer: u32, proposal: &Proposal<char>) -> Message<char> {
+    Message::Prepare(proposal.clone(), signature(signer, proposal))
 }
 
 fn broadcast(msg: Message<char>) -> Effect<Replica> {
@@ -61,22 +61,32 @@ fn broadcast(msg: Message<char>) -> Effect<Replica> {
 }
 
 /// Drives backup 1 until it has prepared `command` at the given sequence number.
-fn prepared(harness: &mut TestHarness<Replica>, sequence_number: u64, command: char) {
-    let its = proposal(0, sequence_number, command);
-    let first = Message::PrePrepare(its.clone(), signature(0, &its));
-    assert_eq!(receive(harness, 0, first), [broadcast(prepare(1, &its))]);
-    let effects = receive(harness, 2, prepare(2, &its));
-    assert_eq!(effects, [broadcast(Message::Commit(its))]);
+fn drive_to_prepared(harness: &mut TestHarness<Replica>, sequence_number: u64, command: char) {
+    let expected_proposal = proposal(0, sequence_number, command);
+    let pre_prepare =
+        Message::PrePrepare(expected_proposal.clone(), signature(0, &expected_proposal));
+    assert_eq!(
+        receive(harness, 0, pre_prepare),
+        [broadcast(prepare(1, &expected_proposal))]
+    );
+    let effects = receive(harness, 2, prepare(2, &expected_proposal));
+    assert_eq!(effects, [broadcast(Message::Commit(expected_proposal))]);
 }
 
 #[test]
 fn commits_after_quorum_of_commit_messages() {
     let mut harness = replica(1);
-    prepared(&mut harness, 1, 'a');
-    let its = proposal(0, 1, 'a');
-    assert_eq!(receive(&mut harness, 2, Message::Commit(its.clone())), []);
-    assert_eq!(receive(&mut harness, 2, Message::Commit(its.clone())), []);
-    let committed = receive(&mut harness, 3, Message::Commit(its));
+    drive_to_prepared(&mut harness, 1, 'a');
+    let expected_proposal = proposal(0, 1, 'a');
+    assert_eq!(
+        receive(&mut harness, 2, Message::Commit(expected_proposal.clone())),
+        []
+    );
+    assert_eq!(
+        receive(&mut harness, 2, Message::Commit(expected_proposal.clone())),
+        []
+    );
+    let committed = receive(&mut harness, 3, Message::Commit(expected_proposal));
     let (index, command) = (1, 'a');
     let expected = Effect::Indicate(LogIndication::Committed { index, command });
     assert!(committed.contains(&expected), "{committed:?}");
@@ -88,36 +98,36 @@ fn commits_after_quorum_of_commit_messages() {
 fn backup_rejects_forged_and_conflicting_pre_prepares() {
     let mut harness = replica(1);
     let forged = proposal(0, 1, 'x');
-    let wrong = Message::PrePrepare(forged.clone(), signature(2, &forged));
-    assert_eq!(receive(&mut harness, 0, wrong), []);
-    assert_eq!(harness.marks(), ["signature_refused"]);
-    prepared(&mut harness, 1, 'a');
+    let forged_pre_prepare = Message::PrePrepare(forged.clone(), signature(2, &forged));
+    assert_eq!(receive(&mut harness, 0, forged_pre_prepare), []);
+    assert_eq!(harness.marks(), ["signature_rejected"]);
+    drive_to_prepared(&mut harness, 1, 'a');
     let other = proposal(0, 1, 'b');
-    let second = Message::PrePrepare(other.clone(), signature(0, &other));
-    assert_eq!(receive(&mut harness, 0, second), []);
-    let not_the_primary = Message::PrePrepare(other.clone(), signature(2, &other));
-    assert_eq!(receive(&mut harness, 2, not_the_primary), []);
-    assert_eq!(harness.marks(), ["pbft_message_refused"]);
+    let conflicting_pre_prepare = Message::PrePrepare(other.clone(), signature(0, &other));
+    assert_eq!(receive(&mut harness, 0, conflicting_pre_prepare), []);
+    let from_backup = Message::PrePrepare(other.clone(), signature(2, &other));
+    assert_eq!(receive(&mut harness, 2, from_backup), []);
+    assert_eq!(harness.marks(), ["pbft_message_rejected"]);
 }
 
-/// A prepared request may already be committed at some replica.
+/// The new primary must propose a prepared request again, because some replica may already have committed it.
 #[test]
 fn new_primary_reproposes_prepared_requests() {
     let mut harness = replica(1);
-    prepared(&mut harness, 1, 'a');
+    drive_to_prepared(&mut harness, 1, 'a');
     harness.request(LogRequest::Append('b')).effects();
     harness.timer(ViewChangeTimer).effects();
     let effects = harness.timer(ViewChangeTimer).effects();
     assert!(matches!(
         &effects[1],
-        Effect::Request(Transmit { msg: Message::ViewChange(change), .. })
-            if change.view_change.view == 1 && change.view_change.prepared.len() == 1
+        Effect::Request(Transmit { msg: Message::ViewChange(view_change), .. })
+            if view_change.view_change.view == 1 && view_change.view_change.prepared.len() == 1
     ));
     for other in [2, 3] {
-        let mut its = replica(other);
-        its.request(LogRequest::Append('c'));
-        let change = its.timer(ViewChangeTimer).timer(ViewChangeTimer).effects();
-        let change = change.into_iter().find_map(|effect| match effect {
+        let mut peer = replica(other);
+        peer.request(LogRequest::Append('c'));
+        let view_change = peer.timer(ViewChangeTimer).timer(ViewChangeTimer).effects();
+        let view_change = view_change.into_iter().find_map(|effect| match effect {
             Effect::Request(Transmit { msg, .. }) if matches!(msg, Message::ViewChange(_)) => {
                 Some(msg)
             }
@@ -126,34 +136,34 @@ fn new_primary_reproposes_prepared_requests() {
         receive(
             &mut harness,
             other,
-            change.expect("the replica sends a ViewChange"),
+            view_change.expect("the replica should send a ViewChange"),
         );
     }
     let reproposed = proposal(1, 1, 'a');
-    // The last `ViewChange` made this replica the primary, so its log now holds its pre-prepares for view 1.
+    // The last `ViewChange` made this replica the primary, so its log now holds its own pre-prepares for view 1.
     let slot = &harness.layer.slots[&1];
     assert_eq!(slot.accepted, Some(reproposed));
-    let new = harness.layer.slots[&2].accepted.clone();
-    assert_eq!(new, Some(proposal(1, 2, 'b')));
-    assert!(harness.marks().contains(&"view_begun"));
+    let new_proposal = harness.layer.slots[&2].accepted.clone();
+    assert_eq!(new_proposal, Some(proposal(1, 2, 'b')));
+    assert!(harness.marks().contains(&"view_entered"));
 }
 
 /// The checkpoint interval in this test is 2.
 #[test]
 fn lagging_replica_catches_up_from_checkpoints() {
     let mut harness = replica(3);
-    for by in [0, 1, 2] {
-        let mut its = replica(by);
+    for signer in [0, 1, 2] {
+        let mut peer = replica(signer);
         for (sequence_number, command) in [(1, 'a'), (2, 'b')] {
             let expected = proposal(0, sequence_number, command);
-            for other in (0..4).filter(|other| *other != by) {
-                its.indication(Arrival {
+            for other in (0..4).filter(|other| *other != signer) {
+                peer.indication(Arrival {
                     from: NodeId(other),
                     msg: Message::Commit(expected.clone()),
                 });
             }
         }
-        let checkpoint = its.effects().into_iter().find_map(|effect| match effect {
+        let checkpoint = peer.effects().into_iter().find_map(|effect| match effect {
             Effect::Request(Transmit { msg, .. }) if matches!(msg, Message::Checkpoint(..)) => {
                 Some(msg)
             }
@@ -161,8 +171,8 @@ fn lagging_replica_catches_up_from_checkpoints() {
         });
         receive(
             &mut harness,
-            by,
-            checkpoint.expect("the replica sends a Checkpoint"),
+            signer,
+            checkpoint.expect("the replica should send a Checkpoint"),
         );
     }
     assert_eq!(harness.layer.last_executed, 2);

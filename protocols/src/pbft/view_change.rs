@@ -1,6 +1,7 @@
 //! View changes, which replace a faulty primary (§4.4).
 //!
-//! A request that may have committed is prepared at a quorum, so the `ViewChange` messages carry it into the new view.
+//! If a request has committed at any replica, a quorum has prepared it. At least one `ViewChange` message therefore
+//! carries the request into the new view.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -37,10 +38,10 @@ impl<C: Payload> Pbft<C> {
         let signature = self
             .signatures
             .sign(signer, &(VIEW_CHANGE_TAG, &view_change));
-        let signed = EchoSignature { signer, signature };
+        let sender_signature = EchoSignature { signer, signature };
         let view_change = SignedViewChange {
             view_change,
-            signed,
+            sender_signature,
         };
         self.view_changes.insert(signer, view_change.clone());
         fx.send(Group::Others, Message::ViewChange(view_change));
@@ -54,24 +55,29 @@ impl<C: Payload> Pbft<C> {
         view_change: SignedViewChange<C>,
         fx: &mut impl Effects<Self>,
     ) {
-        let known = self.view_changes.get(&from);
-        if known.is_some_and(|known| known.view_change.view >= view_change.view_change.view) {
+        let existing = self.view_changes.get(&from);
+        if existing
+            .is_some_and(|existing| existing.view_change.view >= view_change.view_change.view)
+        {
             return;
         }
-        if view_change.signed.signer != from || !self.verify_view_change(&view_change, fx) {
-            return fx.mark("signature_refused");
+        if view_change.sender_signature.signer != from || !self.verify_view_change(&view_change, fx)
+        {
+            return fx.mark("signature_rejected");
         }
         self.view_changes.insert(from, view_change);
         // If f + 1 replicas have moved to later views, at least one of them is correct. Join the lowest of those views
         // (§4.5.2).
         let weak_quorum = self.settings.quorums.amplification_threshold(fx.nodes()) as usize;
-        let later = self
+        let later_views = self
             .view_changes
             .values()
-            .map(|known| known.view_change.view);
-        let later: Vec<u64> = later.filter(|view| *view > self.view).collect();
-        match later.iter().min() {
-            Some(next) if later.len() >= weak_quorum => self.start_view_change(*next, fx),
+            .map(|existing| existing.view_change.view);
+        let later_views: Vec<u64> = later_views.filter(|view| *view > self.view).collect();
+        match later_views.iter().min() {
+            Some(next_view) if later_views.len() >= weak_quorum => {
+                self.start_view_change(*next_view, fx)
+            }
             _ => self.try_send_new_view(fx),
         }
     }
@@ -79,7 +85,7 @@ impl<C: Payload> Pbft<C> {
     /// Returns whether a quorum has sent `ViewChange` for the current view or a later one.
     pub(super) fn has_view_change_quorum(&self, fx: &mut impl Effects<Self>) -> bool {
         let view_changes = self.view_changes.values();
-        let matching = view_changes.filter(|it| it.view_change.view >= self.view);
+        let matching = view_changes.filter(|change| change.view_change.view >= self.view);
         matching.count() >= self.quorum(fx)
     }
 
@@ -93,7 +99,7 @@ impl<C: Payload> Pbft<C> {
         let view_changes = self
             .view_changes
             .values()
-            .filter(|it| it.view_change.view == view);
+            .filter(|change| change.view_change.view == view);
         let view_changes: Vec<SignedViewChange<C>> = view_changes.cloned().collect();
         if view_changes.len() >= self.quorum(fx) {
             fx.send(Group::Others, Message::NewView(view, view_changes.clone()));
@@ -114,15 +120,15 @@ impl<C: Payload> Pbft<C> {
         }
         let senders: BTreeSet<NodeId> = view_changes
             .iter()
-            .map(|view_change| view_change.signed.signer)
+            .map(|view_change| view_change.sender_signature.signer)
             .collect();
-        let mut all = view_changes.iter();
+        let mut remaining_changes = view_changes.iter();
         let is_valid = senders.len() >= self.quorum(fx)
-            && all.all(|view_change| {
+            && remaining_changes.all(|view_change| {
                 view_change.view_change.view == view && self.verify_view_change(view_change, fx)
             });
         if !is_valid {
-            return fx.mark("signature_refused");
+            return fx.mark("signature_rejected");
         }
         self.enter_view(view, view_changes, fx);
     }
@@ -130,26 +136,28 @@ impl<C: Payload> Pbft<C> {
     /// Verifies the signature, the checkpoint proof and the prepared certificates of a `ViewChange`.
     fn verify_view_change(
         &self,
-        signed: &SignedViewChange<C>,
+        sender_signature: &SignedViewChange<C>,
         fx: &mut impl Effects<Self>,
     ) -> bool {
         let SignedViewChange {
             view_change,
-            signed,
-        } = signed;
+            sender_signature,
+        } = sender_signature;
         let min_s = view_change
             .stable_checkpoint
             .as_ref()
-            .map_or(0, |it| it.checkpoint.sequence_number);
+            .map_or(0, |stable| stable.checkpoint.sequence_number);
         let statement = (VIEW_CHANGE_TAG, view_change);
-        signed.signer.0 < fx.nodes()
-            && self
-                .signatures
-                .verify(signed.signer, &statement, &signed.signature)
+        sender_signature.signer.0 < fx.nodes()
+            && self.signatures.verify(
+                sender_signature.signer,
+                &statement,
+                &sender_signature.signature,
+            )
             && view_change
                 .stable_checkpoint
                 .as_ref()
-                .is_none_or(|it| self.verify_stable_checkpoint(it, fx))
+                .is_none_or(|stable| self.verify_stable_checkpoint(stable, fx))
             && view_change.prepared.iter().all(|certificate| {
                 let proposal = &certificate.proposal;
                 proposal.sequence_number > min_s
@@ -170,19 +178,22 @@ impl<C: Payload> Pbft<C> {
         view_changes: &[SignedViewChange<C>],
         fx: &mut impl Effects<Self>,
     ) {
-        fx.mark("view_begun");
+        fx.mark("view_entered");
         (self.view, self.status) = (view, Status::Normal);
         let stable = view_changes
             .iter()
-            .filter_map(|it| it.view_change.stable_checkpoint.as_ref());
+            .filter_map(|change| change.view_change.stable_checkpoint.as_ref());
         let stable = stable.max_by_key(|stable| stable.checkpoint.sequence_number);
         // The paper's min-s is the latest stable checkpoint, and max-s is the highest prepared sequence number.
         let min_s = stable.map_or(0, |stable| stable.checkpoint.sequence_number);
         let mut prepared: BTreeMap<u64, (u64, OrderedRequest<C>)> = BTreeMap::new();
-        for certificate in view_changes.iter().flat_map(|it| &it.view_change.prepared) {
+        for certificate in view_changes
+            .iter()
+            .flat_map(|change| &change.view_change.prepared)
+        {
             let proposal = &certificate.proposal;
-            let known = prepared.get(&proposal.sequence_number);
-            let is_later = known.is_none_or(|(view, _)| *view < proposal.view);
+            let existing = prepared.get(&proposal.sequence_number);
+            let is_later = existing.is_none_or(|(view, _)| *view < proposal.view);
             if proposal.sequence_number > min_s && is_later {
                 prepared.insert(
                     proposal.sequence_number,
@@ -196,7 +207,7 @@ impl<C: Payload> Pbft<C> {
         let request = |sequence_number| {
             prepared
                 .get(&sequence_number)
-                .map_or(OrderedRequest::Nothing, |(_, request)| request.clone())
+                .map_or(OrderedRequest::Null, |(_, request)| request.clone())
         };
         let sequence_numbers = min_s.max(self.low_watermark()) + 1..=max_s;
         self.reproposals = sequence_numbers
@@ -220,8 +231,9 @@ impl<C: Payload> Pbft<C> {
         for command in self.pending_requests.clone() {
             self.forward_to_primary(command, fx);
         }
-        let later = self.buffered_pre_prepares.split_off(&(view + 1, 0));
-        for (_, (proposal, signature)) in core::mem::replace(&mut self.buffered_pre_prepares, later)
+        let future_pre_prepares = self.buffered_pre_prepares.split_off(&(view + 1, 0));
+        for (_, (proposal, signature)) in
+            core::mem::replace(&mut self.buffered_pre_prepares, future_pre_prepares)
         {
             let from = self.primary(proposal.view, fx);
             self.on_pre_prepare(from, proposal, signature, fx);

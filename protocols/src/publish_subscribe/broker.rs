@@ -47,7 +47,7 @@ pub struct BrokerSettings {
     pub persistent_sessions: bool,
     /// Time to wait for an acknowledgment before retransmitting.
     pub retry_interval: SimDuration,
-    /// Whether to notify a publisher of each subscriber that has not acknowledged its event within the retry interval.
+    /// Whether to notify the publisher when a subscriber does not acknowledge an event within the retry interval.
     pub receipts: bool,
     /// Maximum number of unacknowledged notifications in flight per client. `None` means unlimited.
     pub prefetch: Option<u32>,
@@ -63,13 +63,13 @@ pub struct RedeliveryTimer(pub NodeId);
 
 impl fmt::Display for RedeliveryTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "no word of {}", self.0)
+        write!(f, "redelivery to {}", self.0)
     }
 }
 
 /// A publish/subscribe broker, over links with the guarantee `Q`.
 ///
-/// Marks `notice_dropped` when it drops a notification because a client's backlog is full, and `broker_message_refused`
+/// Marks `notification_dropped` when it drops a notification because a client's backlog is full, and `broker_message_rejected`
 /// for an unexpected message. The `depth` gauge is the total number of pending notifications.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Broker<Q> {
@@ -114,22 +114,22 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
             }
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match msg {
-                Message::Ask { id, request } if id.producer.node == from => {
+                Message::Request { id, request } if id.producer.node == from => {
                     self.on_request(id, request, fx);
                 }
-                Message::Return(id) if id.producer.node == from => {
+                Message::Reconnect(id) if id.producer.node == from => {
                     if !self.settings.persistent_sessions && !self.store.is_stale(id) {
-                        self.write(SessionChange::Gone(id), fx);
+                        self.write(SessionChange::SessionCleared(id), fx);
                     }
-                    fx.send(from, Message::Done(id));
+                    fx.send(from, Message::Ack(id));
                 }
-                Message::Heard(number) => {
-                    if self.store.is_pending(from, number) {
-                        self.write(SessionChange::Heard(from, number), fx);
+                Message::NotifyAck(sequence) => {
+                    if self.store.is_pending(from, sequence) {
+                        self.write(SessionChange::Dequeued(from, sequence), fx);
                         self.send_next(from, fx);
                     }
                 }
-                _ => fx.mark("broker_message_refused"),
+                _ => fx.mark("broker_message_rejected"),
             },
             Event::Timer(RedeliveryTimer(node)) => {
                 self.awaiting_ack.remove(&node);
@@ -152,19 +152,21 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
         vec![Invariant::global::<Self>(
             "bounded_buffer",
             "No subscriber's backlog exceeds the limit.",
-            bounded_buffer,
+            check_bounded_buffer,
         )]
     }
 }
 
-fn bounded_buffer<Q: AtLeast<FairLoss>>(brokers: &[NodeView<'_, Broker<Q>>]) -> InvariantResult {
+fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
+    brokers: &[NodeView<'_, Broker<Q>>],
+) -> InvariantResult {
     for broker in brokers.iter().filter_map(NodeView::state) {
         for node in broker.store.clients_with_backlog() {
             let backlog = broker.store.backlog(node);
             if let Some(limit) = broker
                 .settings
                 .max_backlog
-                .filter(|it| backlog > *it as usize)
+                .filter(|max_backlog| backlog > *max_backlog as usize)
             {
                 let node = node.0;
                 return Err(format!(
@@ -178,7 +180,7 @@ fn bounded_buffer<Q: AtLeast<FairLoss>>(brokers: &[NodeView<'_, Broker<Q>>]) -> 
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
     fn on_request(&mut self, id: MessageId, request: Request, fx: &mut impl Effects<Self>) {
-        let first = self.store.next_sequence();
+        let first_sequence = self.store.next_sequence();
         let is_duplicate = match request {
             Request::Publish { .. } => {
                 self.settings.qos != QoS::AtLeastOnce && self.store.has_published(id)
@@ -191,35 +193,35 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             match request {
                 Request::Publish { topic, retain } => {
                     if !self.reserve_capacity(&topic, fx) {
-                        return fx.send(id.producer.node, Message::Refused(id));
+                        return fx.send(id.producer.node, Message::Rejected(id));
                     }
                     let event = Published { id, topic };
                     if retain {
                         self.write(SessionChange::Retained(event.clone()), fx);
                     }
                     // A duplicate event does not count toward a watch.
-                    let watching = match self.store.has_published(id) {
+                    let watchers = match self.store.has_published(id) {
                         true => BTreeSet::new(),
                         false => self.triggered_watchers(&event.topic, fx),
                     };
                     if self.settings.qos == QoS::AtMostOnce {
                         let subscribers = self.store.subscribers(&event.topic).into_iter();
-                        for node in subscribers.chain(watching) {
-                            Self::send(node, first, event.clone(), fx);
+                        for node in subscribers.chain(watchers) {
+                            Self::send(node, first_sequence, event.clone(), fx);
                         }
                         return;
                     }
                     self.write(SessionChange::Published(event.clone()), fx);
-                    for node in watching {
+                    for node in watchers {
                         self.enqueue_for(node, event.clone(), fx);
                     }
                 }
-                Request::Watch(watch) => self.write(SessionChange::Watching(id, watch), fx),
+                Request::Watch(watch) => self.write(SessionChange::WatchAdded(id, watch), fx),
                 Request::Subscribe(pattern) => {
                     let (node, retained) = (id.producer.node, self.store.retained(&pattern));
                     for event in retained {
                         match self.settings.qos {
-                            QoS::AtMostOnce => Self::send(node, first, event, fx),
+                            QoS::AtMostOnce => Self::send(node, first_sequence, event, fx),
                             _ => self.enqueue_for(node, event, fx),
                         }
                     }
@@ -230,11 +232,11 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 }
             }
         }
-        fx.send(id.producer.node, Message::Done(id));
-        self.notify_all(first, fx);
+        fx.send(id.producer.node, Message::Ack(id));
+        self.notify_all(first_sequence, fx);
     }
 
-    /// Counts an event on `topic` toward all matching watches. Returns the clients whose watches it triggers.
+    /// Counts an event on `topic` toward all matching watches. Returns the clients whose watches reach their threshold.
     fn triggered_watchers(
         &mut self,
         topic: &Topic,
@@ -256,11 +258,11 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             return true;
         }
         let subscribers = self.store.subscribers(topic).into_iter();
-        let full: Vec<NodeId> = subscribers.filter(|node| self.is_full(*node)).collect();
+        let full_clients: Vec<NodeId> = subscribers.filter(|node| self.is_full(*node)).collect();
         if self.settings.overflow == Overflow::Reject {
-            return full.is_empty();
+            return full_clients.is_empty();
         }
-        for node in full {
+        for node in full_clients {
             self.drop_oldest(node, fx);
         }
         true
@@ -273,68 +275,77 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         limit.is_some_and(|limit| backlog >= limit as usize)
     }
 
-    /// Drops the client's oldest notification beyond the prefetch window, or the newest one if all are within it.
-    /// Notifications in flight are kept where possible, because the client may receive them anyway.
+    /// Drops the client's oldest notification beyond the prefetch window. If all notifications are within the window,
+    /// drops the newest. Notifications in flight are kept where possible, because dropping one would not stop it from
+    /// reaching the client.
     fn drop_oldest(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
         let pending = self.store.pending(node, 0);
         let in_flight = self.settings.prefetch.map_or(0, |limit| limit as usize);
         let oldest = pending.get(in_flight.min(pending.len().saturating_sub(1)));
-        if let Some((number, _)) = oldest {
-            fx.mark("notice_dropped");
-            self.write(SessionChange::Heard(node, *number), fx);
+        if let Some((sequence, _)) = oldest {
+            fx.mark("notification_dropped");
+            self.write(SessionChange::Dequeued(node, *sequence), fx);
         }
     }
 
-    /// Queues a notification for a single client. If the backlog is full, the overflow policy affects only this client,
-    /// and the request is not rejected.
+    /// Queues a notification for a single client. If the client's backlog is full, the overflow policy determines
+    /// whether the new or an old notification is dropped. The request that caused the notification is never rejected.
     fn enqueue_for(&mut self, node: NodeId, event: Published, fx: &mut impl Effects<Self>) {
         if self.is_full(node) {
             if self.settings.overflow == Overflow::Reject {
-                return fx.mark("notice_dropped");
+                return fx.mark("notification_dropped");
             }
             self.drop_oldest(node, fx);
         }
-        self.write(SessionChange::Owed(node, event), fx);
+        self.write(SessionChange::Queued(node, event), fx);
     }
 
     /// Sends the notification that enters the client's prefetch window after an acknowledgment, if any.
     fn send_next(&self, node: NodeId, fx: &mut impl Effects<Self>) {
-        let last = self
+        let last_index = self
             .settings
             .prefetch
             .and_then(|limit| limit.checked_sub(1));
-        let next = last.and_then(|last| self.store.pending(node, 0).into_iter().nth(last as usize));
-        if let Some((number, event)) = next {
-            Self::send(node, number, event, fx);
+        let next = last_index.and_then(|last_index| {
+            self.store
+                .pending(node, 0)
+                .into_iter()
+                .nth(last_index as usize)
+        });
+        if let Some((sequence, event)) = next {
+            Self::send(node, sequence, event, fx);
         }
     }
 
-    /// Sends all clients their pending notifications, starting at sequence number `first`.
-    fn notify_all(&mut self, first: u64, fx: &mut impl Effects<Self>) {
+    /// Sends all clients their pending notifications, starting at `first_sequence`.
+    fn notify_all(&mut self, first_sequence: u64, fx: &mut impl Effects<Self>) {
         for node in self.store.clients_with_backlog() {
-            self.notify_client(node, first, fx);
+            self.notify_client(node, first_sequence, fx);
         }
     }
 
-    /// Sends a client its pending notifications from sequence number `first`, up to the prefetch limit, and starts its
-    /// redelivery timer.
-    fn notify_client(&mut self, node: NodeId, first: u64, fx: &mut impl Effects<Self>) {
-        let pending = self.store.pending(node, first);
+    /// Sends a client its pending notifications, starting at `first_sequence` and stopping at the prefetch limit.
+    /// Starts the client's redelivery timer.
+    fn notify_client(&mut self, node: NodeId, first_sequence: u64, fx: &mut impl Effects<Self>) {
+        let pending = self.store.pending(node, first_sequence);
         if !pending.is_empty() && self.awaiting_ack.insert(node) {
             fx.arm(RedeliveryTimer(node), self.settings.retry_interval);
         }
-        let before = self.store.backlog(node) - pending.len();
+        let earlier_pending = self.store.backlog(node) - pending.len();
         let limit = self
             .settings
             .prefetch
             .map_or(usize::MAX, |limit| limit as usize);
-        for (number, event) in pending.into_iter().take(limit.saturating_sub(before)) {
-            Self::send(node, number, event, fx);
+        for (sequence, event) in pending
+            .into_iter()
+            .take(limit.saturating_sub(earlier_pending))
+        {
+            Self::send(node, sequence, event, fx);
         }
     }
 
-    fn send(node: NodeId, number: u64, event: Published, fx: &mut impl Effects<Self>) {
-        fx.send(node, Message::Notify { number, event });
+    fn send(node: NodeId, sequence: u64, event: Published, fx: &mut impl Effects<Self>) {
+        fx.send(node, Message::Notify { sequence, event });
     }
 
     /// Persists a change and applies it to the in-memory state.

@@ -49,7 +49,7 @@ pub struct EventReceived(pub Published);
 
 impl fmt::Display for EventReceived {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} heard", self.0.id)
+        write!(f, "{} received", self.0.id)
     }
 }
 
@@ -69,13 +69,13 @@ pub struct RequestRetryTimer(pub MessageId);
 
 impl fmt::Display for RequestRetryTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} unanswered", self.0)
+        write!(f, "retry {}", self.0)
     }
 }
 
 /// A publish/subscribe client, over links with the guarantee `Q`.
 ///
-/// Marks `heard_before` for a duplicate event, and `broker_message_refused` for an unexpected message.
+/// Marks `duplicate_event` for a duplicate event, and `broker_message_rejected` for an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Client<Q> {
     settings: ClientSettings,
@@ -120,18 +120,19 @@ impl<Q: AtLeast<FairLoss>> Protocol for Client<Q> {
             Event::Boot(boot) => self.on_boot(boot, fx),
             Event::Request(request) => self.on_request(request, fx),
             Event::Indication(Arrival { from, msg }) if from == self.settings.broker => match msg {
-                Message::Done(id) => self.on_response(id, true, fx),
-                Message::Refused(id) => self.on_response(id, false, fx),
-                Message::Notify { number, event } => self.on_notification(number, event, fx),
+                Message::Ack(id) => self.on_response(id, true, fx),
+                Message::Rejected(id) => self.on_response(id, false, fx),
+                Message::Notify { sequence, event } => self.on_notification(sequence, event, fx),
                 Message::Missed { id, node } => {
-                    // The broker repeats this message after every retry interval, so report it only once.
+                    // The broker repeats this message after every retry interval. Report each missed delivery only
+                    // once.
                     if self.missed.insert((id, node)) {
                         fx.indicate(Indication::Missed { id, node });
                     }
                 }
-                _ => fx.mark("broker_message_refused"),
+                _ => fx.mark("broker_message_rejected"),
             },
-            Event::Indication(_) => fx.mark("broker_message_refused"),
+            Event::Indication(_) => fx.mark("broker_message_rejected"),
             Event::Timer(RequestRetryTimer(id)) => self.send_request(id, fx),
         }
     }
@@ -139,14 +140,14 @@ impl<Q: AtLeast<FairLoss>> Protocol for Client<Q> {
 
 impl<Q: AtLeast<FairLoss>> Client<Q> {
     fn on_boot(&mut self, boot: Boot<ReceivedEvents>, fx: &mut impl Effects<Self>) {
-        let recovers = boot.is_recovery();
+        let is_recovery = boot.is_recovery();
         self.incarnation = boot.incarnation;
         self.received = boot.disk;
         // The client may have crashed after it persisted the event but before it delivered the event.
         if let Some(Published { id, topic }) = self.received.last.clone() {
             fx.indicate(Indication::Notified { id, topic });
         }
-        if recovers {
+        if is_recovery {
             let id = self.next_id(fx);
             self.unsent.push_back((id, None));
             self.send_pending(fx);
@@ -171,7 +172,7 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
             let topic = topic.clone();
             fx.indicate(Indication::Published { id, topic });
             if self.settings.qos == QoS::AtMostOnce {
-                return fx.send(self.settings.broker, Message::Ask { id, request });
+                return fx.send(self.settings.broker, Message::Request { id, request });
             }
         }
         self.unsent.push_back((id, Some(request)));
@@ -206,8 +207,8 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
     fn send_request(&self, id: MessageId, fx: &mut impl Effects<Self>) {
         if let Some(request) = self.pending.get(&id).cloned() {
             let msg = match request {
-                Some(request) => Message::Ask { id, request },
-                None => Message::Return(id),
+                Some(request) => Message::Request { id, request },
+                None => Message::Reconnect(id),
             };
             fx.send(self.settings.broker, msg);
             fx.arm(RequestRetryTimer(id), self.settings.retry_interval);
@@ -223,7 +224,7 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
         match request {
             Some(Request::Publish { .. }) => fx.indicate(match is_accepted {
                 true => Indication::Accepted(id),
-                false => Indication::Refused(id),
+                false => Indication::Rejected(id),
             }),
             Some(Request::Subscribe(pattern)) => fx.indicate(Indication::Subscribed(pattern)),
             Some(Request::Unsubscribe(pattern)) => fx.indicate(Indication::Unsubscribed(pattern)),
@@ -233,11 +234,11 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
         self.send_pending(fx);
     }
 
-    fn on_notification(&mut self, number: u64, event: Published, fx: &mut impl Effects<Self>) {
+    fn on_notification(&mut self, sequence: u64, event: Published, fx: &mut impl Effects<Self>) {
         let Published { id, topic } = event.clone();
         let is_duplicate = self.received.ids.contains_from(id.producer, id.seq);
         if is_duplicate && self.settings.qos != QoS::AtLeastOnce {
-            fx.mark("heard_before");
+            fx.mark("duplicate_event");
         } else {
             if self.settings.qos == QoS::ExactlyOnce {
                 fx.persist(EventReceived(event.clone()));
@@ -246,7 +247,7 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
             fx.indicate(Indication::Notified { id, topic });
         }
         if self.settings.qos != QoS::AtMostOnce {
-            fx.send(self.settings.broker, Message::Heard(number));
+            fx.send(self.settings.broker, Message::NotifyAck(sequence));
         }
     }
 }

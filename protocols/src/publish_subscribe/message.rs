@@ -21,25 +21,25 @@ pub struct Published {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// Client to broker: a request to publish or to change a subscription.
-    Ask {
+    Request {
         /// Request ID. For a publish, this is also the event ID.
         id: MessageId,
         /// Requested operation.
         request: Request,
     },
     /// Client to broker: the client has restarted and is reconnecting.
-    Return(MessageId),
+    Reconnect(MessageId),
     /// Broker to client: acknowledges a request.
-    Done(MessageId),
+    Ack(MessageId),
     /// Broker to client: a notification of an event.
     Notify {
         /// Sequence number of the notification.
-        number: u64,
+        sequence: u64,
         /// Published event.
         event: Published,
     },
-    /// Client to broker: acknowledges the notification with this sequence number.
-    Heard(u64),
+    /// Client to broker: acknowledges the notification with the given sequence number.
+    NotifyAck(u64),
     /// Broker to publisher: a subscriber has not acknowledged an event in time.
     Missed {
         /// Event ID.
@@ -48,18 +48,18 @@ pub enum Message {
         node: NodeId,
     },
     /// Broker to publisher: the event was rejected because a subscriber's backlog is full.
-    Refused(MessageId),
+    Rejected(MessageId),
 }
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Message::Ask { id, request } => write!(f, "Ask{{{id} {request}}}"),
-            Message::Return(id) => write!(f, "Return{{{id}}}"),
-            Message::Done(id) => write!(f, "Done{{{id}}}"),
+            Message::Request { id, request } => write!(f, "Request{{{id} {request}}}"),
+            Message::Reconnect(id) => write!(f, "Reconnect{{{id}}}"),
+            Message::Ack(id) => write!(f, "Ack{{{id}}}"),
             Message::Notify { event, .. } => write!(f, "Notify{{{} {}}}", event.id, event.topic),
-            Message::Heard(number) => write!(f, "Heard{{{number}}}"),
-            Message::Refused(id) => write!(f, "Refused{{{id}}}"),
+            Message::NotifyAck(number) => write!(f, "NotifyAck{{{number}}}"),
+            Message::Rejected(id) => write!(f, "Rejected{{{id}}}"),
             Message::Missed { id, node } => write!(f, "Missed{{{id} by {}}}", node.0),
         }
     }

@@ -25,12 +25,13 @@ pub struct SessionStore {
     /// Sequence number of the next notification.
     next_sequence: u64,
     /// IDs of the published events, for deduplication.
-    published: SeenSet<ProducerId>,
+    published_ids: SeenSet<ProducerId>,
     /// ID of each client's latest subscription request.
     last_request: BTreeMap<NodeId, MessageId>,
 }
 
-/// A change to the store. A request ID in a change also identifies the client that made the request.
+/// A change to the store. The `MessageId` in a variant is the ID of the request, and it identifies the client that made
+/// the request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SessionChange {
     /// A client subscribed to a topic filter.
@@ -42,40 +43,44 @@ pub enum SessionChange {
     /// An event was retained for future subscribers.
     Retained(Published),
     /// A notification was queued for one client.
-    Owed(NodeId, Published),
-    /// A client's notification with this sequence number was acknowledged or dropped.
-    Heard(NodeId, u64),
+    Queued(NodeId, Published),
+    /// A client's notification with the given sequence number was acknowledged or dropped.
+    Dequeued(NodeId, u64),
     /// A client reconnected with a clean session, which discards its subscriptions and pending notifications.
-    Gone(MessageId),
+    SessionCleared(MessageId),
     /// A client registered a watch, which notifies it only after several matching events.
-    Watching(MessageId, Watch),
+    WatchAdded(MessageId, Watch),
 }
 
 impl fmt::Display for SessionChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             SessionChange::Subscribed(id, pattern) => write!(f, "{id} subscribed to {pattern}"),
-            SessionChange::Unsubscribed(id, pattern) => write!(f, "{id} left {pattern}"),
+            SessionChange::Unsubscribed(id, pattern) => {
+                write!(f, "{id} unsubscribed from {pattern}")
+            }
             SessionChange::Published(event) => write!(f, "{} published", event.id),
             SessionChange::Retained(event) => write!(f, "{} retained", event.id),
-            SessionChange::Owed(node, event) => write!(f, "{} for {node}", event.id),
-            SessionChange::Heard(node, number) => write!(f, "{node} heard {number}"),
-            SessionChange::Gone(id) => write!(f, "{id} begins anew"),
-            SessionChange::Watching(id, watch) => write!(f, "{id} watches {watch}"),
+            SessionChange::Queued(node, event) => write!(f, "{} queued for {node}", event.id),
+            SessionChange::Dequeued(node, sequence) => {
+                write!(f, "notification {sequence} dequeued for {node}")
+            }
+            SessionChange::SessionCleared(id) => write!(f, "{id} cleared the session"),
+            SessionChange::WatchAdded(id, watch) => write!(f, "{id} watches {watch}"),
         }
     }
 }
 
 impl SessionStore {
-    /// Returns `true` if this event was already published. The broker uses this to detect retransmissions.
+    /// Returns `true` if the event `id` was already published. The broker uses this check to detect retransmissions.
     #[must_use]
     pub fn has_published(&self, id: MessageId) -> bool {
-        self.published.contains_from(id.producer, id.seq)
+        self.published_ids.contains_from(id.producer, id.seq)
     }
 
-    /// Returns `true` if this subscription request is a duplicate or has been superseded. A client makes such requests
-    /// one at a time, so any request that arrives after a later one is stale. This includes requests from earlier
-    /// incarnations.
+    /// Returns `true` if the subscription request `id` is a duplicate or has been superseded. A client makes such
+    /// requests one at a time, so a request is stale if the broker has already handled one with the same or a higher
+    /// ID. Requests from earlier incarnations are stale too.
     #[must_use]
     pub fn is_stale(&self, id: MessageId) -> bool {
         let last = self.last_request.get(&id.producer.node);
@@ -139,15 +144,15 @@ impl SessionStore {
         let entries = self.pending.get(&node).into_iter();
         let entries = entries.flat_map(|entries| entries.range(from..));
         entries
-            .map(|(number, event)| (*number, event.clone()))
+            .map(|(sequence, event)| (*sequence, event.clone()))
             .collect()
     }
 
-    /// Returns `true` if the client's notification with this sequence number is pending.
+    /// Returns `true` if the client has a pending notification with the given sequence number.
     #[must_use]
-    pub fn is_pending(&self, node: NodeId, number: u64) -> bool {
+    pub fn is_pending(&self, node: NodeId, sequence: u64) -> bool {
         let entries = self.pending.get(&node);
-        entries.is_some_and(|entries| entries.contains_key(&number))
+        entries.is_some_and(|entries| entries.contains_key(&sequence))
     }
 
     /// Returns the sequence number that the next notification will get.
@@ -172,7 +177,7 @@ impl Disk for SessionStore {
                 let node = self.record_request(id);
                 self.subscriptions.entry(node).or_default().insert(pattern);
             }
-            SessionChange::Watching(id, watch) => {
+            SessionChange::WatchAdded(id, watch) => {
                 let node = self.record_request(id);
                 self.watches.entry(node).or_default().insert(watch);
             }
@@ -184,35 +189,38 @@ impl Disk for SessionStore {
             }
             SessionChange::Published(event) => {
                 let id = event.id;
-                self.published.insert_from(id.producer, id.seq);
+                self.published_ids.insert_from(id.producer, id.seq);
                 for node in self.subscribers(&event.topic) {
-                    self.apply(SessionChange::Owed(node, event.clone()));
+                    self.apply(SessionChange::Queued(node, event.clone()));
                 }
             }
             SessionChange::Retained(event) => {
-                let known = self.retained.get(&event.topic.name).map(|known| known.id);
+                let retained_id = self
+                    .retained
+                    .get(&event.topic.name)
+                    .map(|retained_id| retained_id.id);
                 // A late duplicate must not replace a newer event from the same publisher.
-                let is_last = known.is_none_or(|known| {
-                    known.producer.node != event.id.producer.node || known <= event.id
+                let is_newest = retained_id.is_none_or(|retained_id| {
+                    retained_id.producer.node != event.id.producer.node || retained_id <= event.id
                 });
-                if is_last {
+                if is_newest {
                     self.retained.insert(event.topic.name.clone(), event);
                 }
             }
-            SessionChange::Owed(node, event) => {
+            SessionChange::Queued(node, event) => {
                 let entries = self.pending.entry(node).or_default();
                 entries.insert(self.next_sequence, event);
                 self.next_sequence += 1;
             }
-            SessionChange::Heard(node, number) => {
+            SessionChange::Dequeued(node, sequence) => {
                 if let Some(entries) = self.pending.get_mut(&node) {
-                    entries.remove(&number);
+                    entries.remove(&sequence);
                     if entries.is_empty() {
                         self.pending.remove(&node);
                     }
                 }
             }
-            SessionChange::Gone(id) => {
+            SessionChange::SessionCleared(id) => {
                 let node = self.record_request(id);
                 self.subscriptions.remove(&node);
                 self.watches.remove(&node);

@@ -11,16 +11,16 @@ use super::*;
 use crate::messaging::MessageId;
 use crate::queue::Overflow;
 
-type B = Broker<FairLoss>;
-type C = Client<FairLoss>;
+type TestBroker = Broker<FairLoss>;
+type TestClient = Client<FairLoss>;
 
-const RETRY: SimDuration = SimDuration::from_secs(1);
+const RETRY_INTERVAL: SimDuration = SimDuration::from_secs(1);
 
 const fn settings(qos: QoS, persistent_sessions: bool) -> BrokerSettings {
     BrokerSettings {
         qos,
         persistent_sessions,
-        retry_interval: RETRY,
+        retry_interval: RETRY_INTERVAL,
         receipts: false,
         prefetch: None,
         max_backlog: None,
@@ -28,8 +28,8 @@ const fn settings(qos: QoS, persistent_sessions: bool) -> BrokerSettings {
     }
 }
 
-fn broker(qos: QoS, durable: bool) -> TestHarness<B> {
-    let mut harness = TestHarness::new(Broker::new(settings(qos, durable)));
+fn broker(qos: QoS, persistent_sessions: bool) -> TestHarness<TestBroker> {
+    let mut harness = TestHarness::new(Broker::new(settings(qos, persistent_sessions)));
     harness.boot();
     harness
 }
@@ -38,15 +38,19 @@ const fn id(node: u32, number: u32) -> MessageId {
     MessageId::in_first_incarnation(NodeId(node), number)
 }
 
-/// Delivers `msg` to the broker and returns the receiver of each message that it sends, with the sequence number for a
-/// notification or `None` for a response.
-fn receive(harness: &mut TestHarness<B>, from: u32, msg: Message) -> Vec<(u32, Option<u64>)> {
-    let as_sent = |effect: &Effect<B>| match effect {
+/// Delivers `msg` to the broker and returns one pair for each message that the broker sends. A pair holds the receiver
+/// and the notification's sequence number. The sequence number is `None` if the message is not a notification.
+fn receive(
+    harness: &mut TestHarness<TestBroker>,
+    from: u32,
+    msg: Message,
+) -> Vec<(u32, Option<u64>)> {
+    let as_sent = |effect: &Effect<TestBroker>| match effect {
         Effect::Request(Transmit {
             to: Group::One(to),
             msg,
         }) => match msg {
-            Message::Notify { number, .. } => Some((to.0, Some(*number))),
+            Message::Notify { sequence, .. } => Some((to.0, Some(*sequence))),
             _ => Some((to.0, None)),
         },
         _ => None,
@@ -57,17 +61,17 @@ fn receive(harness: &mut TestHarness<B>, from: u32, msg: Message) -> Vec<(u32, O
 }
 
 fn receive_subscribe(
-    harness: &mut TestHarness<B>,
+    harness: &mut TestHarness<TestBroker>,
     node: u32,
     pattern: &str,
 ) -> Vec<(u32, Option<u64>)> {
     let request = Request::Subscribe(TopicFilter(pattern.into()));
     let id = id(node, 0);
-    receive(harness, node, Message::Ask { id, request })
+    receive(harness, node, Message::Request { id, request })
 }
 
 fn receive_publish(
-    harness: &mut TestHarness<B>,
+    harness: &mut TestHarness<TestBroker>,
     number: u32,
     topic: &str,
     retain: bool,
@@ -75,7 +79,7 @@ fn receive_publish(
     let topic = Topic::from(topic);
     let request = Request::Publish { topic, retain };
     let id = id(3, number);
-    receive(harness, 3, Message::Ask { id, request })
+    receive(harness, 3, Message::Request { id, request })
 }
 
 #[test]
@@ -88,16 +92,20 @@ fn notifies_matching_subscribers_until_acknowledged() {
     assert_eq!(
         receive_publish(&mut harness, 0, "a/b", false),
         [(3, None)],
-        "duplicate"
+        "a duplicate publish should only be acknowledged"
     );
     assert_eq!(
         receive_publish(&mut harness, 1, "c", false),
         [(3, None), (2, Some(2))]
     );
-    receive(&mut harness, 2, Message::Heard(1));
-    let again = harness.timer(RedeliveryTimer(NodeId(2))).effects();
-    assert_eq!(again.len(), 2, "the third notification and the timer");
-    receive(&mut harness, 2, Message::Heard(2));
+    receive(&mut harness, 2, Message::NotifyAck(1));
+    let retry_effects = harness.timer(RedeliveryTimer(NodeId(2))).effects();
+    assert_eq!(
+        retry_effects.len(),
+        2,
+        "the broker should resend the third notification and restart the timer"
+    );
+    receive(&mut harness, 2, Message::NotifyAck(2));
     assert_eq!(harness.timer(RedeliveryTimer(NodeId(2))).effects(), []);
 }
 
@@ -107,9 +115,9 @@ fn qos_0_notifies_once() {
     receive_subscribe(&mut harness, 1, "a");
     let effects = receive_publish(&mut harness, 0, "a", true);
     assert_eq!(effects, [(1, Some(0))]);
-    let late = receive_subscribe(&mut harness, 2, "#");
+    let late_subscription = receive_subscribe(&mut harness, 2, "#");
     assert_eq!(
-        late,
+        late_subscription,
         [(2, Some(0)), (2, None)],
         "the retained event is delivered"
     );
@@ -128,13 +136,16 @@ fn slow_subscriber_has_bounded_backlog() {
         harness.boot();
         receive_subscribe(&mut harness, 1, "a");
         let sent = [0, 1, 2, 3].map(|number| receive_publish(&mut harness, number, "a", false));
-        let answered = |sent: &Vec<(u32, Option<u64>)>| *sent == [(3, None)];
+        let is_response_only = |sent: &Vec<(u32, Option<u64>)>| *sent == [(3, None)];
         assert_eq!(sent[0], [(3, None), (1, Some(0))]);
-        assert!(sent[1..].iter().all(answered), "later events are queued");
+        assert!(
+            sent[1..].iter().all(is_response_only),
+            "later events are queued"
+        );
         // With `DropOldest`, the last event has evicted the oldest queued one.
         let next = if overflow == Overflow::Reject { 1 } else { 2 };
         assert_eq!(
-            receive(&mut harness, 1, Message::Heard(0)),
+            receive(&mut harness, 1, Message::NotifyAck(0)),
             [(1, Some(next))]
         );
     }
@@ -153,17 +164,17 @@ fn retained_events_respect_backlog_limit() {
     }
     let sent = receive_subscribe(&mut harness, 1, "#");
     assert_eq!(sent, [(1, None), (1, Some(0)), (1, Some(1))]);
-    assert!(harness.marks().contains(&"notice_dropped"));
+    assert!(harness.marks().contains(&"notification_dropped"));
 }
 
 #[test]
 fn persistent_session_survives_reconnect() {
-    for durable in [true, false] {
-        let mut harness = broker(QoS::AtLeastOnce, durable);
+    for persistent_sessions in [true, false] {
+        let mut harness = broker(QoS::AtLeastOnce, persistent_sessions);
         receive_subscribe(&mut harness, 1, "a");
-        receive(&mut harness, 1, Message::Return(id(1, 1)));
+        receive(&mut harness, 1, Message::Reconnect(id(1, 1)));
         let sent = receive_publish(&mut harness, 0, "a", false);
-        assert_eq!(sent.contains(&(1, Some(0))), durable);
+        assert_eq!(sent.contains(&(1, Some(0))), persistent_sessions);
     }
 }
 
@@ -171,21 +182,21 @@ fn persistent_session_survives_reconnect() {
 #[test]
 fn stale_requests_do_not_change_subscriptions() {
     let mut harness = broker(QoS::AtLeastOnce, false);
-    let request = |number, request| Message::Ask {
+    let request = |number, request| Message::Request {
         id: id(1, number),
         request,
     };
     let pattern = || TopicFilter("a".into());
-    let old = [
-        Message::Return(id(1, 0)),
+    let stale_requests = [
+        Message::Reconnect(id(1, 0)),
         request(1, Request::Subscribe(pattern())),
         request(2, Request::Unsubscribe(pattern())),
     ];
-    for msg in old.clone() {
+    for msg in stale_requests.clone() {
         receive(&mut harness, 1, msg);
     }
     receive(&mut harness, 1, request(3, Request::Subscribe(pattern())));
-    for msg in old {
+    for msg in stale_requests {
         assert_eq!(
             receive(&mut harness, 1, msg),
             [(1, None)],
@@ -204,12 +215,17 @@ fn stale_event_does_not_replace_retained_event() {
     }
     let pattern = TopicFilter("a".into());
     let request = Request::Subscribe(pattern);
-    let ask = Message::Ask {
+    let subscribe = Message::Request {
         id: id(1, 0),
         request,
     };
     let from = NodeId(1);
-    let effects = harness.indication(Arrival { from, msg: ask }).effects();
+    let effects = harness
+        .indication(Arrival {
+            from,
+            msg: subscribe,
+        })
+        .effects();
     let sent = effects.iter().find_map(|effect| match effect {
         Effect::Request(Transmit {
             msg: Message::Notify { event, .. },
@@ -220,30 +236,30 @@ fn stale_event_does_not_replace_retained_event() {
     assert_eq!(sent, Some(id(3, 1)));
 }
 
-/// Returns the number of indications and acknowledgments from a client for three deliveries of one event: the original,
-/// a duplicate, and a duplicate after a restart.
+/// Delivers one event to a client three times: the original, a duplicate, and a duplicate after a restart. Returns the
+/// number of indications and acknowledgments for each delivery.
 fn delivery_counts(qos: QoS) -> [(usize, usize); 3] {
     let settings = ClientSettings {
         broker: NodeId(3),
         qos,
-        retry_interval: RETRY,
+        retry_interval: RETRY_INTERVAL,
         max_in_flight: None,
     };
-    let (id, topic, number) = (id(2, 0), Topic::from("a"), 7);
+    let (id, topic, sequence) = (id(2, 0), Topic::from("a"), 7);
     let event = Published { id, topic };
     let (mut harness, mut disk) = (
-        TestHarness::new(C::new(settings)),
+        TestHarness::new(TestClient::new(settings)),
         ReceivedEvents::default(),
     );
     harness.boot();
-    [1, 2, 3].map(|time| {
-        if time == 3 {
+    [1, 2, 3].map(|delivery| {
+        if delivery == 3 {
             let (disk, incarnation) = (disk.clone(), 1);
-            harness = TestHarness::new(C::new(settings));
+            harness = TestHarness::new(TestClient::new(settings));
             harness.boot_with(Boot { disk, incarnation }).effects();
         }
         let (from, event) = (NodeId(3), event.clone());
-        let msg = Message::Notify { number, event };
+        let msg = Message::Notify { sequence, event };
         let mut counts = (0, 0);
         for effect in harness.indication(Arrival { from, msg }).effects() {
             match effect {
@@ -263,32 +279,32 @@ fn qos_determines_duplicate_deliveries() {
     assert_eq!(delivery_counts(QoS::ExactlyOnce), [(1, 1), (0, 1), (0, 1)]);
 }
 
-fn client(max_in_flight: Option<u32>) -> TestHarness<C> {
-    let mut harness = TestHarness::new(C::new(ClientSettings {
+fn client(max_in_flight: Option<u32>) -> TestHarness<TestClient> {
+    let mut harness = TestHarness::new(TestClient::new(ClientSettings {
         broker: NodeId(3),
         qos: QoS::AtLeastOnce,
-        retry_interval: RETRY,
+        retry_interval: RETRY_INTERVAL,
         max_in_flight,
     }));
     harness.boot();
     harness
 }
 
-/// Acknowledges request `number` of node 0 and returns the sequence numbers of the requests that the client sends next.
-fn acknowledge(harness: &mut TestHarness<C>, number: u32) -> Vec<u32> {
-    let (from, msg) = (NodeId(3), Message::Done(id(0, number)));
+/// Acknowledges request `number` of node 0. Returns the sequence numbers of the requests that the client sends next.
+fn acknowledge(harness: &mut TestHarness<TestClient>, number: u32) -> Vec<u32> {
+    let (from, msg) = (NodeId(3), Message::Ack(id(0, number)));
     sent_requests(harness.indication(Arrival { from, msg }).effects())
 }
 
-fn sent_requests(effects: Vec<Effect<C>>) -> Vec<u32> {
-    let name = |effect: &Effect<C>| match effect {
+fn sent_requests(effects: Vec<Effect<TestClient>>) -> Vec<u32> {
+    let sequence_number = |effect: &Effect<TestClient>| match effect {
         Effect::Request(Transmit {
-            msg: Message::Ask { id, .. },
+            msg: Message::Request { id, .. },
             ..
         }) => Some(id.seq),
         _ => None,
     };
-    effects.iter().filter_map(name).collect()
+    effects.iter().filter_map(sequence_number).collect()
 }
 
 fn subscribe() -> Request {
@@ -324,6 +340,6 @@ fn publishes_respect_in_flight_limit() {
     let sent = [0; 4].map(|_| sent_requests(harness.request(publish()).effects()));
     assert_eq!(sent, [vec![0], vec![1], vec![], vec![]]);
     assert_eq!(acknowledge(&mut harness, 1), [2]);
-    let again = harness.timer(RequestRetryTimer(id(0, 0))).effects();
-    assert_eq!(sent_requests(again), [0]);
+    let retry_effects = harness.timer(RequestRetryTimer(id(0, 0))).effects();
+    assert_eq!(sent_requests(retry_effects), [0]);
 }

@@ -6,9 +6,9 @@
 //!
 //! Fault model: crash-recovery. A crash loses the consumer's buffer of unprocessed messages.
 //!
-//! Limitations: a consumer that acknowledges on receipt loses the message if it crashes before processing it. A
-//! consumer that acknowledges after processing causes duplicate processing if it crashes before the acknowledgment,
-//! unless it keeps an [`Inbox`]. An inbox does not deduplicate across consumers.
+//! Limitations: if the consumer acknowledges on receipt, a crash before processing loses the message. If it
+//! acknowledges after processing, a crash before the acknowledgment causes duplicate processing, unless the consumer
+//! keeps an [`Inbox`]. An inbox does not deduplicate across consumers.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -23,7 +23,7 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Sampler;
 use sim_core::kernel::text::Text;
 
-use ConsumerTimer::Worked;
+use ConsumerTimer::ProcessingDone;
 
 use super::fields::FieldPolicy;
 use super::message::{ConsumerMessage, Delivery, Message};
@@ -85,7 +85,7 @@ pub struct PollSettings {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Inbox {
     processed: SeenSet<ProducerId>,
-    last: Option<InboxEntry>,
+    last_entry: Option<InboxEntry>,
 }
 
 /// An inbox entry, written atomically with the effect of a message.
@@ -112,31 +112,32 @@ impl Disk for Inbox {
 
     fn apply(&mut self, entry: InboxEntry) {
         self.processed.insert_from(entry.id.producer, entry.id.seq);
-        self.last = Some(entry);
+        self.last_entry = Some(entry);
     }
 }
 
-/// A timer of a consumer. Every timer is serialized as a message ID, because most consumers use only `Worked`.
+/// A timer of a consumer. Every timer is serialized as a message ID, because most consumers use only `ProcessingDone`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "MessageId", into = "MessageId")]
 pub enum ConsumerTimer {
-    /// Processing of this message finished.
+    /// Processing of the given message finished.
     ///
-    /// The timer is armed when the message arrives, even if others are ahead of it in the buffer. The causal chain of
-    /// the processing event therefore leads to the delivery, not to the preceding work.
-    Worked(MessageId),
+    /// The timer is armed when the message arrives, even if other messages are ahead of it in the buffer. In the trace,
+    /// the cause of the processing event is therefore the message's delivery, not the processing of the previous
+    /// message.
+    ProcessingDone(MessageId),
     /// The consumer polls again or repeats its requests for event details, after an empty or lost response.
-    Ask,
+    Poll,
 }
 
-/// Reserved message ID that encodes `ConsumerTimer::Ask`.
+/// Reserved message ID that encodes `ConsumerTimer::Poll`.
 const POLL_TIMER_ID: MessageId = MessageId::in_first_incarnation(NodeId::ALL, u32::MAX);
 
 impl From<MessageId> for ConsumerTimer {
     fn from(id: MessageId) -> Self {
         match id == POLL_TIMER_ID {
-            true => ConsumerTimer::Ask,
-            false => Worked(id),
+            true => ConsumerTimer::Poll,
+            false => ProcessingDone(id),
         }
     }
 }
@@ -144,8 +145,8 @@ impl From<MessageId> for ConsumerTimer {
 impl From<ConsumerTimer> for MessageId {
     fn from(timer: ConsumerTimer) -> Self {
         match timer {
-            Worked(id) => id,
-            ConsumerTimer::Ask => POLL_TIMER_ID,
+            ProcessingDone(id) => id,
+            ConsumerTimer::Poll => POLL_TIMER_ID,
         }
     }
 }
@@ -153,16 +154,16 @@ impl From<ConsumerTimer> for MessageId {
 impl fmt::Display for ConsumerTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Worked(id) => write!(f, "work on {id}"),
-            ConsumerTimer::Ask => f.write_str("time to ask"),
+            ProcessingDone(id) => write!(f, "processing {id}"),
+            ConsumerTimer::Poll => f.write_str("poll"),
         }
     }
 }
 
 /// A queue consumer, over links with the guarantee `Q`.
 ///
-/// Marks `processing_failed`, `field_missing`, `version_unknown`, `known_from_inbox` (a duplicate was skipped) and
-/// `broker_message_refused` (an unexpected message arrived). The `buffer` gauge is the number of messages that the
+/// Marks `processing_failed`, `field_missing`, `version_unknown`, `inbox_duplicate` (a duplicate was skipped) and
+/// `broker_message_rejected` (an unexpected message arrived). The `buffer` gauge is the number of messages that the
 /// consumer holds.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Consumer<Q> {
@@ -173,7 +174,7 @@ pub struct Consumer<Q> {
     /// Latest known incarnation of the broker.
     broker_incarnation: u32,
     /// Delivery tags received, by broker incarnation. Used to drop duplicates that the network creates.
-    seen: SeenSet<u32>,
+    seen_tags: SeenSet<u32>,
     /// Unprocessed messages. The first one is in progress.
     buffer: VecDeque<Job>,
     /// Thin events whose details the consumer has requested from their producers.
@@ -197,7 +198,8 @@ pub struct Consumer<Q> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Job {
     delivery: Delivery,
-    /// Other copies of the message in the queue. They are acknowledged once the message is processed.
+    /// Other copies of the same message in the broker's queue, which dead-lettering can create. They are acknowledged
+    /// once the message is processed.
     copies: Vec<Delivery>,
     /// Sampled processing time.
     processing_time: SimDuration,
@@ -215,7 +217,7 @@ impl<Q> Consumer<Q> {
             settings,
             incarnation: 0,
             broker_incarnation: 0,
-            seen: SeenSet::new(),
+            seen_tags: SeenSet::new(),
             buffer: VecDeque::new(),
             awaiting_details: BTreeMap::new(),
             started_at: LocalTime::from_nanos(0),
@@ -243,7 +245,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                 self.inbox = boot.disk;
                 // The consumer may have crashed after it persisted the inbox entry but before it reported the message
                 // as processed.
-                if let Some(last) = self.inbox.last.clone() {
+                if let Some(last) = self.inbox.last_entry.clone() {
                     Self::report_processed(last, fx);
                 }
             }
@@ -256,31 +258,31 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                 ConsumerMessage::Heartbeat => {
                     fx.send(
                         from,
-                        Either::Right(ConsumerMessage::Alive(self.incarnation)),
+                        Either::Right(ConsumerMessage::HeartbeatAck(self.incarnation)),
                     );
                 }
                 ConsumerMessage::Empty => {
                     if let Some(polling) = self.settings.polling {
-                        fx.arm(ConsumerTimer::Ask, polling.interval);
+                        fx.arm(ConsumerTimer::Poll, polling.interval);
                     }
                 }
                 ConsumerMessage::Forbidden => {
                     self.poll_pending = true;
-                    fx.disarm(ConsumerTimer::Ask);
+                    fx.disarm(ConsumerTimer::Poll);
                 }
-                _ => fx.mark("broker_message_refused"),
+                _ => fx.mark("broker_message_rejected"),
             },
             Event::Indication(Arrival {
                 from,
-                msg: Either::Left(ProducerMessage::Tell(id, _)),
+                msg: Either::Left(ProducerMessage::DetailsResponse(id, _)),
             }) if from == id.producer.node => {
                 if let Some(delivery) = self.awaiting_details.remove(&id) {
                     self.start_processing(delivery, fx);
                 }
             }
-            Event::Indication(_) => fx.mark("broker_message_refused"),
-            Event::Timer(Worked(id)) => self.on_processing_timer(id, fx),
-            Event::Timer(ConsumerTimer::Ask) => {
+            Event::Indication(_) => fx.mark("broker_message_rejected"),
+            Event::Timer(ProcessingDone(id)) => self.on_processing_timer(id, fx),
+            Event::Timer(ConsumerTimer::Poll) => {
                 self.poll_pending = false;
                 for id in self.awaiting_details.keys() {
                     self.request_details(*id, fx);
@@ -289,14 +291,14 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
         }
         if let Some(polling) = self.settings.polling
             && !self.has_stopped
-            && self.held() == 0
+            && self.buffered_count() == 0
             && !core::mem::replace(&mut self.poll_pending, true)
         {
             self.poll(polling, fx);
         }
-        let held = self.held();
-        if self.reported_buffer.replace(held) != Some(held) {
-            fx.gauge("buffer", held as u64);
+        let buffered = self.buffered_count();
+        if self.reported_buffer.replace(buffered) != Some(buffered) {
+            fx.gauge("buffer", buffered as u64);
         }
     }
 
@@ -304,22 +306,22 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
         vec![Invariant::global::<Self>(
             "bounded_buffer",
             "No consumer holds more messages than its prefetch limit.",
-            bounded_buffer,
+            check_bounded_buffer,
         )]
     }
 }
 
-fn bounded_buffer<Q: AtLeast<FairLoss>>(
+fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
     consumers: &[NodeView<'_, Consumer<Q>>],
 ) -> InvariantResult {
     for process in consumers {
         if let Some(consumer) = process.state()
             && let Some(prefetch) = consumer.settings.prefetch
-            && consumer.held() > prefetch as usize
+            && consumer.buffered_count() > prefetch as usize
         {
-            let (node, held) = (process.node.0, consumer.held());
+            let (node, buffered) = (process.node.0, consumer.buffered_count());
             return Err(format!(
-                "node {node} holds {held} messages, but its prefetch limit is {prefetch}"
+                "node {node} holds {buffered} messages, but its prefetch limit is {prefetch}"
             ));
         }
     }
@@ -328,7 +330,7 @@ fn bounded_buffer<Q: AtLeast<FairLoss>>(
 
 impl<Q: AtLeast<FairLoss>> Consumer<Q> {
     /// Returns the number of messages that the consumer holds, including those that are waiting for details.
-    fn held(&self) -> usize {
+    fn buffered_count(&self) -> usize {
         self.buffer.len() + self.awaiting_details.len()
     }
 
@@ -341,23 +343,26 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         for broker in brokers.into_iter().flatten() {
             fx.send(
                 broker,
-                Either::Right(ConsumerMessage::Ask {
+                Either::Right(ConsumerMessage::Poll {
                     incarnation,
                     number,
                 }),
             );
         }
-        fx.arm(ConsumerTimer::Ask, polling.retry_interval);
+        fx.arm(ConsumerTimer::Poll, polling.retry_interval);
     }
 
     /// Requests the details of a thin event from its producer.
     ///
-    /// If the response is lost, a push consumer retries when the message is redelivered. A polling consumer receives no
-    /// deliveries while it holds a message, so it needs a retry timer.
+    /// If the response is lost, a push consumer retries when the message is redelivered. A polling consumer gets no
+    /// redelivery, because it does not poll while it holds a message. It therefore needs a retry timer.
     fn request_details(&self, id: MessageId, fx: &mut impl Effects<Self>) {
-        fx.send(id.producer.node, Either::Left(ProducerMessage::Ask(id)));
+        fx.send(
+            id.producer.node,
+            Either::Left(ProducerMessage::DetailsRequest(id)),
+        );
         if let Some(polling) = self.settings.polling {
-            fx.arm(ConsumerTimer::Ask, polling.retry_interval);
+            fx.arm(ConsumerTimer::Poll, polling.retry_interval);
         }
     }
 
@@ -365,7 +370,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         let (incarnation, tag) = (delivery.incarnation, delivery.delivery_tag);
         if incarnation < self.broker_incarnation
             || !self
-                .seen
+                .seen_tags
                 .insert_bounded(incarnation, tag, MAX_TRACKED_AFTER_GAP)
         {
             return;
@@ -374,13 +379,16 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         if self.settings.polling.is_some() {
             self.poll_pending = false;
             if self.awaiting_details.is_empty() {
-                fx.disarm(ConsumerTimer::Ask);
+                fx.disarm(ConsumerTimer::Poll);
             }
         }
         if self.settings.fields.allowed.is_some() {
-            let forbidden = self.settings.fields.first_forbidden(&delivery.publish);
+            let forbidden_field = self.settings.fields.first_forbidden(&delivery.publish);
             let id = delivery.id;
-            fx.indicate(MessageEvent::Learned { id, forbidden });
+            fx.indicate(MessageEvent::Disclosed {
+                id,
+                forbidden_field,
+            });
         }
         if self.settings.receipts {
             let Delivery { offset, id, .. } = delivery;
@@ -396,7 +404,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             // A restarted broker redelivers all unacknowledged messages, so discard the buffered ones.
             AckMode::AfterProcessing if broker_restarted => {
                 for job in self.buffer.drain(..) {
-                    fx.disarm(Worked(job.delivery.id));
+                    fx.disarm(ProcessingDone(job.delivery.id));
                 }
                 self.awaiting_details.clear();
             }
@@ -404,12 +412,12 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         }
         let id = delivery.id;
         if self.inbox.processed.contains_from(id.producer, id.seq) {
-            fx.mark("known_from_inbox");
+            fx.mark("inbox_duplicate");
             return self.ack_after_processing(&delivery, fx);
         }
         // The broker may redeliver a message that this consumer still holds, for example after a visibility timeout.
-        let held = self.buffer.iter_mut().find(|job| job.delivery.id == id);
-        if let Some(job) = held {
+        let buffered = self.buffer.iter_mut().find(|job| job.delivery.id == id);
+        if let Some(job) = buffered {
             let previous = core::mem::replace(&mut job.delivery, delivery);
             // A different offset means that dead-lettering has put a second copy in the queue. Process the message
             // once and acknowledge every copy.
@@ -427,12 +435,12 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         self.start_processing(delivery, fx);
     }
 
-    /// Samples a message's processing time and adds the message to the buffer. Without a processing time, finishes the
-    /// message immediately.
+    /// Samples a message's processing time and adds the message to the buffer. If `processing_time` is `None`, finishes
+    /// the message immediately.
     fn start_processing(&mut self, delivery: Delivery, fx: &mut impl Effects<Self>) {
         let id = delivery.id;
         let Some(distribution) = &self.settings.processing_time else {
-            return self.finish(&delivery, &[], fx);
+            return self.finish_processing(&delivery, &[], fx);
         };
         let (processing_time, now) = (fx.draw("work", distribution), fx.monotonic());
         if self.buffer.is_empty() {
@@ -443,20 +451,23 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             copies: Vec::new(),
             processing_time,
         });
-        fx.arm(Worked(id), self.remaining_time(self.buffer.len(), now));
+        fx.arm(
+            ProcessingDone(id),
+            self.remaining_time(self.buffer.len(), now),
+        );
     }
 
     /// Returns the time until the first `count` buffered messages are processed.
     fn remaining_time(&self, count: usize, now: LocalTime) -> SimDuration {
         let jobs = self.buffer.iter().take(count);
-        let all = jobs.fold(SimDuration::ZERO, |sum, job| {
+        let total = jobs.fold(SimDuration::ZERO, |sum, job| {
             sum.saturating_add(job.processing_time)
         });
-        self.started_at.after(all).since(now)
+        self.started_at.after(total).since(now)
     }
 
-    /// Finishes the first buffered message if its processing time has elapsed. Restarts the timer of `id` if earlier
-    /// work has delayed that message.
+    /// Finishes the first buffered message if its processing time has elapsed. If the message `id` is still in the
+    /// buffer because the messages before it finished late, restarts its timer.
     fn on_processing_timer(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
         if self.remaining_time(1, now) == SimDuration::ZERO
@@ -467,19 +478,24 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             self.started_at = now;
             // A change in the clock rate can make timers fire out of order.
             if delivery.id != id {
-                fx.disarm(Worked(delivery.id));
+                fx.disarm(ProcessingDone(delivery.id));
             }
-            self.finish(&delivery, &copies, fx);
+            self.finish_processing(&delivery, &copies, fx);
         }
         let offset = self.buffer.iter().position(|job| job.delivery.id == id);
         if let Some(offset) = offset {
-            fx.arm(Worked(id), self.remaining_time(offset + 1, now));
+            fx.arm(ProcessingDone(id), self.remaining_time(offset + 1, now));
         }
     }
 
     /// Completes a processing attempt, and acknowledges or rejects the message and its copies according to the outcome.
-    fn finish(&mut self, delivery: &Delivery, copies: &[Delivery], fx: &mut impl Effects<Self>) {
-        let all = || copies.iter().chain([delivery]);
+    fn finish_processing(
+        &mut self,
+        delivery: &Delivery,
+        copies: &[Delivery],
+        fx: &mut impl Effects<Self>,
+    ) {
+        let all_copies = || copies.iter().chain([delivery]);
         let Delivery {
             offset,
             id,
@@ -487,14 +503,14 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             ..
         } = *delivery;
         let release = self.incarnation + 1;
-        let unknown = self.settings.unknown_version;
-        let unknown = unknown.filter(|_| version(&delivery.publish) > release);
-        if unknown.is_some() {
+        let version_policy = self.settings.unknown_version;
+        let version_policy = version_policy.filter(|_| version(&delivery.publish) > release);
+        if version_policy.is_some() {
             fx.mark("version_unknown");
         }
-        match unknown {
+        match version_policy {
             Some(UnknownVersionPolicy::Drop) => {
-                return all().for_each(|copy| self.ack_after_processing(copy, fx));
+                return all_copies().for_each(|copy| self.ack_after_processing(copy, fx));
             }
             Some(UnknownVersionPolicy::Stop) => {
                 self.has_stopped = true;
@@ -504,15 +520,19 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         }
         // Only self-contained events can lack a field. For a thin event, the producer supplies all required fields.
         let is_self_contained = self.settings.events == EventStyle::Fat;
-        let is_missing =
+        let lacks_field =
             is_self_contained && self.settings.fields.lacks_required(&delivery.publish);
-        if is_missing {
+        if lacks_field {
             fx.mark("field_missing");
         }
-        if delivery.publish.poison || unknown.is_some() || is_missing || self.fails(fx) {
+        if delivery.publish.poison
+            || version_policy.is_some()
+            || lacks_field
+            || self.sample_failure(fx)
+        {
             fx.mark("processing_failed");
             if self.settings.ack_mode == AckMode::AfterProcessing {
-                for &Delivery { offset, id, .. } in all() {
+                for &Delivery { offset, id, .. } in all_copies() {
                     fx.send(
                         self.broker,
                         Either::Right(ConsumerMessage::Nack { offset, id }),
@@ -533,7 +553,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             fx.persist(entry.clone());
         }
         Self::report_processed(entry, fx);
-        all().for_each(|copy| self.ack_after_processing(copy, fx));
+        all_copies().for_each(|copy| self.ack_after_processing(copy, fx));
     }
 
     /// Acknowledges a message, unless it was already acknowledged on receipt.
@@ -543,7 +563,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         }
     }
 
-    fn fails(&self, fx: &mut impl Effects<Self>) -> bool {
+    fn sample_failure(&self, fx: &mut impl Effects<Self>) -> bool {
         let failure = self.settings.failure_probability;
         failure > Probability::NEVER && fx.chance("failure", failure)
     }

@@ -26,7 +26,7 @@ pub enum ExchangeType {
     Topic,
     /// Matches all bindings.
     Fanout,
-    /// Matches bindings whose conditions the message headers satisfy.
+    /// Matches bindings by their conditions on the message headers.
     Headers,
     /// Selects one binding by hashing the routing key.
     ConsistentHash,
@@ -87,7 +87,7 @@ impl RoutingTable {
     /// default exchange routes a message to the queue whose name equals the routing key.
     #[must_use]
     pub fn route(&self, publish: &Publish) -> Option<BTreeSet<usize>> {
-        match exchange_of(publish) {
+        match exchange_name(publish) {
             "" => Some(self.default_exchange_queue(publish).into_iter().collect()),
             name => {
                 let exchange = self.exchange(name)?;
@@ -99,7 +99,7 @@ impl RoutingTable {
     /// Returns the index of the queue that a message addresses through the default exchange, if any.
     #[must_use]
     pub fn default_exchange_queue(&self, publish: &Publish) -> Option<usize> {
-        match exchange_of(publish) {
+        match exchange_name(publish) {
             "" => self.queue(&publish.key),
             _ => None,
         }
@@ -109,14 +109,15 @@ impl RoutingTable {
     #[must_use]
     pub fn may_publish(&self, producer: NodeId, publish: &Publish) -> bool {
         let properties = publish.properties.as_deref();
-        let exchange = properties.and_then(|known| self.exchange(known.exchange.as_str()));
+        let exchange =
+            properties.and_then(|properties| self.exchange(properties.exchange.as_str()));
         exchange.is_none_or(|exchange| {
             exchange.publishers.is_empty() || exchange.publishers.contains(&producer)
         })
     }
 
     /// Returns the indices of the queues that a message reaches through the queue or exchange named `destination`.
-    /// Ignores the exchange that the message names.
+    /// Ignores the message's own exchange property.
     #[must_use]
     pub fn route_to(&self, destination: &Text, publish: &Publish) -> BTreeSet<usize> {
         match self.exchange(destination.as_str()) {
@@ -125,7 +126,7 @@ impl RoutingTable {
         }
     }
 
-    /// Returns the index of the queue with this name.
+    /// Returns the index of the queue named `name`.
     #[must_use]
     pub fn queue(&self, name: &Text) -> Option<usize> {
         self.queues.iter().position(|queue| queue == name)
@@ -136,11 +137,11 @@ impl RoutingTable {
         exchanges.find(|exchange| exchange.name.as_str() == name)
     }
 
-    /// Returns the queues that a message reaches from the exchange `first`. Visits each exchange once, so routing
+    /// Returns the queues that a message reaches from the given exchange. Visits each exchange once, so routing
     /// terminates even if the bindings form a cycle.
-    fn route_from(&self, first: &Exchange, publish: &Publish) -> BTreeSet<usize> {
+    fn route_from(&self, source_exchange: &Exchange, publish: &Publish) -> BTreeSet<usize> {
         let mut queues = BTreeSet::new();
-        let (mut visited, mut next) = (vec![&first.name], 0);
+        let (mut visited, mut next) = (vec![&source_exchange.name], 0);
         while let Some(exchange) = visited
             .get(next)
             .and_then(|name| self.exchange(name.as_str()))
@@ -161,13 +162,13 @@ impl RoutingTable {
         queues
     }
 
-    /// Returns the destinations of the bindings of `exchange` that match the message.
+    /// Returns the destination of each binding of `exchange` that matches the message.
     fn matching_destinations(&self, exchange: &Exchange, publish: &Publish) -> Vec<&Text> {
         let bindings = self.bindings.iter();
         let bindings = bindings.filter(|binding| binding.source == exchange.name);
         if exchange.exchange_type == ExchangeType::ConsistentHash {
-            let heaviest = bindings.max_by_key(|binding| binding.rendezvous_score(&publish.key));
-            return heaviest
+            let winner = bindings.max_by_key(|binding| binding.rendezvous_score(&publish.key));
+            return winner
                 .map(|binding| &binding.destination)
                 .into_iter()
                 .collect();
@@ -183,7 +184,7 @@ impl RoutingTable {
     }
 }
 
-fn exchange_of(publish: &Publish) -> &str {
+fn exchange_name(publish: &Publish) -> &str {
     let properties = publish.properties.as_deref();
     properties.map_or("", |properties| properties.exchange.as_str())
 }
@@ -198,8 +199,8 @@ impl Binding {
         }
     }
 
-    /// Returns this binding's rendezvous hashing score for `key`: the maximum of `weight` hashes of the key and the
-    /// destination.
+    /// Returns this binding's rendezvous hashing score for `key`. The key and the destination are hashed `weight`
+    /// times, and the score is the highest hash.
     fn rendezvous_score(&self, key: &Text) -> Option<u64> {
         let draws = 0..self.weight;
         draws
@@ -243,10 +244,10 @@ mod tests {
         }
     }
 
-    fn publish(to: &str, key: &str, headers: &[&str]) -> Publish {
+    fn publish(exchange_name: &str, key: &str, headers: &[&str]) -> Publish {
         Publish {
             properties: Some(Arc::new(MessageProperties {
-                exchange: to.into(),
+                exchange: exchange_name.into(),
                 headers: headers.iter().map(|header| Text::from(*header)).collect(),
                 ..MessageProperties::default()
             })),
@@ -310,10 +311,10 @@ mod tests {
             is_match(HeaderMatch::Any, "b"),
         ];
         let routes = routes(ExchangeType::Headers, bindings);
-        let of = |headers: &[&str]| routed_queues(&routes, &publish("x", "", headers));
-        assert_eq!(of(&["pdf", "large", "urgent"]), "ab");
-        assert_eq!(of(&["pdf"]), "b");
-        assert_eq!(of(&[]), "");
+        let route = |headers: &[&str]| routed_queues(&routes, &publish("x", "", headers));
+        assert_eq!(route(&["pdf", "large", "urgent"]), "ab");
+        assert_eq!(route(&["pdf"]), "b");
+        assert_eq!(route(&[]), "");
     }
 
     /// Each key maps to one queue, the shares are proportional to the weights, and removing a queue remaps only that
@@ -324,14 +325,14 @@ mod tests {
             .map(|queue| binding("x", "", queue))
             .to_vec();
         bindings[2].weight = 2;
-        let all = routes(ExchangeType::ConsistentHash, bindings.clone());
-        let two = routes(ExchangeType::ConsistentHash, bindings[..2].to_vec());
+        let three_queues = routes(ExchangeType::ConsistentHash, bindings.clone());
+        let two_queues = routes(ExchangeType::ConsistentHash, bindings[..2].to_vec());
         let mut keys_in_c = 0;
         for key in 0..1000 {
             let publish = publish("x", &alloc::format!("user {key}"), &[]);
-            match routed_queues(&all, &publish).as_str() {
+            match routed_queues(&three_queues, &publish).as_str() {
                 "c" => keys_in_c += 1,
-                queue => assert_eq!(routed_queues(&two, &publish), queue),
+                queue => assert_eq!(routed_queues(&two_queues, &publish), queue),
             }
         }
         assert!(
@@ -343,10 +344,12 @@ mod tests {
     #[test]
     fn exchange_can_restrict_publishers() {
         let mut routes = routes(ExchangeType::Fanout, vec![binding("x", "", "a")]);
-        let may = |routes: &RoutingTable, to| routes.may_publish(NodeId(4), &publish(to, "", &[]));
-        assert!(may(&routes, "x"));
+        let may_publish = |routes: &RoutingTable, exchange_name| {
+            routes.may_publish(NodeId(4), &publish(exchange_name, "", &[]))
+        };
+        assert!(may_publish(&routes, "x"));
         routes.exchanges[0].publishers = vec![NodeId(3)];
-        assert!(!may(&routes, "x") && may(&routes, ""));
+        assert!(!may_publish(&routes, "x") && may_publish(&routes, ""));
     }
 
     #[test]
@@ -368,7 +371,7 @@ mod tests {
         assert_eq!(routed_queues(&routes, &publish("x", "other", &[])), "");
         routes.exchanges[0].alternate = Some("rest".into());
         assert_eq!(routed_queues(&routes, &publish("x", "other", &[])), "c");
-        let back = routes.route_to(&"y".into(), &Publish::with_key("k"));
-        assert_eq!(back, BTreeSet::from([0]));
+        let from_y = routes.route_to(&"y".into(), &Publish::with_key("k"));
+        assert_eq!(from_y, BTreeSet::from([0]));
     }
 }

@@ -25,23 +25,29 @@ impl FieldPolicy {
     #[must_use]
     pub fn lacks_required(&self, publish: &Publish) -> bool {
         let mut required = self.required.iter();
-        !required.all(|need| fields(publish).any(|field| field == need.as_str()))
+        !required.all(|required_field| {
+            field_names(publish).any(|field| field == required_field.as_str())
+        })
     }
 
     /// Returns the first field of the message that the consumers are not allowed to see.
     #[must_use]
     pub fn first_forbidden(&self, publish: &Publish) -> Option<Text> {
         let allowed = self.allowed.as_ref()?;
-        let is_allowed = |field: &&str| allowed.iter().any(|known| known.as_str() == *field);
-        fields(publish)
+        let is_allowed = |field: &&str| allowed.iter().any(|name| name.as_str() == *field);
+        field_names(publish)
             .find(|field| !is_allowed(field))
             .map(Text::from)
     }
 }
 
-/// The names of the fields. The version of a message is none: it says how to read the others.
-fn fields(publish: &Publish) -> impl Iterator<Item = &str> {
-    let headers = publish.properties.iter().flat_map(|known| &known.headers);
+/// Returns the names of the message's fields. The `version` header is not a field, because it only identifies the
+/// schema of the other headers.
+fn field_names(publish: &Publish) -> impl Iterator<Item = &str> {
+    let headers = publish
+        .properties
+        .iter()
+        .flat_map(|properties| &properties.headers);
     let names = headers.map(|header| split_header(header).0);
     names.filter(|name| *name != "version")
 }

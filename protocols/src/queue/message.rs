@@ -40,11 +40,11 @@ pub enum ConsumerMessage {
     /// Broker to consumer: a heartbeat request.
     Heartbeat,
     /// Consumer to broker: a heartbeat response with the consumer's incarnation.
-    Alive(u32),
+    HeartbeatAck(u32),
     /// A message between the primary and its mirror.
     Mirror(MirrorMessage),
     /// Consumer to broker: polls for a message.
-    Ask {
+    Poll {
         /// The consumer's incarnation.
         incarnation: u32,
         /// Sequence number of the poll within the incarnation.
@@ -89,9 +89,9 @@ impl fmt::Display for ConsumerMessage {
             ConsumerMessage::Nack { id, .. } => write!(f, "Nack{{{id}}}"),
             ConsumerMessage::Received { id, .. } => write!(f, "Received{{{id}}}"),
             ConsumerMessage::Heartbeat => f.write_str("Heartbeat"),
-            ConsumerMessage::Alive(_) => f.write_str("Alive"),
+            ConsumerMessage::HeartbeatAck(_) => f.write_str("HeartbeatAck"),
             ConsumerMessage::Mirror(msg) => msg.fmt(f),
-            ConsumerMessage::Ask { .. } => f.write_str("Ask"),
+            ConsumerMessage::Poll { .. } => f.write_str("Poll"),
             ConsumerMessage::Empty => f.write_str("Empty"),
             ConsumerMessage::Forbidden => f.write_str("Forbidden"),
         }

@@ -11,18 +11,18 @@ use super::store::QueueChange;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum MirrorMessage {
     /// Primary to mirror: replicates one change.
-    Copy {
+    Replicate {
         /// Sequence number of the change, starting at 0.
         number: u64,
         /// Change to apply.
         change: QueueChange,
     },
     /// Mirror to primary: the number of changes that the mirror has applied.
-    Copied(u64),
+    ReplicateAck(u64),
     /// Mirror to primary: a ping.
-    Ask,
+    Ping,
     /// Primary to mirror: the response to a ping.
-    Here,
+    Pong,
     /// Mirror to primary: the mirror has taken over, so the primary must step down.
     TakenOver,
 }
@@ -30,10 +30,10 @@ pub enum MirrorMessage {
 impl fmt::Display for MirrorMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            MirrorMessage::Copy { change, .. } => write!(f, "Copy{{{change}}}"),
-            MirrorMessage::Copied(number) => write!(f, "Copied{{{number}}}"),
-            MirrorMessage::Ask => f.write_str("Ask"),
-            MirrorMessage::Here => f.write_str("Here"),
+            MirrorMessage::Replicate { change, .. } => write!(f, "Replicate{{{change}}}"),
+            MirrorMessage::ReplicateAck(number) => write!(f, "ReplicateAck{{{number}}}"),
+            MirrorMessage::Ping => f.write_str("Ping"),
+            MirrorMessage::Pong => f.write_str("Pong"),
             MirrorMessage::TakenOver => f.write_str("TakenOver"),
         }
     }

@@ -38,7 +38,8 @@ pub(super) struct ConsumerState {
     pub(super) in_flight: u32,
     /// Next delivery tag, which equals the number of deliveries to this consumer in the broker's current incarnation.
     pub(super) next_delivery_tag: u32,
-    /// Whether the consumer has missed a visibility timeout or too many heartbeats, and has not responded since.
+    /// Whether the consumer has exceeded a visibility timeout or missed too many heartbeats, and has not responded
+    /// since.
     pub(super) is_unresponsive: bool,
     /// Number of consecutive unanswered heartbeats.
     pub(super) missed_heartbeats: u32,
@@ -107,11 +108,11 @@ impl QueueState {
     }
 
     /// Removes a message. If it was the first in its group, the next message of the group becomes ready.
-    pub(super) fn remove(&mut self, offset: u64, bytes: u64, publish: &Publish, is_held: bool) {
+    pub(super) fn remove(&mut self, offset: u64, bytes: u64, publish: &Publish, is_unacked: bool) {
         self.offsets.remove(&offset);
         self.bytes -= bytes;
         let was_ready = self.ready.remove(&(Reverse(publish.priority), offset));
-        let was_first = was_ready || is_held;
+        let was_first = was_ready || is_unacked;
         let Some(group) = self.group_of(publish).filter(|_| was_first) else {
             return;
         };
@@ -144,8 +145,8 @@ impl QueueState {
         }
     }
 
-    /// Assigns the next ready message to the next consumer in round-robin order that satisfies `has_credit`. Returns
-    /// the offset and the consumer, or `None` if no message or consumer is available.
+    /// Assigns the next ready message to a consumer. Picks the next consumer in round-robin order for which
+    /// `has_credit` is true. Returns the offset and the consumer, or `None` if no message or consumer is available.
     pub(super) fn deliver(
         &mut self,
         has_credit: impl Fn(&ConsumerState) -> bool,
@@ -153,7 +154,7 @@ impl QueueState {
         let order_key = self.ready.first().copied()?;
         let count = self.consumers.len();
         let mut round_robin = (0..count).map(|offset| (self.next_consumer + offset) % count);
-        let consumer = round_robin.find(|place| has_credit(&self.consumers[*place]))?;
+        let consumer = round_robin.find(|index| has_credit(&self.consumers[*index]))?;
         self.ready.remove(&order_key);
         self.next_consumer = consumer + 1;
         let state = &mut self.consumers[consumer];

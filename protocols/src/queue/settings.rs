@@ -62,8 +62,8 @@ pub struct BrokerSettings {
     pub routes: Option<RoutingTable>,
     /// Durability of an accepted message.
     pub durability: Durability,
-    /// Time for which changes are buffered and then written together (group commit). If `None`, each change is written
-    /// immediately, or never if the queues are in memory.
+    /// Time for which changes are buffered before they are written together (group commit). If `None`, durable queues
+    /// write each change immediately, and in-memory queues write nothing.
     pub flush_interval: Option<SimDuration>,
     /// Mirroring settings, if the broker is one of a mirrored pair.
     pub mirror: Option<MirrorSettings>,
@@ -73,7 +73,7 @@ pub struct BrokerSettings {
     pub confirm_mode: ConfirmMode,
     /// Interval between heartbeats to consumers that hold messages. `None` disables heartbeats.
     pub heartbeat_interval: Option<SimDuration>,
-    /// Time after which an unacknowledged message is redelivered, on the broker's monotonic clock.
+    /// Time after which an unacknowledged message is redelivered. Measured on the broker's monotonic clock.
     pub visibility_timeout: SimDuration,
     /// Number of failed attempts after which a message is dead-lettered. `None` means unlimited.
     pub max_attempts: Option<u32>,
@@ -83,8 +83,8 @@ pub struct BrokerSettings {
     pub max_message_size: Option<u64>,
     /// Maximum number of unacknowledged messages per consumer. `None` means unlimited.
     pub prefetch: Option<u32>,
-    /// Time for which the broker holds a poll before it responds that no message is available. If `None`, consumers do
-    /// not poll and the broker pushes messages.
+    /// Maximum time that a poll waits for a message before the broker returns an empty response. If `None`, consumers
+    /// do not poll and the broker pushes messages.
     pub poll_wait: Option<SimDuration>,
     /// Default capacity of each queue.
     pub limit: QueueLimit,
@@ -103,7 +103,7 @@ pub struct QueueSettings {
     pub denied_consumers: Vec<NodeId>,
     /// Time to live of a message, on the broker's wall clock. If `None`, messages never expire.
     pub ttl: Option<SimDuration>,
-    /// For a reply queue, the producer that is its only consumer.
+    /// The producer that is this queue's only consumer, if this is a reply queue.
     pub requester: Option<NodeId>,
     /// Queue or exchange that receives this queue's dead letters.
     pub dead_letter_target: Option<Text>,
@@ -118,8 +118,8 @@ pub struct QueueSettings {
 }
 
 impl QueueSettings {
-    /// Returns `true` if messages never move on from this queue: it has no consumers and does not dead-letter expired
-    /// messages.
+    /// Returns `true` if messages never leave this queue for another one: the queue has no consumers and does not
+    /// dead-letter expired messages.
     #[must_use]
     pub fn is_terminal(&self) -> bool {
         self.consumers.is_empty() && (self.ttl.is_none() || self.dead_letter_target.is_none())

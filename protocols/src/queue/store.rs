@@ -35,7 +35,7 @@ pub struct QueueStore {
     pub dead_letters: BTreeMap<u64, StoredMessage>,
     /// Earliest delivery time of each delayed message, on the broker's wall clock.
     pub deliver_at: BTreeMap<u64, LocalTime>,
-    /// Number of the source queue of each message that was moved from another queue.
+    /// The source queue number of each moved message, by offset.
     pub source_queues: BTreeMap<u64, u8>,
     /// Events of prepared transactions, with the IDs of their copies in the destination queues.
     pub prepared: BTreeMap<MessageId, (Vec<MessageId>, Publish)>,
@@ -43,7 +43,7 @@ pub struct QueueStore {
     pub has_taken_over: bool,
     change_count: u64,
     next_offset: u64,
-    accepted: SeenSet<ProducerId>,
+    accepted_ids: SeenSet<ProducerId>,
 }
 
 /// A change to the store. Changes identify existing messages by offset.
@@ -62,21 +62,21 @@ pub enum QueueChange {
         /// ID of the replay request.
         id: MessageId,
         /// Offsets of the dead letters.
-        letters: Vec<u64>,
+        offsets: Vec<u64>,
         /// New expiry time.
         expires_at: Option<LocalTime>,
     },
     /// A message moved from its queue to other queues.
-    PassedOn {
+    Moved {
         /// Offset of the message.
         offset: u64,
-        /// Number of each destination queue, and the message's expiry time there.
+        /// One entry per destination queue: the queue number and the message's expiry time in that queue.
         queues: Vec<(u8, Option<LocalTime>)>,
     },
     /// A message was enqueued and becomes deliverable at the given time.
     Delayed(StoredMessage, LocalTime),
     /// Several changes in one atomic write.
-    Block(Vec<QueueChange>),
+    Batch(Vec<QueueChange>),
     /// The mirror took over the queues.
     TakenOver,
     /// The broker voted to commit a transaction.
@@ -89,7 +89,7 @@ pub enum QueueChange {
         event: Publish,
     },
     /// A transaction finished. If it committed, its event has been enqueued.
-    Ended(MessageId),
+    TransactionEnded(MessageId),
 }
 
 impl fmt::Display for QueueChange {
@@ -98,29 +98,29 @@ impl fmt::Display for QueueChange {
             QueueChange::Accepted(stored) => write!(f, "{} accepted", stored.id),
             QueueChange::Removed(offset) => write!(f, "message {offset} removed"),
             QueueChange::Failed(offset) => write!(f, "message {offset} failed"),
-            QueueChange::DeadLettered(offset) => write!(f, "message {offset} is a dead letter"),
-            QueueChange::Replayed { letters, .. } => {
+            QueueChange::DeadLettered(offset) => write!(f, "message {offset} dead-lettered"),
+            QueueChange::Replayed { offsets, .. } => {
                 write!(
                     f,
                     "{} replayed",
-                    pluralize(letters.len() as u64, "dead letter")
+                    pluralize(offsets.len() as u64, "dead letter")
                 )
             }
-            QueueChange::PassedOn { offset, .. } => write!(f, "message {offset} passed on"),
-            QueueChange::Delayed(stored, _) => write!(f, "{} accepted for later", stored.id),
-            QueueChange::Block(changes) => f.write_str(&pluralize(changes.len() as u64, "change")),
+            QueueChange::Moved { offset, .. } => write!(f, "message {offset} moved"),
+            QueueChange::Delayed(stored, _) => write!(f, "{} accepted with delay", stored.id),
+            QueueChange::Batch(changes) => f.write_str(&pluralize(changes.len() as u64, "change")),
             QueueChange::TakenOver => f.write_str("taken over"),
             QueueChange::Prepared { id, .. } => write!(f, "{id} prepared"),
-            QueueChange::Ended(id) => write!(f, "transaction {id} ended"),
+            QueueChange::TransactionEnded(id) => write!(f, "transaction {id} ended"),
         }
     }
 }
 
 impl QueueStore {
-    /// Returns `true` if this message was ever accepted. The broker uses this to detect retransmissions.
+    /// Returns `true` if the message `id` was ever accepted. The broker uses this check to detect retransmissions.
     #[must_use]
     pub fn has_accepted(&self, id: MessageId) -> bool {
-        self.accepted.contains_from(id.producer, id.seq)
+        self.accepted_ids.contains_from(id.producer, id.seq)
     }
 
     /// Returns the offsets of the dead letters at or after `from`.
@@ -144,7 +144,7 @@ impl QueueStore {
 impl QueueStore {
     fn accept(&mut self, stored: StoredMessage) {
         let id = stored.id;
-        self.accepted.insert_from(id.producer, id.seq);
+        self.accepted_ids.insert_from(id.producer, id.seq);
         self.messages.insert(self.next_offset, stored);
         self.next_offset += 1;
     }
@@ -157,7 +157,7 @@ impl Disk for QueueStore {
         self.change_count += 1;
         if let QueueChange::Removed(offset)
         | QueueChange::DeadLettered(offset)
-        | QueueChange::PassedOn { offset, .. } = &change
+        | QueueChange::Moved { offset, .. } = &change
         {
             self.deliver_at.remove(offset);
             self.source_queues.remove(offset);
@@ -167,7 +167,7 @@ impl Disk for QueueStore {
                 self.deliver_at.insert(self.next_offset, due);
                 self.accept(stored);
             }
-            QueueChange::Block(changes) => {
+            QueueChange::Batch(changes) => {
                 self.change_count -= 1;
                 changes.into_iter().for_each(|change| self.apply(change));
             }
@@ -175,9 +175,9 @@ impl Disk for QueueStore {
             QueueChange::Prepared { id, copies, event } => {
                 self.prepared.insert(id, (copies, event));
             }
-            QueueChange::Ended(id) => {
+            QueueChange::TransactionEnded(id) => {
                 self.prepared.remove(&id);
-                self.accepted.insert_from(id.producer, id.seq);
+                self.accepted_ids.insert_from(id.producer, id.seq);
             }
             QueueChange::Accepted(stored) => self.accept(stored),
             QueueChange::Removed(offset) => {
@@ -196,24 +196,24 @@ impl Disk for QueueStore {
             }
             QueueChange::Replayed {
                 id,
-                letters,
+                offsets,
                 expires_at,
             } => {
-                self.accepted.insert_from(id.producer, id.seq);
-                for offset in letters {
-                    if let Some(letter) = self.dead_letters.remove(&offset) {
+                self.accepted_ids.insert_from(id.producer, id.seq);
+                for offset in offsets {
+                    if let Some(dead_letter) = self.dead_letters.remove(&offset) {
                         let failures = 0;
                         let requeued = StoredMessage {
                             expires_at,
                             failures,
-                            ..letter
+                            ..dead_letter
                         };
                         self.messages.insert(self.next_offset, requeued);
                         self.next_offset += 1;
                     }
                 }
             }
-            QueueChange::PassedOn { offset, queues } => {
+            QueueChange::Moved { offset, queues } => {
                 let Some(stored) = self.messages.remove(&offset) else {
                     return;
                 };

@@ -18,28 +18,28 @@ pub enum Bug {
     AppendsBeforeElected,
     /// A follower treats `prev_log_index` 1 like 0, so it skips the consistency check for its first entry (Scott et
     /// al., raft-58b).
-    MistakesFirstForNone,
-    /// A leader commits the most common `match_index` instead of the highest index on a majority (Scott et al.,
+    SkipsFirstEntryCheck,
+    /// A leader commits the most common `match_index` instead of the highest index stored on a majority (Scott et al.,
     /// raft-42).
-    CommitsCommonest,
-    /// A follower truncates its log after the entries of an `AppendEntries` even without a conflict, so a delayed
-    /// message deletes acknowledged entries (Scott et al., raft-66; Tang et al.).
-    CutsLog,
+    CommitsMostCommonIndex,
+    /// A follower deletes everything after the entries that an `AppendEntries` carries, even if there is no conflict. A
+    /// delayed message can then delete acknowledged entries (Scott et al., raft-66; Tang et al.).
+    TruncatesOnStaleAppend,
     /// A leader sets `match_index` from the latest response instead of keeping the maximum (Tang et al.).
-    BelievesLateReply,
+    AcceptsStaleResponse,
     /// A follower copies `leader_commit` without limiting it to the entries that match the leader's log (Tang et al.).
     CopiesCommitIndex,
     /// A leader commits entries from earlier terms by counting replicas (Figure 8 of the paper; Tang et al.).
     CommitsOldTerms,
     /// A leader acts on a stale rejection and lowers `match_index` below entries that the follower has acknowledged
     /// (Tang et al.).
-    BelievesLateRejection,
+    AcceptsStaleRejection,
     /// A snapshot replaces the entire log, including uncommitted entries (Tang et al.).
     CompactsUncommitted,
     /// A server does not persist `voted_for`, so it can vote again in the same term after a restart.
     KeepsVoteInMemory,
     /// A leader serves reads immediately, without confirming that it is still the leader.
-    ReadsAtOnce,
+    SkipsReadIndex,
     /// A leader changes the configuration before it has committed an entry from its current term (Ongaro 2015, "Bug in
     /// single-server membership changes").
     ChangesMembersTooSoon,
@@ -52,16 +52,16 @@ impl Bug {
         Bug::CountsOldVotes,
         Bug::ForgetsVote,
         Bug::AppendsBeforeElected,
-        Bug::MistakesFirstForNone,
-        Bug::CommitsCommonest,
-        Bug::CutsLog,
-        Bug::BelievesLateReply,
+        Bug::SkipsFirstEntryCheck,
+        Bug::CommitsMostCommonIndex,
+        Bug::TruncatesOnStaleAppend,
+        Bug::AcceptsStaleResponse,
         Bug::CopiesCommitIndex,
         Bug::CommitsOldTerms,
-        Bug::BelievesLateRejection,
+        Bug::AcceptsStaleRejection,
         Bug::CompactsUncommitted,
         Bug::KeepsVoteInMemory,
-        Bug::ReadsAtOnce,
+        Bug::SkipsReadIndex,
         Bug::ChangesMembersTooSoon,
     ];
 }

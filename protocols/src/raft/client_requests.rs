@@ -34,7 +34,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         fx.arm(Timer::Submit, self.settings.election_timeout_max);
     }
 
-    /// Handles a forwarded request. Only the leader acts on it. Other servers can drop it, because the sender retries.
+    /// Handles a forwarded request. Only the leader acts on it. Other servers can safely drop the request, because the
+    /// forwarding server retries.
     pub(super) fn on_submit(&mut self, request: ClientRequest<C>, fx: &mut impl Effects<Self>) {
         if self.is_leader() && !self.is_in_flight(&request) {
             self.propose(request, fx);
@@ -43,7 +44,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Removes a committed command from the pending requests.
     pub(super) fn on_command_committed(&mut self, command: &C) {
-        let is_same_command = |request: &ClientRequest<C>| matches!(request, ClientRequest::Command(it) if it == command);
+        let is_same_command = |request: &ClientRequest<C>| matches!(request, ClientRequest::Command(other_command) if other_command == command);
         self.pending_requests
             .retain(|request| !is_same_command(request));
     }
@@ -85,6 +86,6 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         self.is_leader()
             && uncommitted
                 .iter()
-                .any(|entry| matches!(&entry.payload, EntryPayload::Command(it) if it == command))
+                .any(|entry| matches!(&entry.payload, EntryPayload::Command(other_command) if other_command == command))
     }
 }

@@ -28,14 +28,14 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             None => 0,
         };
         let match_indexes: Vec<u64> = log.members().iter().map(match_indexes).collect();
-        let index = match self.settings.has_bug(Bug::CommitsCommonest) {
+        let index = match self.settings.has_bug(Bug::CommitsMostCommonIndex) {
             true => most_common_index(&match_indexes),
             false => majority_index(match_indexes),
         };
         // An entry from an earlier term can still be overwritten, even if a majority has stored it (paper, Figure 8).
         let is_from_current_term = log
             .position(index)
-            .is_some_and(|it| it.term == self.persistent.current_term);
+            .is_some_and(|position| position.term == self.persistent.current_term);
         if is_from_current_term || self.settings.has_bug(Bug::CommitsOldTerms) {
             self.commit_to(index, fx);
         }
@@ -52,13 +52,15 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         {
             self.commit_index += 1;
             match entry.payload.clone() {
-                EntryPayload::Nothing => (),
+                EntryPayload::Noop => (),
                 EntryPayload::Command(command) => {
                     self.on_command_committed(&command);
                     let index = self.commit_index;
                     fx.indicate(LogIndication::Committed { index, command });
                 }
-                EntryPayload::Members(members) => self.on_configuration_committed(&members, fx),
+                EntryPayload::Configuration(members) => {
+                    self.on_configuration_committed(&members, fx)
+                }
             }
         }
     }
@@ -82,11 +84,18 @@ fn majority_index(mut match_indexes: Vec<u64>) -> u64 {
         .unwrap_or(0)
 }
 
-/// Returns the most frequent index, which [`Bug::CommitsCommonest`] uses instead of the majority index.
+/// Returns the most frequent index, which [`Bug::CommitsMostCommonIndex`] uses instead of the majority index.
 fn most_common_index(match_indexes: &[u64]) -> u64 {
-    let count = |index: u64| match_indexes.iter().filter(|it| **it == index).count();
+    let count = |index: u64| {
+        match_indexes
+            .iter()
+            .filter(|other| **other == index)
+            .count()
+    };
     let indexes = match_indexes.iter().copied();
-    indexes.max_by_key(|it| (count(*it), *it)).unwrap_or(0)
+    indexes
+        .max_by_key(|index| (count(*index), *index))
+        .unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -103,7 +112,7 @@ mod tests {
         assert_eq!(
             most_common_index(&[9, 9, 4, 3, 2]),
             9,
-            "the bug commits an index that only a minority has"
+            "the buggy rule should pick an index that only a minority has stored"
         );
     }
 }

@@ -65,8 +65,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Returns whether this server may start an election.
     ///
-    /// A server whose removal is not known to be committed may be the only one with that entry, so it
-    /// must still campaign. Its own vote does not count (thesis §4.2.2).
+    /// A removed server must still campaign until it knows that its removal is committed, because it may be the only
+    /// server with that configuration entry. Its own vote does not count (thesis §4.2.2).
     fn may_campaign(&self, me: NodeId) -> bool {
         let log = &self.persistent.log;
         let config_index = log.last_config_index();
@@ -94,7 +94,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         self.tally_votes(fx);
     }
 
-    /// Proceeds if a majority has granted its vote: from pre-vote to election, or from candidate to leader.
+    /// Counts the votes. With a majority, a pre-candidate starts an election and a candidate becomes leader.
     fn tally_votes(&mut self, fx: &mut impl Effects<Self>) {
         let Role::Candidate {
             started_election,
@@ -116,14 +116,14 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Converts to leader: initializes `next_index` and `match_index`, and appends a no-op entry.
     fn become_leader(&mut self, fx: &mut impl Effects<Self>) {
         fx.mark("leader_elected");
-        let (me, last) = (fx.me(), self.persistent.log.last().index);
+        let (me, last_index) = (fx.me(), self.persistent.log.last().index);
         let members = self.persistent.log.members().iter();
         let peers = members.filter(|member| **member != me);
         let peers: BTreeMap<_, _> = peers
-            .map(|peer| (*peer, FollowerProgress::new(last)))
+            .map(|peer| (*peer, FollowerProgress::new(last_index)))
             .collect();
         self.role = Role::Leader(LeaderState {
-            first_index_of_term: last + 1,
+            first_index_of_term: last_index + 1,
             peers,
             round: 0,
             reads: PendingReads::default(),
@@ -132,7 +132,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if self.settings.check_quorum {
             fx.arm(Timer::Election, self.settings.election_timeout_min);
         }
-        let write = self.append_in_memory(EntryPayload::Nothing, fx);
+        let write = self.append_in_memory(EntryPayload::Noop, fx);
         // Figure 2, rules for leaders, rule 1: upon election, send an initial `AppendEntries` to each server.
         self.broadcast_heartbeat(fx);
         fx.persist(write);
@@ -143,10 +143,10 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Steps down unless a majority has responded within the last election timeout. The other servers may have elected
     /// a new leader.
     fn check_quorum(&mut self, fx: &mut impl Effects<Self>) {
-        let Role::Leader(leadership) = &mut self.role else {
+        let Role::Leader(leader_state) = &mut self.role else {
             return;
         };
-        let active = leadership.peers.values_mut();
+        let active = leader_state.peers.values_mut();
         let active =
             active.filter_map(|peer| core::mem::take(&mut peer.recently_active).then_some(()));
         let members = self.persistent.log.members();
@@ -162,23 +162,24 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
 /// Handlers for `PreVote`, `RequestVote` and their responses.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Responds whether this server would grant its vote in `term`. Does not change `current_term` or `voted_for`.
+    /// Responds to a `PreVote` with whether this server would grant its vote in `term`. Does not change `current_term`
+    /// or `voted_for`.
     pub(super) fn on_pre_vote(
         &mut self,
         from: NodeId,
         term: u64,
-        last: LogPosition,
+        last_log: LogPosition,
         fx: &mut impl Effects<Self>,
     ) {
         let vote_granted = term > self.persistent.current_term
-            && last >= self.persistent.log.last()
+            && last_log >= self.persistent.log.last()
             && !self.has_active_leader(fx);
         let term = if vote_granted {
             term
         } else {
             self.persistent.current_term
         };
-        fx.send(from, Message::PreVoted { term, vote_granted });
+        fx.send(from, Message::PreVoteResponse { term, vote_granted });
     }
 
     pub(super) fn on_pre_vote_response(
@@ -207,7 +208,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         &mut self,
         from: NodeId,
         term: u64,
-        last: LogPosition,
+        last_log: LogPosition,
         fx: &mut impl Effects<Self>,
     ) {
         let is_new_term = term > self.persistent.current_term;
@@ -225,7 +226,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         // candidate's log (`last_log_term`, `last_log_index`) is at least as up-to-date as the receiver's.
         let vote_granted = term >= self.persistent.current_term
             && vote.is_none_or(|vote| vote == from)
-            && last >= self.persistent.log.last();
+            && last_log >= self.persistent.log.last();
         if vote_granted {
             // Figure 2, rules for followers, rule 2: granting a vote resets the election timer.
             self.reset_election_timer(fx);
@@ -235,7 +236,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             self.set_term_and_vote(term, if vote_granted { Some(from) } else { vote }, fx);
         }
         let term = self.persistent.current_term;
-        fx.send(from, Message::Voted { term, vote_granted });
+        fx.send(from, Message::RequestVoteResponse { term, vote_granted });
     }
 
     pub(super) fn on_request_vote_response(
@@ -280,7 +281,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let timeout = self.settings.election_timeout_min;
         let has_recent_contact = self
             .last_leader_contact
-            .is_some_and(|at| fx.monotonic() < at.after(timeout));
+            .is_some_and(|contact_time| fx.monotonic() < contact_time.after(timeout));
         has_recent_contact || self.is_leader()
     }
 }
@@ -317,11 +318,11 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         leader: Option<NodeId>,
         fx: &mut impl Effects<Self>,
     ) {
-        let steps_down = !matches!(self.role, Role::Follower);
+        let must_step_down = !matches!(self.role, Role::Follower);
         if term > self.persistent.current_term {
             self.set_term_and_vote(term, None, fx);
         }
-        if steps_down {
+        if must_step_down {
             self.step_down(fx);
         }
         self.set_leader(leader, fx);

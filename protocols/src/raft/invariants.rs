@@ -46,14 +46,14 @@ pub(super) fn invariants<C: Payload, Q: AtLeast<FairLoss>>() -> Vec<Invariant> {
             committed_by_majority,
         ),
         Invariant::step::<Raft<C, Q>>(
-            "commit_never_falls",
+            "commit_index_monotonic",
             "A server's commit index never decreases.",
             |before, after| {
-                never_decreases("the commit index", before.commit_index, after.commit_index)
+                check_never_decreases("the commit index", before.commit_index, after.commit_index)
             },
         ),
         Invariant::step::<Raft<C, Q>>(
-            "match_never_falls",
+            "match_index_monotonic",
             "A leader's match index for a follower never decreases.",
             match_index_never_decreases,
         ),
@@ -87,8 +87,8 @@ fn log_matching<C: Payload>(a: &RaftLog<C>, b: &RaftLog<C>) -> InvariantResult {
         index -= 1;
     }
     match first_difference(a, b, index) {
-        Some(other) => Err(format!(
-            "both logs contain entry {}, but they differ at index {other}",
+        Some(mismatch_index) => Err(format!(
+            "both logs contain entry {}, but they differ at index {mismatch_index}",
             a.position(index).unwrap_or_default()
         )),
         None => Ok(()),
@@ -101,8 +101,8 @@ fn leader_completeness<C: Payload, Q>(a: &Raft<C, Q>, b: &Raft<C, Q>) -> Invaria
     } else {
         (b, a)
     };
-    // The term of `b` is not higher than that of `a`, so the entries that `b` has committed must be in the log of
-    // leader `a`.
+    // `a` has the higher or equal term, so if `a` is the leader, its log must contain every entry that `b` has
+    // committed.
     if !a.is_leader() {
         return Ok(());
     }
@@ -120,8 +120,8 @@ fn leader_completeness<C: Payload, Q>(a: &Raft<C, Q>, b: &Raft<C, Q>) -> Invaria
 }
 
 fn state_machine_safety<C: Payload, Q>(a: &Raft<C, Q>, b: &Raft<C, Q>) -> InvariantResult {
-    let both = last_committed_index(a).min(last_committed_index(b));
-    match first_difference(&a.persistent.log, &b.persistent.log, both) {
+    let common_index = last_committed_index(a).min(last_committed_index(b));
+    match first_difference(&a.persistent.log, &b.persistent.log, common_index) {
         Some(index) => Err(format!("different entries are committed at index {index}")),
         None => Ok(()),
     }
@@ -134,18 +134,20 @@ fn committed_by_majority<C: Payload, Q: AtLeast<FairLoss>>(
         let state = |member| NodeView::state(member).map(|state| (member.node, state));
         members.iter().filter_map(state)
     };
-    let mut all = states();
-    if let Some((node, state)) = all.find(|(_, it)| last_committed_index(it) < it.commit_index) {
+    let mut servers = states();
+    if let Some((node, state)) =
+        servers.find(|(_, server)| last_committed_index(server) < server.commit_index)
+    {
         return Err(format!(
             "{node} has lost committed entry {}",
             state.commit_index
         ));
     }
-    // Check only the latest leader, because it counted replicas in a configuration from its own log. A follower may
-    // have a different configuration from the one that committed the entry.
+    // Check only the leader with the highest term, because its log contains the configuration in which it counted
+    // replicas. A follower's log may have a different configuration from the one that committed the entry.
     let Some((node, state)) = states()
-        .filter(|(_, it)| it.is_leader())
-        .max_by_key(|(_, it)| it.current_term())
+        .filter(|(_, server)| server.is_leader())
+        .max_by_key(|(_, server)| server.current_term())
     else {
         return Ok(());
     };
@@ -160,12 +162,19 @@ fn committed_by_majority<C: Payload, Q: AtLeast<FairLoss>>(
         log.last_included().index >= committed.index
             || log.position(committed.index) == Some(committed)
     };
-    let holders: Vec<NodeId> = members.iter().filter(has_entry).map(|it| it.node).collect();
+    let holders: Vec<NodeId> = members
+        .iter()
+        .filter(has_entry)
+        .map(|server| server.node)
+        .collect();
     let log = &state.persistent.log;
-    // The leader used its latest configuration at the time of the commit, which may be newer than the one at this
-    // index.
+    // The leader counted replicas in the configuration that was its latest when it committed the entry. That
+    // configuration may be newer than the one at the entry's index, so accept a majority of either.
     let is_majority = |members: &[NodeId]| {
-        let count = members.iter().filter(|it| holders.contains(it)).count();
+        let count = members
+            .iter()
+            .filter(|server| holders.contains(server))
+            .count();
         members.len() < 2 || 2 * count > members.len()
     };
     if is_majority(log.members()) || is_majority(log.members_at(committed.index)) {
@@ -193,31 +202,32 @@ fn match_index_never_decreases<C, Q>(before: &Raft<C, Q>, after: &Raft<C, Q>) ->
         return Ok(());
     }
     for (node, peer) in &old.peers {
-        // A server that was removed and added again in this step restarts with `match_index` 0.
+        // Skip a server that was removed and added again in this step, because it starts over with `match_index` 0.
         let (log, first) = (
             &after.persistent.log,
             before.persistent.log.last().index + 1,
         );
-        let stayed = (first..=log.last().index).all(|index| log.members_at(index).contains(node));
-        if let Some(now) = new.peers.get(node).filter(|_| stayed) {
-            never_decreases(
+        let was_always_member =
+            (first..=log.last().index).all(|index| log.members_at(index).contains(node));
+        if let Some(new_progress) = new.peers.get(node).filter(|_| was_always_member) {
+            check_never_decreases(
                 format_args!("the match index of {node}"),
                 peer.match_index,
-                now.match_index,
+                new_progress.match_index,
             )?;
         }
     }
     Ok(())
 }
 
-fn never_decreases(name: impl Display, before: u64, after: u64) -> InvariantResult {
+fn check_never_decreases(name: impl Display, before: u64, after: u64) -> InvariantResult {
     match after < before {
         true => Err(format!("{name} decreased from {before} to {after}")),
         false => Ok(()),
     }
 }
 
-/// Returns the first index up to `last` at which the logs differ or one of them has no entry. Skips compacted entries.
+/// Returns the first index up to `last` at which the logs differ or either log has no entry. Skips compacted entries.
 fn first_difference<C: Payload>(a: &RaftLog<C>, b: &RaftLog<C>, last: u64) -> Option<u64> {
     let first = a.last_included().index.max(b.last_included().index);
     if first > last {
@@ -228,10 +238,10 @@ fn first_difference<C: Payload>(a: &RaftLog<C>, b: &RaftLog<C>, last: u64) -> Op
     }
     let count = u32::try_from(last - first).unwrap_or(u32::MAX);
     let (a, b) = (a.entries_after(first, count), b.entries_after(first, count));
-    let mut both = a.iter().zip(b);
-    if let Some(offset) = both.position(|(a, b)| a != b) {
+    let mut pairs = a.iter().zip(b);
+    if let Some(offset) = pairs.position(|(a, b)| a != b) {
         return Some(first + 1 + offset as u64);
     }
-    let shorter = a.len().min(b.len()) as u64;
-    (shorter < u64::from(count)).then_some(first + 1 + shorter)
+    let common_len = a.len().min(b.len()) as u64;
+    (common_len < u64::from(count)).then_some(first + 1 + common_len)
 }

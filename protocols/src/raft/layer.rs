@@ -27,7 +27,7 @@ use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 /// * `snapshot_installed`: a follower installed a snapshot from the leader.
 /// * `membership_changed`: the leader appended a configuration change.
 /// * `change_postponed`: the leader postponed a configuration change.
-/// * `raft_message_refused`: the server dropped an invalid message.
+/// * `raft_message_rejected`: the server dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Raft<C, Q> {
     pub(super) settings: Settings,
@@ -42,7 +42,7 @@ pub struct Raft<C, Q> {
     pub(super) commit_index: u64,
     /// Time of the last message from a leader.
     pub(super) last_leader_contact: Option<LocalTime>,
-    /// A partially received snapshot: the term of the leader that sends it, and the chunks received so far.
+    /// A partially received snapshot: the term of the sending leader, and the chunks received so far.
     pub(super) partial_snapshot: Option<(u64, Snapshot)>,
     /// Local requests that are not committed yet.
     pub(super) pending_requests: Vec<ClientRequest<C>>,
@@ -68,7 +68,7 @@ pub(super) struct LeaderState {
     pub(super) first_index_of_term: u64,
     /// `next_index` and `match_index` for each follower.
     pub(super) peers: BTreeMap<NodeId, FollowerProgress>,
-    /// Number of the latest heartbeat round in this term.
+    /// Sequence number of the latest heartbeat round in this term.
     pub(super) round: u64,
     pub(super) reads: PendingReads,
 }
@@ -137,7 +137,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     fn on_boot(&mut self, boot: Boot<PersistentState<C>>, fx: &mut impl Effects<Self>) {
         if boot.is_recovery() {
             // The server may have acknowledged a leader just before the crash, and that leader's lease may still be
-            // valid. Behave as if the contact had just happened.
+            // valid. Behave as if a message from the leader had just arrived, so that this server does not help elect
+            // another one during the lease.
             self.last_leader_contact = Some(fx.monotonic());
         }
         self.persistent = boot.disk;
@@ -152,21 +153,21 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Dispatches a message to its handler.
     fn on_message(&mut self, from: NodeId, msg: Message<C>, fx: &mut impl Effects<Self>) {
         if !msg.is_valid(fx.nodes()) {
-            return fx.mark("raft_message_refused");
+            return fx.mark("raft_message_rejected");
         }
         // Figure 2, rules for followers, rule 1: respond to RPCs from candidates and leaders.
         match msg {
             Message::PreVote { term, last_log } => self.on_pre_vote(from, term, last_log, fx),
-            Message::PreVoted { term, vote_granted } => {
+            Message::PreVoteResponse { term, vote_granted } => {
                 self.on_pre_vote_response(from, term, vote_granted, fx)
             }
             Message::RequestVote { term, last_log } => {
                 self.on_request_vote(from, term, last_log, fx)
             }
-            Message::Voted { term, vote_granted } => {
+            Message::RequestVoteResponse { term, vote_granted } => {
                 self.on_request_vote_response(from, term, vote_granted, fx)
             }
-            Message::Append {
+            Message::AppendEntries {
                 term,
                 prev_log,
                 entries,
@@ -178,7 +179,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
                     .then(|| self.on_append_entries(prev_log, entries, leader_commit, fx));
                 self.send_append_entries_response(from, result, round, fx);
             }
-            Message::Install {
+            Message::InstallSnapshot {
                 term,
                 snapshot,
                 round,
@@ -188,7 +189,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
                     .then(|| self.on_install_snapshot(snapshot, fx));
                 self.send_append_entries_response(from, result, round, fx);
             }
-            Message::Piece {
+            Message::InstallSnapshotChunk {
                 term,
                 chunk,
                 offset,
@@ -200,7 +201,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
                     .then(|| self.on_install_snapshot_chunk(chunk, offset, total_size, fx));
                 self.send_append_entries_response(from, result, round, fx);
             }
-            Message::Appended {
+            Message::AppendEntriesResponse {
                 term,
                 result,
                 round,
@@ -215,8 +216,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         fx.persist(write);
     }
 
-    /// Records the leader of the current term. If it has changed, notifies the layer above and resubmits pending
-    /// requests.
+    /// Records the leader of the current term. If the leader has changed, notifies the layer above and resubmits
+    /// pending requests.
     pub(super) fn set_leader(&mut self, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
         if self.leader_id == leader {
             return;

@@ -40,20 +40,20 @@ pub struct LogEntry<C> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum EntryPayload<C> {
     /// A no-op. A new leader needs an entry from its own term to commit the entries before it (paper §8).
-    Nothing,
+    Noop,
     /// A command for the state machine.
     Command(C),
     /// A configuration entry: the members of the cluster from this index on.
-    Members(Vec<NodeId>),
+    Configuration(Vec<NodeId>),
 }
 
 impl<C: fmt::Display> fmt::Display for LogEntry<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.payload {
-            EntryPayload::Nothing => f.write_str("nothing"),
+            EntryPayload::Noop => f.write_str("no-op"),
             EntryPayload::Command(command) => command.fmt(f),
-            EntryPayload::Members(members) => {
-                f.write_str("members")?;
+            EntryPayload::Configuration(members) => {
+                f.write_str("configuration")?;
                 members.iter().try_for_each(|node| write!(f, " {node}"))
             }
         }
@@ -162,12 +162,13 @@ impl<C> RaftLog<C> {
             .rev()
             .find(|change| **change <= index);
         match change.and_then(|change| Some(&self.entry(*change)?.payload)) {
-            Some(EntryPayload::Members(members)) => members,
+            Some(EntryPayload::Configuration(members)) => members,
             _ => &self.snapshot.members,
         }
     }
 
-    /// Returns the index of the latest configuration entry, or of the snapshot if no such entry follows it.
+    /// Returns the index of the latest configuration entry. Returns the snapshot's last included index if the log has
+    /// no such entry.
     #[must_use]
     pub fn last_config_index(&self) -> u64 {
         self.config_indexes
@@ -176,17 +177,19 @@ impl<C> RaftLog<C> {
             .unwrap_or(self.last_included().index)
     }
 
-    /// Returns the index just before the first entry that has the same term as the entry at `index`.
+    /// Finds the term of the entry at `index`, and returns the index just before the first entry of that term.
     ///
-    /// A follower sends this as a hint, so that the leader can skip a whole conflicting term (paper §5.3). If there is
-    /// no entry at `index`, returns the last index.
+    /// A follower sends the result as a hint, so that the leader can skip a whole conflicting term (paper §5.3). If
+    /// there is no entry at `index`, returns the last index of the log.
     #[must_use]
     pub fn index_before_term(&self, index: u64) -> u64 {
         let Some(LogPosition { term, mut index }) = self.position(index) else {
             return self.last().index;
         };
         while index > self.last_included().index
-            && self.position(index).is_some_and(|it| it.term == term)
+            && self
+                .position(index)
+                .is_some_and(|found_position| found_position.term == term)
         {
             index -= 1;
         }
@@ -197,12 +200,12 @@ impl<C> RaftLog<C> {
 impl<C: Clone> RaftLog<C> {
     /// Deletes all entries after index `after`, then appends `entries`.
     pub fn truncate_and_append(&mut self, after: u64, entries: Vec<LogEntry<C>>) {
-        let kept = after.saturating_sub(self.last_included().index);
+        let retained_count = after.saturating_sub(self.last_included().index);
         self.entries
-            .truncate(usize::try_from(kept).unwrap_or(usize::MAX));
+            .truncate(usize::try_from(retained_count).unwrap_or(usize::MAX));
         self.config_indexes.retain(|index| *index <= after);
         for entry in entries {
-            if matches!(entry.payload, EntryPayload::Members(_)) {
+            if matches!(entry.payload, EntryPayload::Configuration(_)) {
                 self.config_indexes.push(self.last().index + 1);
             }
             self.entries.push(entry);
@@ -215,7 +218,7 @@ impl<C: Clone> RaftLog<C> {
     /// retain the entries after it. Otherwise discard the entire log.
     pub fn compact(&mut self, snapshot: Snapshot) {
         let last = snapshot.last_included;
-        let rest = match self.position(last.index) == Some(last) {
+        let suffix = match self.position(last.index) == Some(last) {
             true => self.entries_after(last.index, u32::MAX).to_vec(),
             false => Vec::new(),
         };
@@ -223,7 +226,7 @@ impl<C: Clone> RaftLog<C> {
         self.truncate_and_append(last.index, Vec::new());
         self.entries.clear();
         self.config_indexes.clear();
-        self.truncate_and_append(last.index, rest);
+        self.truncate_and_append(last.index, suffix);
     }
 
     /// Sets the initial configuration, which has no log entry. Does nothing if the log has a snapshot.
@@ -252,40 +255,47 @@ mod tests {
         log
     }
 
-    fn at(term: u64, index: u64) -> LogPosition {
+    fn position(term: u64, index: u64) -> LogPosition {
         LogPosition { term, index }
     }
 
-    /// The log with the later last term is more up-to-date. With equal terms, the longer log is (paper §5.4.1).
+    /// The log with the later last term is more up-to-date. If the terms are equal, the longer log is more up-to-date
+    /// (paper §5.4.1).
     #[test]
     fn last_entry_determines_more_up_to_date_log() {
         assert!(log(&[1, 2]).last() > log(&[1, 1, 1]).last());
         assert!(log(&[1, 2, 2]).last() > log(&[1, 2]).last());
-        assert_eq!(log(&[]).last(), at(0, 0));
+        assert_eq!(log(&[]).last(), position(0, 0));
     }
 
     #[test]
     fn append_truncates_existing_suffix() {
         let mut log = log(&[1, 1, 1, 1]);
         log.truncate_and_append(2, entries(&[2]));
-        assert_eq!(log.last(), at(2, 3));
-        assert_eq!(log.position(2), Some(at(1, 2)));
+        assert_eq!(log.last(), position(2, 3));
+        assert_eq!(log.position(2), Some(position(1, 2)));
         assert_eq!(log.position(4), None);
     }
 
     #[test]
     fn snapshot_retains_suffix_only_if_last_included_entry_matches() {
         let snapshot = |term| Snapshot {
-            last_included: at(term, 2),
+            last_included: position(term, 2),
             ..Snapshot::default()
         };
-        let mut same = log(&[1, 1, 1]);
-        same.compact(snapshot(1));
-        assert_eq!((same.last_included(), same.last()), (at(1, 2), at(1, 3)));
-        assert_eq!(same.position(1), None, "entry 1 is compacted");
-        let mut other = log(&[1, 1, 1]);
-        other.compact(snapshot(2));
-        assert_eq!((other.last_included(), other.last()), (at(2, 2), at(2, 2)));
+        let mut matching_log = log(&[1, 1, 1]);
+        matching_log.compact(snapshot(1));
+        assert_eq!(
+            (matching_log.last_included(), matching_log.last()),
+            (position(1, 2), position(1, 3))
+        );
+        assert_eq!(matching_log.position(1), None, "entry 1 is compacted");
+        let mut conflicting_log = log(&[1, 1, 1]);
+        conflicting_log.compact(snapshot(2));
+        assert_eq!(
+            (conflicting_log.last_included(), conflicting_log.last()),
+            (position(2, 2), position(2, 2))
+        );
     }
 
     /// A configuration takes effect when it is appended, and is rolled back if its entry is truncated (thesis §4.1).
@@ -296,7 +306,7 @@ mod tests {
         log.set_initial_members(members(3));
         let change = |last| LogEntry {
             term: 1,
-            payload: EntryPayload::Members(members(last)),
+            payload: EntryPayload::Configuration(members(last)),
         };
         log.truncate_and_append(1, alloc::vec![change(4), change(5)]);
         assert_eq!(
@@ -309,7 +319,7 @@ mod tests {
             (&members(4)[..], 2)
         );
         log.compact(Snapshot {
-            last_included: at(1, 2),
+            last_included: position(1, 2),
             members: members(4),
             state: Vec::new(),
         });

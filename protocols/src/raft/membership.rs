@@ -14,19 +14,18 @@ use super::message::ClientRequest;
 use super::progress::FollowerProgress;
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Adds `node` to the configuration if `joins` is true, and removes it otherwise. Only the leader acts on the
-    /// request.
+    /// Adds `node` to the configuration or removes it. Only the leader acts on the request.
     pub(super) fn change_membership(
         &mut self,
         node: NodeId,
-        joins: bool,
+        is_addition: bool,
         fx: &mut impl Effects<Self>,
     ) {
         let Role::Leader(leader) = &self.role else {
             return;
         };
         let mut members = self.persistent.log.members().to_vec();
-        let is_redundant = members.contains(&node) == joins;
+        let is_redundant = members.contains(&node) == is_addition;
         if is_redundant && self.persistent.log.last_config_index() > self.commit_index {
             return;
         }
@@ -35,8 +34,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if !is_ready || self.persistent.log.last_config_index() > self.commit_index {
             return fx.mark("change_postponed");
         }
-        match joins {
-            // Append the unchanged configuration, because only a committed entry stops the requester's retries.
+        match is_addition {
+            // The configuration already satisfies the request. Append it again unchanged, because the requester
+            // retries until it sees a configuration entry commit.
             _ if is_redundant => (),
             true => members.push(node),
             false => members.retain(|member| *member != node),
@@ -45,12 +45,12 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             if !is_redundant {
                 fx.mark("membership_changed");
             }
-            self.append_entry(EntryPayload::Members(members), fx);
+            self.append_entry(EntryPayload::Configuration(members), fx);
         }
     }
 
-    /// Updates the leader's set of followers to match the latest configuration, which takes effect as soon as it is in
-    /// the log.
+    /// Updates the leader's set of followers to match the latest configuration. A configuration takes effect as soon as
+    /// it is in the log.
     pub(super) fn update_peers(&mut self, fx: &mut impl Effects<Self>) {
         let (me, log) = (fx.me(), &self.persistent.log);
         if let Role::Leader(leader) = &mut self.role {
@@ -58,14 +58,14 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             let peers = &mut leader.peers;
             peers.retain(|peer, _| members.contains(peer));
             for member in members.iter().filter(|member| **member != me) {
-                let new = || FollowerProgress::new(log.last().index);
-                peers.entry(*member).or_insert_with(new);
+                let new_progress = || FollowerProgress::new(log.last().index);
+                peers.entry(*member).or_insert_with(new_progress);
             }
         }
     }
 
-    /// Handles a committed configuration entry. Completes the pending requests that it satisfies. A leader that is no
-    /// longer a member steps down (thesis §4.2.2).
+    /// Handles a committed configuration entry, and completes the pending requests that the configuration satisfies. A
+    /// leader that is no longer a member steps down (thesis §4.2.2).
     pub(super) fn on_configuration_committed(
         &mut self,
         members: &[NodeId],

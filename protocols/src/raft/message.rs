@@ -22,8 +22,8 @@ pub enum Message<C> {
         last_log: LogPosition,
     },
     /// Response to `PreVote`.
-    PreVoted {
-        /// The requested term if the pre-vote is granted, and otherwise the responder's `current_term`.
+    PreVoteResponse {
+        /// The requested term if the pre-vote is granted, or the responder's `current_term` if it is denied.
         term: u64,
         /// Whether the responder would vote for the requester.
         vote_granted: bool,
@@ -36,14 +36,14 @@ pub enum Message<C> {
         last_log: LogPosition,
     },
     /// Results of the `RequestVote` RPC (Figure 2).
-    Voted {
+    RequestVoteResponse {
         /// The voter's `current_term`, for the candidate to update itself.
         term: u64,
         /// Whether the candidate received the vote.
         vote_granted: bool,
     },
     /// Arguments of the `AppendEntries` RPC (Figure 2), which the leader sends to replicate entries and as a heartbeat.
-    Append {
+    AppendEntries {
         /// The leader's term.
         term: u64,
         /// The entry immediately before the new ones: `prev_log_index` and `prev_log_term`.
@@ -58,7 +58,7 @@ pub enum Message<C> {
     },
     /// Arguments of the `InstallSnapshot` RPC (Figure 13), for a snapshot that fits in one message. The leader sends it
     /// when it has compacted entries that the follower needs.
-    Install {
+    InstallSnapshot {
         /// The leader's term.
         term: u64,
         /// The complete snapshot.
@@ -68,10 +68,10 @@ pub enum Message<C> {
     },
     /// Results of the `AppendEntries` RPC (Figure 2). Also the response to `InstallSnapshot` and
     /// `InstallSnapshotChunk`.
-    Appended {
+    AppendEntriesResponse {
         /// The follower's `current_term`, for the leader to update itself.
         term: u64,
-        /// The paper's `success` flag, extended with the index that it refers to.
+        /// The paper's `success` flag, extended with the log index that it refers to.
         result: AppendResult,
         /// The heartbeat round of the request.
         round: u64,
@@ -80,7 +80,7 @@ pub enum Message<C> {
     Submit(ClientRequest<C>),
     /// Arguments of the `InstallSnapshot` RPC (Figure 13), for one chunk of a snapshot that is too large for one
     /// message.
-    Piece {
+    InstallSnapshotChunk {
         /// The leader's term.
         term: u64,
         /// The snapshot's metadata. Its `state` holds only the bytes of this chunk.
@@ -102,14 +102,16 @@ impl<C> Message<C> {
     /// messages.
     #[must_use]
     pub fn is_valid(&self, nodes: u32) -> bool {
-        let all_exist = |members: &[NodeId]| members.iter().all(|member| member.0 < nodes);
+        let are_known_nodes = |members: &[NodeId]| members.iter().all(|member| member.0 < nodes);
         let in_range = |numbers: &[u64]| numbers.iter().all(|number| *number <= MAX_COUNTER);
         match self {
             Message::PreVote { term, last_log } | Message::RequestVote { term, last_log } => {
                 in_range(&[*term, last_log.term, last_log.index])
             }
-            Message::PreVoted { term, .. } | Message::Voted { term, .. } => in_range(&[*term]),
-            Message::Append {
+            Message::PreVoteResponse { term, .. } | Message::RequestVoteResponse { term, .. } => {
+                in_range(&[*term])
+            }
+            Message::AppendEntries {
                 term,
                 prev_log,
                 entries,
@@ -117,13 +119,15 @@ impl<C> Message<C> {
                 round,
             } => {
                 let is_valid_entry = |entry: &LogEntry<C>| match &entry.payload {
-                    EntryPayload::Members(members) => entry.term <= *term && all_exist(members),
+                    EntryPayload::Configuration(members) => {
+                        entry.term <= *term && are_known_nodes(members)
+                    }
                     _ => entry.term <= *term,
                 };
                 in_range(&[*term, prev_log.index, *leader_commit, *round])
                     && entries.iter().all(is_valid_entry)
             }
-            Message::Install {
+            Message::InstallSnapshot {
                 term,
                 snapshot,
                 round,
@@ -133,9 +137,9 @@ impl<C> Message<C> {
                     snapshot.last_included.term,
                     snapshot.last_included.index,
                     *round,
-                ]) && all_exist(&snapshot.members)
+                ]) && are_known_nodes(&snapshot.members)
             }
-            Message::Piece {
+            Message::InstallSnapshotChunk {
                 term,
                 chunk,
                 offset,
@@ -148,15 +152,15 @@ impl<C> Message<C> {
                     chunk.last_included.index,
                     *total_size,
                     *round,
-                ]) && all_exist(&chunk.members)
+                ]) && are_known_nodes(&chunk.members)
                     && chunk.state.len() as u64 <= total_size.saturating_sub(*offset)
             }
-            Message::Appended {
+            Message::AppendEntriesResponse {
                 term,
                 result,
                 round,
             } => match result {
-                AppendResult::Matches(index) | AppendResult::Holds(index) => {
+                AppendResult::Success(index) | AppendResult::ChunkReceived(index) => {
                     in_range(&[*term, *round, *index])
                 }
                 AppendResult::Rejected {
@@ -165,7 +169,7 @@ impl<C> Message<C> {
                 } => in_range(&[*term, *round, *rejected_index, *reject_hint]),
             },
             Message::Submit(ClientRequest::Add(node) | ClientRequest::Remove(node)) => {
-                all_exist(&[*node])
+                are_known_nodes(&[*node])
             }
             Message::Submit(ClientRequest::Command(_)) => true,
         }
@@ -175,8 +179,8 @@ impl<C> Message<C> {
 /// The result of an `AppendEntries` or `InstallSnapshot` request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum AppendResult {
-    /// Success: the follower's log matches the leader's up to this index.
-    Matches(u64),
+    /// The follower's log matches the leader's log up to the given index.
+    Success(u64),
     /// Failure: the follower has no entry that matches `prev_log_index` and `prev_log_term`, or the request's term is
     /// stale.
     Rejected {
@@ -185,8 +189,8 @@ pub enum AppendResult {
         /// The highest index at which the logs may still match.
         reject_hint: u64,
     },
-    /// The follower has received this many bytes of an incomplete snapshot.
-    Holds(u64),
+    /// The follower has received the given number of bytes of an incomplete snapshot.
+    ChunkReceived(u64),
 }
 
 /// A request for the leader to append an entry.
@@ -202,37 +206,45 @@ pub enum ClientRequest<C> {
 
 impl<C: fmt::Display> fmt::Display for Message<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let yes_or_no = |vote_granted: &bool| if *vote_granted { "yes" } else { "no" };
+        let vote_text = |vote_granted: &bool| if *vote_granted { "granted" } else { "denied" };
         match self {
             Message::PreVote { term, last_log } => {
                 write!(f, "PreVote{{term {term}, log {last_log}}}")
             }
-            Message::PreVoted { term, vote_granted } => {
-                write!(f, "PreVoted{{term {term}, {}}}", yes_or_no(vote_granted))
+            Message::PreVoteResponse { term, vote_granted } => {
+                write!(
+                    f,
+                    "PreVoteResponse{{term {term}, {}}}",
+                    vote_text(vote_granted)
+                )
             }
             Message::RequestVote { term, last_log } => {
                 write!(f, "RequestVote{{term {term}, log {last_log}}}")
             }
-            Message::Voted { term, vote_granted } => {
-                write!(f, "Voted{{term {term}, {}}}", yes_or_no(vote_granted))
+            Message::RequestVoteResponse { term, vote_granted } => {
+                write!(
+                    f,
+                    "RequestVoteResponse{{term {term}, {}}}",
+                    vote_text(vote_granted)
+                )
             }
-            Message::Append {
+            Message::AppendEntries {
                 term,
                 prev_log,
                 entries,
                 leader_commit,
                 ..
             } => {
-                write!(f, "Append{{term {term}, after {prev_log}")?;
+                write!(f, "AppendEntries{{term {term}, prev {prev_log}")?;
                 for entry in entries {
                     write!(f, ", {entry}")?;
                 }
                 write!(f, ", commit {leader_commit}}}")
             }
-            Message::Install { term, snapshot, .. } => {
-                write!(f, "Install{{term {term}, {snapshot}}}")
+            Message::InstallSnapshot { term, snapshot, .. } => {
+                write!(f, "InstallSnapshot{{term {term}, {snapshot}}}")
             }
-            Message::Piece {
+            Message::InstallSnapshotChunk {
                 term,
                 chunk,
                 offset,
@@ -242,14 +254,22 @@ impl<C: fmt::Display> fmt::Display for Message<C> {
                 let end = offset.saturating_add(chunk.state.len() as u64);
                 write!(
                     f,
-                    "Piece{{term {term}, {chunk}, {offset} to {end} of {total_size}}}"
+                    "InstallSnapshotChunk{{term {term}, {chunk}, {offset} to {end} of {total_size}}}"
                 )
             }
-            Message::Appended { term, result, .. } => match result {
-                AppendResult::Holds(bytes) => write!(f, "Appended{{term {term}, holds {bytes}}}"),
-                AppendResult::Matches(index) => write!(f, "Appended{{term {term}, up to {index}}}"),
+            Message::AppendEntriesResponse { term, result, .. } => match result {
+                AppendResult::ChunkReceived(bytes) => write!(
+                    f,
+                    "AppendEntriesResponse{{term {term}, received {bytes} bytes}}"
+                ),
+                AppendResult::Success(index) => {
+                    write!(f, "AppendEntriesResponse{{term {term}, match {index}}}")
+                }
                 AppendResult::Rejected { rejected_index, .. } => {
-                    write!(f, "Appended{{term {term}, not after {rejected_index}}}")
+                    write!(
+                        f,
+                        "AppendEntriesResponse{{term {term}, rejected {rejected_index}}}"
+                    )
                 }
             },
             Message::Submit(request) => write!(f, "Submit{{{request}}}"),
@@ -283,7 +303,7 @@ impl fmt::Display for Timer {
         f.write_str(match self {
             Timer::Election => "election timeout",
             Timer::Heartbeat => "heartbeat",
-            Timer::Submit => "submit again",
+            Timer::Submit => "submit retry",
         })
     }
 }

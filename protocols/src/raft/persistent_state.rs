@@ -45,7 +45,7 @@ pub enum DiskWrite<C> {
     /// Truncates the log and appends entries.
     Entries {
         /// Index of the last entry to keep.
-        after: u64,
+        prev_index: u64,
         /// The entries to append.
         entries: Vec<LogEntry<C>>,
     },
@@ -64,8 +64,11 @@ impl<C: fmt::Display> fmt::Display for DiskWrite<C> {
                 term,
                 voted_for: Some(voted_for),
             } => write!(f, "term {term}, vote for {voted_for}"),
-            DiskWrite::Entries { after, entries } => {
-                write!(f, "after {after}")?;
+            DiskWrite::Entries {
+                prev_index,
+                entries,
+            } => {
+                write!(f, "entries after {prev_index}")?;
                 entries.iter().try_for_each(|entry| write!(f, ", {entry}"))
             }
             DiskWrite::Snapshot(snapshot) => snapshot.fmt(f),
@@ -81,7 +84,10 @@ impl<C: Payload> Disk for PersistentState<C> {
             DiskWrite::Term { term, voted_for } => {
                 (self.current_term, self.voted_for) = (term, voted_for)
             }
-            DiskWrite::Entries { after, entries } => self.log.truncate_and_append(after, entries),
+            DiskWrite::Entries {
+                prev_index,
+                entries,
+            } => self.log.truncate_and_append(prev_index, entries),
             DiskWrite::Snapshot(snapshot) => self.log.compact(snapshot),
         }
     }

@@ -66,7 +66,8 @@ impl FollowerProgress {
         let next_index = rejected_index
             .min(reject_hint + 1)
             .max(self.match_index + 1);
-        // A follower that has lost its disk rejects the same probe forever. Retry only with the next heartbeat.
+        // A follower that has lost its disk rejects the same probe forever. To avoid a busy loop, a rejection that
+        // leaves `next_index` unchanged is not retried until the next heartbeat.
         if is_stale || self.is_probing && next_index == self.next_index {
             return false;
         }
@@ -76,15 +77,15 @@ impl FollowerProgress {
 
     /// Records that the follower has `bytes` bytes of the snapshot. Returns whether to send the next chunk immediately.
     ///
-    /// A count that has not increased may come from a stale response, so the next chunk then waits for the heartbeat.
+    /// If `bytes` has not increased, the response may be stale. In that case, the next chunk waits for the heartbeat.
     pub const fn on_chunk_acked(&mut self, bytes: u64) -> bool {
         let has_advanced = bytes > self.snapshot_offset;
         self.snapshot_offset = bytes;
         has_advanced
     }
 
-    /// Returns whether entries in flight appear to be lost: the follower has acknowledged a later `round`, but not the
-    /// entries.
+    /// Returns whether entries in flight appear to be lost. `round` is the heartbeat round that the follower has just
+    /// acknowledged. Entries appear lost if they were sent in an earlier round and are still unacknowledged.
     #[must_use]
     pub const fn has_lost_entries(&self, round: u64) -> bool {
         !self.is_probing && self.match_index + 1 < self.next_index && self.sent_round < round

@@ -19,10 +19,10 @@ use super::message::Timer;
 use super::settings::ReadMode;
 use crate::replicated_log::LogIndication;
 
-/// Reads that wait for the leader to confirm its leadership, and the state of its lease.
+/// The reads that are waiting for leadership confirmation, and the state of the leader's lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct PendingReads {
-    /// The id of each pending read, and the heartbeat round that a majority must acknowledge first.
+    /// The ID of each pending read, and the heartbeat round that a majority must acknowledge before the read completes.
     waiting: VecDeque<(u32, u64)>,
     /// Start times of the rounds that a majority has not acknowledged yet.
     unconfirmed_rounds: VecDeque<(u64, LocalTime)>,
@@ -38,12 +38,12 @@ impl PendingReads {
 
     /// Records that a majority has acknowledged all rounds up to `round`.
     fn confirm(&mut self, round: u64) {
-        while let Some((_, at)) = self
+        while let Some((_, start_time)) = self
             .unconfirmed_rounds
             .front()
-            .filter(|(first, _)| *first <= round)
+            .filter(|(oldest_round, _)| *oldest_round <= round)
         {
-            self.lease_start = Some(*at);
+            self.lease_start = Some(*start_time);
             self.unconfirmed_rounds.pop_front();
         }
     }
@@ -62,10 +62,10 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let lease_end = leader
             .reads
             .lease_start
-            .map(|at| at.after(SimDuration::from_nanos(lease)));
+            .map(|start_time| start_time.after(SimDuration::from_nanos(lease)));
         let has_lease = self.settings.read_mode == ReadMode::Lease
             && lease_end.is_some_and(|lease_end| now < lease_end);
-        if self.settings.has_bug(Bug::ReadsAtOnce)
+        if self.settings.has_bug(Bug::SkipsReadIndex)
             || (has_lease && self.commit_index >= leader.first_index_of_term)
         {
             return fx.indicate(LogIndication::Readable(read_id));
@@ -79,10 +79,10 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         self.confirm_reads(fx);
     }
 
-    /// Completes the reads whose round a majority has acknowledged.
+    /// Completes each read once a majority has acknowledged its round.
     ///
-    /// Reads also wait until the leader has committed an entry from its own term. Until then, its `commit_index` may be
-    /// behind that of earlier leaders.
+    /// Reads also wait until the leader has committed an entry from its own term, because until then the leader's
+    /// `commit_index` may be lower than an earlier leader's.
     pub(super) fn confirm_reads(&mut self, fx: &mut impl Effects<Self>) {
         let (me, members) = (fx.me(), self.persistent.log.members());
         let Role::Leader(leader) = &mut self.role else {
@@ -95,21 +95,24 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         };
         let mut acked_rounds: Vec<u64> = members.iter().map(acked_rounds).collect();
         acked_rounds.sort_by(|a, b| b.cmp(a));
-        let confirmed = acked_rounds
+        let confirmed_round = acked_rounds
             .get(acked_rounds.len() / 2)
             .copied()
             .unwrap_or(0);
-        leader.reads.confirm(confirmed);
+        leader.reads.confirm(confirmed_round);
         if self.commit_index < leader.first_index_of_term {
             return;
         }
         let waiting = &mut leader.reads.waiting;
-        while let Some((read_id, _)) = waiting.front().filter(|(_, round)| *round <= confirmed) {
+        while let Some((read_id, _)) = waiting
+            .front()
+            .filter(|(_, round)| *round <= confirmed_round)
+        {
             fx.indicate(LogIndication::Readable(*read_id));
             waiting.pop_front();
         }
-        let next = waiting.front().map(|(_, round)| *round);
-        if next.is_some_and(|next| next > leader.round) {
+        let next_round = waiting.front().map(|(_, round)| *round);
+        if next_round.is_some_and(|next_round| next_round > leader.round) {
             // Start the next round in a separate event. The entries committed in this event must be indicated locally
             // before followers learn the new `commit_index`.
             fx.arm(Timer::Heartbeat, SimDuration::ZERO);

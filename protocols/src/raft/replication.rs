@@ -36,12 +36,12 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         payload: EntryPayload<C>,
         fx: &mut impl Effects<Self>,
     ) -> DiskWrite<C> {
-        let (term, after) = (
+        let (term, prev_index) = (
             self.persistent.current_term,
             self.persistent.log.last().index,
         );
         let write = DiskWrite::Entries {
-            after,
+            prev_index,
             entries: vec![LogEntry { term, payload }],
         };
         self.persistent.apply(write.clone());
@@ -89,16 +89,16 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         peer.recently_active = true;
         peer.acked_round = peer.acked_round.max(round);
         match result {
-            AppendResult::Matches(index) => {
+            AppendResult::Success(index) => {
                 peer.on_success(index);
-                if bug == Some(Bug::BelievesLateReply) {
+                if bug == Some(Bug::AcceptsStaleResponse) {
                     peer.match_index = index;
                 }
                 if peer.has_lost_entries(round) {
                     peer.next_index = peer.match_index + 1;
                 }
             }
-            AppendResult::Holds(bytes) => {
+            AppendResult::ChunkReceived(bytes) => {
                 if peer.is_probing && peer.on_chunk_acked(bytes) {
                     self.send_entries(from, fx);
                 }
@@ -109,7 +109,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
                 rejected_index,
                 reject_hint,
             } => {
-                if bug == Some(Bug::BelievesLateRejection) {
+                if bug == Some(Bug::AcceptsStaleRejection) {
                     (peer.next_index, peer.match_index, peer.is_probing) =
                         (reject_hint + 1, reject_hint, true);
                     self.send_entries(from, fx);
@@ -119,7 +119,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             }
         }
         self.replicate(from, fx);
-        // Commit last, so that no follower learns of a commit before it is indicated locally.
+        // Commit last, so that no follower learns of a commit before the leader has indicated the commit locally.
         self.advance_commit_index(fx);
         self.confirm_reads(fx);
     }
@@ -172,7 +172,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if !peer.is_probing {
             peer.next_index += entries.len() as u64;
         }
-        let append = Message::Append {
+        let append = Message::AppendEntries {
             term,
             prev_log,
             entries,
@@ -182,8 +182,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         fx.send(to, append);
     }
 
-    /// Sends an empty `AppendEntries` if the follower's log is known to match. Otherwise sends another probe or the
-    /// snapshot.
+    /// Sends an empty `AppendEntries` if the follower's log is known to match the leader's. If no match is known, sends
+    /// another probe or the snapshot.
     fn send_heartbeat(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -196,7 +196,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let Some(prev_log) = prev_log.filter(|_| !peer.is_probing) else {
             return self.send_entries(to, fx);
         };
-        let heartbeat = Message::Append {
+        let heartbeat = Message::AppendEntries {
             term: self.persistent.current_term,
             prev_log,
             entries: Vec::new(),
@@ -233,7 +233,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             prev_log = last_included;
         }
         let log = &self.persistent.log;
-        let skips_check = prev_log.index == 1 && self.settings.has_bug(Bug::MistakesFirstForNone);
+        let skips_check = prev_log.index == 1 && self.settings.has_bug(Bug::SkipsFirstEntryCheck);
         // Figure 2, AppendEntries RPC, receiver rule 2: reply false if the log has no entry at `prev_log_index` whose
         // term matches `prev_log_term`.
         let (prev_log_index, prev_log_term) = (prev_log.index, prev_log.term);
@@ -245,7 +245,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             };
         }
         let is_in_log = |(entry, index): &(&LogEntry<C>, u64)| {
-            log.position(*index).is_some_and(|it| it.term == entry.term)
+            log.position(*index)
+                .is_some_and(|local_position| local_position.term == entry.term)
         };
         let existing = entries
             .iter()
@@ -253,20 +254,26 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             .take_while(is_in_log);
         let mut existing = existing.count();
         let last_new_index = prev_log.index + entries.len() as u64;
-        if self.settings.has_bug(Bug::CutsLog) {
+        if self.settings.has_bug(Bug::TruncatesOnStaleAppend) {
             existing = 0;
         }
         // Figure 2, AppendEntries RPC, receiver rule 3: if an existing entry conflicts with a new one (same index,
         // different term), delete it and all that follow it. Never truncate without a conflict: this request may be
         // delayed, and the later entries may already be acknowledged.
         if existing < entries.len() {
-            let after = prev_log.index + existing as u64;
-            if after < log.last().index {
+            let prev_index = prev_log.index + existing as u64;
+            if prev_index < log.last().index {
                 fx.mark("log_conflict");
             }
             // Figure 2, AppendEntries RPC, receiver rule 4: append any new entries that are not already in the log.
             let entries = entries.split_off(existing);
-            self.persist(DiskWrite::Entries { after, entries }, fx);
+            self.persist(
+                DiskWrite::Entries {
+                    prev_index,
+                    entries,
+                },
+                fx,
+            );
         }
         // Figure 2, AppendEntries RPC, receiver rule 5: if `leader_commit` > `commit_index`, set `commit_index` to the
         // minimum of `leader_commit` and the index of the last new entry.
@@ -274,10 +281,10 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             true => self.copy_leader_commit(leader_commit, fx),
             false => self.commit_to(leader_commit.min(last_new_index), fx),
         }
-        AppendResult::Matches(last_new_index)
+        AppendResult::Success(last_new_index)
     }
 
-    /// Responds to `AppendEntries` or `InstallSnapshot`. `None` rejects a request from a stale term.
+    /// Responds to `AppendEntries` or `InstallSnapshot`. A `result` of `None` rejects a request from a stale term.
     pub(super) fn send_append_entries_response(
         &mut self,
         to: NodeId,
@@ -285,17 +292,17 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         round: u64,
         fx: &mut impl Effects<Self>,
     ) {
-        let (term, stale_term) = (
+        let (term, stale_term_rejection) = (
             self.persistent.current_term,
             AppendResult::Rejected {
                 rejected_index: 0,
                 reject_hint: 0,
             },
         );
-        let result = result.unwrap_or(stale_term);
+        let result = result.unwrap_or(stale_term_rejection);
         fx.send(
             to,
-            Message::Appended {
+            Message::AppendEntriesResponse {
                 term,
                 result,
                 round,

@@ -7,7 +7,7 @@ use super::bug::Bug;
 /// Raft settings. All servers must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// Size of the initial configuration, which consists of the nodes with the lowest ids. `None` means all nodes.
+    /// Size of the initial configuration, which consists of the nodes with the lowest IDs. `None` means all nodes.
     pub members: Option<u32>,
     /// Minimum election timeout.
     pub election_timeout_min: SimDuration,

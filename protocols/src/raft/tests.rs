@@ -59,13 +59,13 @@ fn receive(
     harness.indication(Arrival { from, msg }).effects()
 }
 
-fn sent(effects: &[Effect<Server>], to: u32) -> Vec<Message<char>> {
+fn messages_sent_to(effects: &[Effect<Server>], to: u32) -> Vec<Message<char>> {
     let to = Group::One(NodeId(to));
-    let sent = effects.iter().filter_map(|effect| match effect {
-        Effect::Request(sent) if sent.to == to => Some(sent.msg.clone()),
+    let messages = effects.iter().filter_map(|effect| match effect {
+        Effect::Request(transmit) if transmit.to == to => Some(transmit.msg.clone()),
         _ => None,
     });
-    sent.collect()
+    messages.collect()
 }
 
 fn append_entries(
@@ -74,7 +74,7 @@ fn append_entries(
     entries: Vec<LogEntry<char>>,
     leader_commit: u64,
 ) -> Message<char> {
-    Message::Append {
+    Message::AppendEntries {
         term,
         prev_log,
         entries,
@@ -84,7 +84,7 @@ fn append_entries(
 }
 
 const fn append_entries_response(term: u64, result: AppendResult, round: u64) -> Message<char> {
-    Message::Appended {
+    Message::AppendEntriesResponse {
         term,
         result,
         round,
@@ -97,13 +97,13 @@ fn leader(settings: Settings) -> TestHarness<Server> {
     harness
         .advance(MS.saturating_mul(150))
         .timer(Timer::Election);
-    let vote = Message::Voted {
+    let vote = Message::RequestVoteResponse {
         term: 1,
         vote_granted: true,
     };
     receive(&mut harness, 1, vote);
     for follower in [1, 2] {
-        let ack = append_entries_response(1, AppendResult::Matches(1), 1);
+        let ack = append_entries_response(1, AppendResult::Success(1), 1);
         receive(&mut harness, follower, ack);
     }
     assert!(harness.layer.is_leader());
@@ -122,29 +122,29 @@ fn votes_once_per_term_and_persists_vote_first() {
     let voted_for = Some(NodeId(1));
     let write = effects
         .iter()
-        .position(|it| *it == Effect::Persist(DiskWrite::Term { term: 4, voted_for }));
+        .position(|effect| *effect == Effect::Persist(DiskWrite::Term { term: 4, voted_for }));
     let response = effects
         .iter()
-        .position(|it| matches!(it, Effect::Request(_)));
+        .position(|effect| matches!(effect, Effect::Request(_)));
     assert!(write.is_some() && write < response, "{effects:?}");
-    let denied = |term| Message::Voted {
+    let denied = |term| Message::RequestVoteResponse {
         term,
         vote_granted: false,
     };
-    let other = receive(&mut voter, 2, request(4));
-    assert_eq!(sent(&other, 2), [denied(4)]);
-    let again = receive(&mut voter, 1, request(4));
-    let yes = Message::Voted {
+    let on_other_candidate = receive(&mut voter, 2, request(4));
+    assert_eq!(messages_sent_to(&on_other_candidate, 2), [denied(4)]);
+    let on_retry = receive(&mut voter, 1, request(4));
+    let granted = Message::RequestVoteResponse {
         term: 4,
         vote_granted: true,
     };
     assert_eq!(
-        sent(&again, 1),
-        [yes],
+        messages_sent_to(&on_retry, 1),
+        [granted],
         "the vote is repeated in case the first response was lost"
     );
-    let old = receive(&mut voter, 2, request(3));
-    assert_eq!(sent(&old, 2), [denied(4)]);
+    let on_stale_term = receive(&mut voter, 2, request(3));
+    assert_eq!(messages_sent_to(&on_stale_term, 2), [denied(4)]);
 }
 
 /// A candidate with a less up-to-date log may be missing committed entries (paper §5.4.1).
@@ -163,10 +163,10 @@ fn denies_vote_to_less_up_to_date_candidate() {
         (position(2, 2), true),
     ] {
         let request = Message::RequestVote { term: 3, last_log };
-        let response = sent(&receive(&mut voter, 2, request), 2);
+        let response = messages_sent_to(&receive(&mut voter, 2, request), 2);
         assert_eq!(
             response,
-            [Message::Voted {
+            [Message::RequestVoteResponse {
                 term: 3,
                 vote_granted
             }],
@@ -192,7 +192,10 @@ fn follower_with_active_leader_ignores_request_vote() {
     assert_eq!(receive(&mut follower, 2, request.clone()), []);
     assert_eq!(follower.layer.current_term(), 1);
     follower.advance(MS);
-    assert_eq!(sent(&receive(&mut follower, 2, request), 2).len(), 1);
+    assert_eq!(
+        messages_sent_to(&receive(&mut follower, 2, request), 2).len(),
+        1
+    );
     assert_eq!(follower.layer.current_term(), 9);
 }
 
@@ -202,13 +205,17 @@ fn follower_with_active_leader_ignores_request_vote() {
 fn follower_truncates_log_only_on_conflict() {
     let run = |settings| {
         let mut follower = server(settings);
-        let all = vec![entry(1, 'a'), entry(1, 'b'), entry(1, 'c')];
-        receive(&mut follower, 1, append_entries(1, position(0, 0), all, 0));
-        let late = append_entries(1, position(0, 0), vec![entry(1, 'a')], 0);
-        let response = sent(&receive(&mut follower, 1, late), 1);
+        let entries = vec![entry(1, 'a'), entry(1, 'b'), entry(1, 'c')];
+        receive(
+            &mut follower,
+            1,
+            append_entries(1, position(0, 0), entries, 0),
+        );
+        let stale = append_entries(1, position(0, 0), vec![entry(1, 'a')], 0);
+        let response = messages_sent_to(&receive(&mut follower, 1, stale), 1);
         assert_eq!(
             response,
-            [append_entries_response(1, AppendResult::Matches(1), 7)]
+            [append_entries_response(1, AppendResult::Success(1), 7)]
         );
         follower
     };
@@ -222,7 +229,7 @@ fn follower_truncates_log_only_on_conflict() {
     assert_eq!(follower.layer.persistent.log.last(), position(2, 2));
     assert_eq!(follower.marks(), ["log_conflict"]);
     let buggy = run(Settings {
-        bug: Some(Bug::CutsLog),
+        bug: Some(Bug::TruncatesOnStaleAppend),
         ..SETTINGS
     });
     assert_eq!(buggy.layer.persistent.log.last(), position(1, 1));
@@ -252,7 +259,10 @@ fn follower_limits_commit_index_to_last_new_entry() {
         },
         7,
     );
-    assert_eq!(sent(&receive(&mut follower, 1, gap), 1), [rejected]);
+    assert_eq!(
+        messages_sent_to(&receive(&mut follower, 1, gap), 1),
+        [rejected]
+    );
 }
 
 /// The leader fills the window, then sends more after each acknowledgment, here in batches of two (thesis §10.2).
@@ -264,18 +274,18 @@ fn leader_batches_entries_and_respects_window() {
         effects.extend(leader.request(LogRequest::Append(command)).effects());
     }
     assert_eq!(
-        sent(&effects, 1).len(),
+        messages_sent_to(&effects, 1).len(),
         4,
         "commands a to d fill the window"
     );
     let effects = receive(
         &mut leader,
         1,
-        append_entries_response(1, AppendResult::Matches(3), 1),
+        append_entries_response(1, AppendResult::Success(3), 1),
     );
-    let Message::Append {
+    let Message::AppendEntries {
         prev_log, entries, ..
-    } = &sent(&effects, 1)[0]
+    } = &messages_sent_to(&effects, 1)[0]
     else {
         panic!("{effects:?}");
     };
@@ -289,32 +299,30 @@ fn leader_batches_entries_and_respects_window() {
 #[test]
 fn leader_commits_earlier_terms_only_with_current_term_entry() {
     for (bug, committed) in [(None, 0), (Some(Bug::CommitsOldTerms), 1)] {
-        let mut member = server(Settings { bug, ..SETTINGS });
+        let mut node = server(Settings { bug, ..SETTINGS });
         receive(
-            &mut member,
+            &mut node,
             1,
             append_entries(1, position(0, 0), vec![entry(1, 'a')], 0),
         );
-        member
-            .advance(MS.saturating_mul(150))
-            .timer(Timer::Election);
-        let vote = Message::Voted {
+        node.advance(MS.saturating_mul(150)).timer(Timer::Election);
+        let vote = Message::RequestVoteResponse {
             term: 2,
             vote_granted: true,
         };
-        receive(&mut member, 2, vote);
+        receive(&mut node, 2, vote);
         receive(
-            &mut member,
+            &mut node,
             2,
-            append_entries_response(2, AppendResult::Matches(1), 1),
+            append_entries_response(2, AppendResult::Success(1), 1),
         );
-        assert_eq!(member.layer.commit_index, committed);
+        assert_eq!(node.layer.commit_index, committed);
         receive(
-            &mut member,
+            &mut node,
             2,
-            append_entries_response(2, AppendResult::Matches(2), 1),
+            append_entries_response(2, AppendResult::Success(2), 1),
         );
-        assert_eq!(member.layer.commit_index, 2);
+        assert_eq!(node.layer.commit_index, 2);
     }
 }
 
@@ -325,18 +333,21 @@ fn leader_confirms_leadership_before_serving_read() {
     let mut without_lease = leader(SETTINGS);
     let effects = without_lease.request(LogRequest::Read(5)).effects();
     assert!(!effects.contains(&readable));
-    let late = receive(
+    let stale = receive(
         &mut without_lease,
         1,
-        append_entries_response(1, AppendResult::Matches(1), 1),
+        append_entries_response(1, AppendResult::Success(1), 1),
     );
-    assert!(!late.contains(&readable), "round 1 started before the read");
-    let now = receive(
+    assert!(
+        !stale.contains(&readable),
+        "round 1 started before the read"
+    );
+    let on_current_round = receive(
         &mut without_lease,
         1,
-        append_entries_response(1, AppendResult::Matches(1), 2),
+        append_entries_response(1, AppendResult::Success(1), 2),
     );
-    assert!(now.contains(&readable));
+    assert!(on_current_round.contains(&readable));
 
     let mut with_lease = leader(Settings {
         read_mode: ReadMode::Lease,
@@ -353,8 +364,8 @@ fn leader_confirms_leadership_before_serving_read() {
     );
 }
 
-/// Concurrent changes could create disjoint majorities. So could a change before the leader's first commit (Ongaro
-/// 2015).
+/// Concurrent changes could create disjoint majorities. A change before the leader's first commit has the same risk
+/// (Ongaro 2015).
 #[test]
 fn leader_allows_one_membership_change_at_a_time() {
     let settings = Settings {
@@ -365,7 +376,7 @@ fn leader_allows_one_membership_change_at_a_time() {
     leader
         .advance(MS.saturating_mul(150))
         .timer(Timer::Election);
-    let vote = Message::Voted {
+    let vote = Message::RequestVoteResponse {
         term: 1,
         vote_granted: true,
     };
@@ -376,11 +387,11 @@ fn leader_allows_one_membership_change_at_a_time() {
     receive(
         &mut leader,
         1,
-        append_entries_response(1, AppendResult::Matches(1), 1),
+        append_entries_response(1, AppendResult::Success(1), 1),
     );
     leader.timer(Timer::Submit);
-    let three = [NodeId(0), NodeId(1), NodeId(2)];
-    assert_eq!(leader.layer.persistent.log.members(), three);
+    let three_members = [NodeId(0), NodeId(1), NodeId(2)];
+    assert_eq!(leader.layer.persistent.log.members(), three_members);
     leader.request(LogRequest::Remove(NodeId(1)));
     assert_eq!(leader.marks(), ["membership_changed", "change_postponed"]);
 }
@@ -390,11 +401,11 @@ fn leader_allows_one_membership_change_at_a_time() {
 fn large_snapshot_is_sent_in_chunks() {
     let mut leader = leader(SETTINGS);
     let effects = leader.request(LogRequest::Append('a')).effects();
-    assert_eq!(sent(&effects, 1).len(), 1);
+    assert_eq!(messages_sent_to(&effects, 1).len(), 1);
     receive(
         &mut leader,
         1,
-        append_entries_response(1, AppendResult::Matches(2), 1),
+        append_entries_response(1, AppendResult::Success(2), 1),
     );
     let (last_index, state) = (2, vec![1, 2, 3, 4, 5, 6, 7]);
     leader
@@ -402,50 +413,51 @@ fn large_snapshot_is_sent_in_chunks() {
         .effects();
     let mut follower = server(SETTINGS);
     let mut request = |response| {
-        let mut sent = sent(
+        let mut messages = messages_sent_to(
             &receive(&mut leader, 2, append_entries_response(1, response, 1)),
             2,
         );
-        assert!(sent.len() < 2, "only one chunk is in flight at a time");
-        sent.pop()
+        assert!(messages.len() < 2, "only one chunk is in flight at a time");
+        messages.pop()
     };
-    let first = request(AppendResult::Rejected {
+    let first_chunk = request(AppendResult::Rejected {
         rejected_index: 2,
         reject_hint: 1,
     })
-    .expect("the leader sends the first chunk");
+    .expect("the leader should send the first chunk");
     let mut deliver_chunk = |chunk: &Message<char>| {
-        let response = sent(&receive(&mut follower, 1, chunk.clone()), 1);
-        let [Message::Appended { result, .. }] = response[..] else {
+        let response = messages_sent_to(&receive(&mut follower, 1, chunk.clone()), 1);
+        let [Message::AppendEntriesResponse { result, .. }] = response[..] else {
             panic!("{response:?}");
         };
         result
     };
-    assert_eq!(deliver_chunk(&first), AppendResult::Holds(4));
+    assert_eq!(deliver_chunk(&first_chunk), AppendResult::ChunkReceived(4));
     assert_eq!(
-        deliver_chunk(&first),
-        AppendResult::Holds(4),
+        deliver_chunk(&first_chunk),
+        AppendResult::ChunkReceived(4),
         "a duplicate chunk is ignored"
     );
-    let last = request(AppendResult::Holds(4)).expect("the leader sends the next chunk");
+    let last_chunk =
+        request(AppendResult::ChunkReceived(4)).expect("the leader should send the next chunk");
     assert_eq!(
-        request(AppendResult::Holds(4)),
+        request(AppendResult::ChunkReceived(4)),
         None,
         "a duplicate response is ignored"
     );
-    assert_eq!(deliver_chunk(&last), AppendResult::Matches(2));
+    assert_eq!(deliver_chunk(&last_chunk), AppendResult::Success(2));
     let snapshot = follower.layer.persistent.log.snapshot();
     assert_eq!(snapshot.state, [1, 2, 3, 4, 5, 6, 7]);
     assert_eq!(follower.layer.commit_index, 2);
 }
 
-/// The network can deliver arbitrary messages.
+/// A server must tolerate arbitrary messages from the network.
 #[test]
 fn drops_invalid_messages() {
-    let mut member = server(SETTINGS);
+    let mut node = server(SETTINGS);
     let members = LogEntry {
         term: 1,
-        payload: EntryPayload::Members(vec![NodeId(3)]),
+        payload: EntryPayload::Configuration(vec![NodeId(3)]),
     };
     let invalid = [
         append_entries(u64::MAX, position(0, 0), vec![], 0),
@@ -453,7 +465,7 @@ fn drops_invalid_messages() {
         append_entries(1, position(0, 0), vec![members], 0),
     ];
     for msg in invalid {
-        assert_eq!(receive(&mut member, 1, msg), []);
-        assert_eq!(member.marks(), ["raft_message_refused"]);
+        assert_eq!(receive(&mut node, 1, msg), []);
+        assert_eq!(node.marks(), ["raft_message_rejected"]);
     }
 }

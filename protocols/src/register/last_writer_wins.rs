@@ -11,8 +11,8 @@
 //!
 //! # Limitations
 //!
-//! * With wall clocks, a write is silently dropped if the writer's clock is behind the timestamp of a value that it has
-//!   seen. After a clock is set back, all its writes are dropped until it catches up.
+//! * With wall clocks, a write is silently dropped if the writer's clock is behind the timestamp of the stored value.
+//!   After a process's clock is set back, all of its writes are dropped until the clock catches up.
 //! * With hybrid logical clocks, the order of writes respects causality, but one of two concurrent writes is lost.
 //! * Version vectors lose no writes, but the reader must merge concurrent values.
 
@@ -46,17 +46,17 @@ impl<V: fmt::Display> fmt::Display for Update<V> {
 /// A replica of a last-writer-wins register.
 ///
 /// Marks:
-/// * `write_took_no_effect`: a local write was older than the stored value.
+/// * `stale_write_ignored`: a local write was older than the stored value.
 /// * `older_update_dropped`: a remote write was older than the stored value.
 /// * `siblings_kept`: the replica stores concurrent values.
-/// * `stamp_refused`: an update had a malformed timestamp, or one of the wrong kind.
+/// * `timestamp_rejected`: an update had a malformed timestamp, or one of the wrong kind.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LastWriterWins<V, Q> {
     timestamp_kind: TimestampKind,
-    hybrid: HybridClock,
-    /// The stored writes, sorted. There is at most one with clock timestamps. With version vectors, there is one per
-    /// sibling.
-    stored: Vec<Update<V>>,
+    hybrid_clock: HybridClock,
+    /// The stored writes, sorted. With clock timestamps, at most one write is stored. With version vectors, one write
+    /// is stored per sibling.
+    stored_writes: Vec<Update<V>>,
     link: PhantomData<fn() -> Q>,
 }
 
@@ -66,8 +66,8 @@ impl<V, Q> LastWriterWins<V, Q> {
     pub const fn new(timestamp_kind: TimestampKind) -> Self {
         LastWriterWins {
             timestamp_kind,
-            hybrid: HybridClock::new(),
-            stored: Vec::new(),
+            hybrid_clock: HybridClock::new(),
+            stored_writes: Vec::new(),
             link: PhantomData,
         }
     }
@@ -83,7 +83,7 @@ impl<V: Payload, Q: AtLeast<FairLoss>> Protocol for LastWriterWins<V, Q> {
         match event {
             Event::Boot(_) => (),
             Event::Request(RegisterOperation::Write(value)) => self.on_write(value, fx),
-            Event::Request(RegisterOperation::Read) => fx.indicate(Reply::Value(self.content())),
+            Event::Request(RegisterOperation::Read) => fx.indicate(Reply::Value(self.values())),
             Event::Indication(Arrival { msg, .. }) => self.on_update(msg, fx),
             Event::Timer(never) => match never {},
         }
@@ -96,7 +96,7 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
         let update = Update { timestamp, value };
         if !self.store_if_newer(update.clone(), fx) {
             // The write still reports success. According to the timestamps, a newer write has simply replaced it.
-            fx.mark("write_took_no_effect");
+            fx.mark("stale_write_ignored");
         }
         fx.send(Group::Others, update.clone());
         fx.indicate(Reply::Wrote(update.value));
@@ -104,13 +104,13 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
 
     fn on_update(&mut self, update: Update<V>, fx: &mut impl Effects<Self>) {
         if update.timestamp.kind() != self.timestamp_kind || !update.timestamp.is_well_formed() {
-            fx.mark("stamp_refused");
+            fx.mark("timestamp_rejected");
             return;
         }
         if let Timestamp::Hybrid {
             time_ns,
             count,
-            by: node,
+            writer: node,
         } = update.timestamp
         {
             let remote_time = HybridTime {
@@ -119,10 +119,10 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
                 node,
             };
             let me = fx.me();
-            self.hybrid.receive(me, &remote_time, || fx.now());
+            self.hybrid_clock.receive(me, &remote_time, || fx.now());
         }
-        let known = self.stored.contains(&update);
-        if !known && !self.store_if_newer(update, fx) {
+        let is_duplicate = self.stored_writes.contains(&update);
+        if !is_duplicate && !self.store_if_newer(update, fx) {
             fx.mark("older_update_dropped");
         }
     }
@@ -133,29 +133,29 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
         match self.timestamp_kind {
             TimestampKind::Wall => Timestamp::Wall {
                 time_ns: fx.now().as_nanos(),
-                by: node,
+                writer: node,
             },
             TimestampKind::Hybrid => {
                 let HybridTime {
                     time_ns,
                     count,
                     node,
-                } = self.hybrid.tick(node, || fx.now());
+                } = self.hybrid_clock.tick(node, || fx.now());
                 Timestamp::Hybrid {
                     time_ns,
                     count,
-                    by: node,
+                    writer: node,
                 }
             }
-            TimestampKind::Versions => {
+            TimestampKind::VersionVector => {
                 let mut version = VersionVector::new();
-                for update in &self.stored {
-                    if let Timestamp::Versions(known) = &update.timestamp {
-                        version.merge(known);
+                for update in &self.stored_writes {
+                    if let Timestamp::VersionVector(stored_version) = &update.timestamp {
+                        version.merge(stored_version);
                     }
                 }
                 version.record_write(node);
-                Timestamp::Versions(version)
+                Timestamp::VersionVector(version)
             }
         }
     }
@@ -170,36 +170,38 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
             }
         };
         if self
-            .stored
+            .stored_writes
             .iter()
             .any(|stored| order(stored, &update).is_some_and(Ordering::is_ge))
         {
             return false;
         }
-        let before = self.content();
-        self.stored
+        let previous_values = self.values();
+        self.stored_writes
             .retain(|stored| order(stored, &update) != Some(Ordering::Less));
-        let index = self.stored.partition_point(|stored| *stored < update);
-        self.stored.insert(index, update);
-        if self.stored.len() > 1 {
+        let index = self
+            .stored_writes
+            .partition_point(|stored| *stored < update);
+        self.stored_writes.insert(index, update);
+        if self.stored_writes.len() > 1 {
             fx.mark("siblings_kept");
         }
-        let content = self.content();
-        if content != before {
-            fx.indicate(Reply::Changed(content));
+        let current_values = self.values();
+        if current_values != previous_values {
+            fx.indicate(Reply::Changed(current_values));
         }
         true
     }
 
-    fn content(&self) -> Vec<V> {
-        let mut content: Vec<V> = self
-            .stored
+    fn values(&self) -> Vec<V> {
+        let mut current_values: Vec<V> = self
+            .stored_writes
             .iter()
             .map(|stored| stored.value.clone())
             .collect();
-        content.sort();
-        content.dedup();
-        content
+        current_values.sort();
+        current_values.dedup();
+        current_values
     }
 }
 
@@ -216,7 +218,7 @@ mod tests {
         TestHarness::new(LastWriterWins::new(timestamp_kind))
     }
 
-    fn at(harness: &mut TestHarness<Replica>, now_ns: i64) -> &mut TestHarness<Replica> {
+    fn set_clock(harness: &mut TestHarness<Replica>, now_ns: i64) -> &mut TestHarness<Replica> {
         harness.env().now = LocalTime::from_nanos(now_ns);
         harness
     }
@@ -235,14 +237,18 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn wall(time_ns: i64, by: u32) -> Timestamp {
-        let by = NodeId(by);
-        Timestamp::Wall { time_ns, by }
+    fn wall_timestamp(time_ns: i64, writer: u32) -> Timestamp {
+        let writer = NodeId(writer);
+        Timestamp::Wall { time_ns, writer }
     }
 
-    fn hybrid(time_ns: i64, count: u32, by: u32) -> Timestamp {
-        let by = NodeId(by);
-        Timestamp::Hybrid { time_ns, count, by }
+    fn hybrid_timestamp(time_ns: i64, count: u32, writer: u32) -> Timestamp {
+        let writer = NodeId(writer);
+        Timestamp::Hybrid {
+            time_ns,
+            count,
+            writer,
+        }
     }
 
     fn version(writes: &[u32]) -> Timestamp {
@@ -250,49 +256,65 @@ mod tests {
         writes
             .iter()
             .for_each(|node| version.record_write(NodeId(*node)));
-        Timestamp::Versions(version)
+        Timestamp::VersionVector(version)
     }
 
-    fn changed(content: &[u8]) -> Effect<Replica> {
-        Effect::Indicate(Reply::Changed(content.to_vec()))
+    fn changed_effect(current_values: &[u8]) -> Effect<Replica> {
+        Effect::Indicate(Reply::Changed(current_values.to_vec()))
     }
 
-    fn sent(timestamp: Timestamp, value: u8) -> Effect<Replica> {
+    fn send_effect(timestamp: Timestamp, value: u8) -> Effect<Replica> {
         let msg = Update { timestamp, value };
         let to = Group::Others;
         Effect::Request(Transmit { to, msg })
     }
 
-    fn wrote(value: u8) -> Effect<Replica> {
+    fn write_ack_effect(value: u8) -> Effect<Replica> {
         Effect::Indicate(Reply::Wrote(value))
     }
 
     #[test]
     fn write_is_applied_broadcast_and_acknowledged() {
         let mut harness = replica(TimestampKind::Wall);
-        let effects = write(at(&mut harness, 5), 7);
-        assert_eq!(effects, [changed(&[7]), sent(wall(5, 0), 7), wrote(7)]);
+        let effects = write(set_clock(&mut harness, 5), 7);
+        assert_eq!(
+            effects,
+            [
+                changed_effect(&[7]),
+                send_effect(wall_timestamp(5, 0), 7),
+                write_ack_effect(7)
+            ]
+        );
         let read = harness.request(RegisterOperation::Read).effects();
         assert_eq!(read, [Effect::Indicate(Reply::Value(vec![7]))]);
     }
 
-    /// The clock of process 0 is behind the timestamp of a value that it has received from process 1.
+    /// Process 0 receives a write from process 1 with a timestamp that is ahead of the local clock.
     #[test]
     fn wall_clock_silently_drops_write_with_older_timestamp() {
         let mut harness = replica(TimestampKind::Wall);
-        assert_eq!(receive(&mut harness, wall(1_000, 1), 7), [changed(&[7])]);
-        let effects = write(at(&mut harness, 700), 8);
-        assert_eq!(effects, [sent(wall(700, 0), 8), wrote(8)]);
-        assert_eq!(harness.marks(), ["write_took_no_effect"]);
         assert_eq!(
-            receive(&mut harness, wall(1_000, 0), 9),
+            receive(&mut harness, wall_timestamp(1_000, 1), 7),
+            [changed_effect(&[7])]
+        );
+        let effects = write(set_clock(&mut harness, 700), 8);
+        assert_eq!(
+            effects,
+            [send_effect(wall_timestamp(700, 0), 8), write_ack_effect(8)]
+        );
+        assert_eq!(harness.marks(), ["stale_write_ignored"]);
+        assert_eq!(
+            receive(&mut harness, wall_timestamp(1_000, 0), 9),
             [],
-            "the process id breaks ties"
+            "the process ID should break the tie"
         );
         assert_eq!(harness.marks(), ["older_update_dropped"]);
-        assert_eq!(receive(&mut harness, wall(1_000, 2), 9), [changed(&[9])]);
         assert_eq!(
-            receive(&mut harness, wall(1_000, 2), 9),
+            receive(&mut harness, wall_timestamp(1_000, 2), 9),
+            [changed_effect(&[9])]
+        );
+        assert_eq!(
+            receive(&mut harness, wall_timestamp(1_000, 2), 9),
             [],
             "a duplicate update is ignored"
         );
@@ -304,30 +326,44 @@ mod tests {
     fn hybrid_clock_orders_write_after_observed_writes() {
         let mut harness = replica(TimestampKind::Hybrid);
         assert_eq!(
-            receive(&mut harness, hybrid(1_000, 2, 1), 7),
-            [changed(&[7])]
+            receive(&mut harness, hybrid_timestamp(1_000, 2, 1), 7),
+            [changed_effect(&[7])]
         );
         // The logical counter is 2 in the message, 3 after receiving it, and 4 for the write.
-        let timestamp = hybrid(1_000, 4, 0);
-        let effects = write(at(&mut harness, 700), 8);
-        assert_eq!(effects, [changed(&[8]), sent(timestamp, 8), wrote(8)]);
-        let effects = write(at(&mut harness, 400), 9);
-        assert_eq!(effects[1], sent(hybrid(1_000, 5, 0), 9));
-        let effects = write(at(&mut harness, 1_001), 10);
-        assert_eq!(effects[1], sent(hybrid(1_001, 0, 0), 10));
+        let timestamp = hybrid_timestamp(1_000, 4, 0);
+        let effects = write(set_clock(&mut harness, 700), 8);
+        assert_eq!(
+            effects,
+            [
+                changed_effect(&[8]),
+                send_effect(timestamp, 8),
+                write_ack_effect(8)
+            ]
+        );
+        let effects = write(set_clock(&mut harness, 400), 9);
+        assert_eq!(effects[1], send_effect(hybrid_timestamp(1_000, 5, 0), 9));
+        let effects = write(set_clock(&mut harness, 1_001), 10);
+        assert_eq!(effects[1], send_effect(hybrid_timestamp(1_001, 0, 0), 10));
         assert_eq!(harness.marks(), [""; 0]);
     }
 
     #[test]
     fn version_vectors_keep_siblings_until_superseded() {
-        let mut harness = replica(TimestampKind::Versions);
-        assert_eq!(write(&mut harness, 8)[1], sent(version(&[0]), 8));
-        let both = receive(&mut harness, version(&[1]), 7);
-        assert_eq!(both, [changed(&[7, 8])]);
+        let mut harness = replica(TimestampKind::VersionVector);
+        assert_eq!(write(&mut harness, 8)[1], send_effect(version(&[0]), 8));
+        let on_concurrent_write = receive(&mut harness, version(&[1]), 7);
+        assert_eq!(on_concurrent_write, [changed_effect(&[7, 8])]);
         assert_eq!(harness.marks(), ["siblings_kept"]);
         let timestamp = version(&[0, 0, 1]);
         let effects = write(&mut harness, 9);
-        assert_eq!(effects, [changed(&[9]), sent(timestamp, 9), wrote(9)]);
+        assert_eq!(
+            effects,
+            [
+                changed_effect(&[9]),
+                send_effect(timestamp, 9),
+                write_ack_effect(9)
+            ]
+        );
         assert_eq!(
             receive(&mut harness, version(&[1]), 7),
             [],
@@ -344,12 +380,18 @@ mod tests {
 
     #[test]
     fn rejects_malformed_and_mismatched_timestamps() {
-        let mut harness = replica(TimestampKind::Versions);
-        assert_eq!(receive(&mut harness, wall(1, 1), 7), []);
-        let twice = [(NodeId(1), 1), (NodeId(1), 2)];
-        let malformed = wire::decode(&wire::encode(&twice.to_vec()))
-            .expect("the bytes decode as a version vector");
-        assert_eq!(receive(&mut harness, Timestamp::Versions(malformed), 7), []);
-        assert_eq!(harness.marks(), ["stamp_refused", "stamp_refused"]);
+        let mut harness = replica(TimestampKind::VersionVector);
+        assert_eq!(receive(&mut harness, wall_timestamp(1, 1), 7), []);
+        let duplicate_entries = [(NodeId(1), 1), (NodeId(1), 2)];
+        let malformed = wire::decode(&wire::encode(&duplicate_entries.to_vec()))
+            .expect("the bytes should decode as a version vector");
+        assert_eq!(
+            receive(&mut harness, Timestamp::VersionVector(malformed), 7),
+            []
+        );
+        assert_eq!(
+            harness.marks(),
+            ["timestamp_rejected", "timestamp_rejected"]
+        );
     }
 }

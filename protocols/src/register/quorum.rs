@@ -2,8 +2,8 @@
 //! the latest value.
 //!
 //! Sources: Attiya, Bar-Noy and Dolev 1995 ("Sharing memory robustly in message-passing systems") for a single writer;
-//! Lynch and Shvartsman 1997 for multiple writers; CGR chapter 4 (Read-Impose Write-Majority, Read-Impose
-//! Write-Consult-Majority).
+//! Lynch and Shvartsman 1997 for multiple writers; Cachin, Guerraoui and Rodrigues, chapter 4 (Read-Impose
+//! Write-Majority, Read-Impose Write-Consult-Majority).
 //!
 //! * Requires perfect links. Provides an atomic register.
 //! * Cost: 4(n−1) messages and four message delays per operation. A single-writer write, or a read without write-back,
@@ -30,7 +30,7 @@ use crate::gossip::send_to_random_peers;
 /// The logical timestamp of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Version {
-    /// A counter that is higher than that of every write that completed earlier.
+    /// A counter that exceeds the counter of every previously completed write.
     pub counter: u64,
     /// The process that wrote the value. Breaks ties between equal counters.
     pub writer: NodeId,
@@ -57,17 +57,17 @@ impl<V: fmt::Display> fmt::Display for Versioned<V> {
     }
 }
 
-/// A message between replicas. The `u64` is the phase id, which matches responses to requests.
+/// A message between replicas. The `u64` is the phase ID, which matches responses to requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum QuorumMessage<V> {
     /// Requests the replica's current value and version.
     Query(u64),
-    /// `QueryResponse`: the replica's value, or `None` if it has never stored one.
-    Held(u64, Option<Versioned<V>>),
-    /// Requests that the replica store this value if it is newer than the replica's own.
+    /// Response to `Query`: the replica's value, or `None` if it has never stored one.
+    QueryResponse(u64, Option<Versioned<V>>),
+    /// Requests that the replica store the given value if it is newer than the replica's own.
     Store(u64, Versioned<V>),
-    /// `StoreAck`: the replica has stored this value or a newer one.
-    Stored(u64),
+    /// Response to `Store`: the replica has stored the value or a newer one.
+    StoreAck(u64),
     /// Announces that the sender has restarted and may have lost requests.
     Recovered,
 }
@@ -85,9 +85,11 @@ impl<V> QuorumMessage<V> {
                 && versioned.version.writer.0 < nodes
         };
         match self {
-            QuorumMessage::Held(_, versioned) => versioned.as_ref().is_none_or(is_valid_version),
+            QuorumMessage::QueryResponse(_, versioned) => {
+                versioned.as_ref().is_none_or(is_valid_version)
+            }
             QuorumMessage::Store(_, versioned) => is_valid_version(versioned),
-            QuorumMessage::Query(_) | QuorumMessage::Stored(_) | QuorumMessage::Recovered => true,
+            QuorumMessage::Query(_) | QuorumMessage::StoreAck(_) | QuorumMessage::Recovered => true,
         }
     }
 }
@@ -96,10 +98,12 @@ impl<V: fmt::Display> fmt::Display for QuorumMessage<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             QuorumMessage::Query(_) => f.write_str("Query"),
-            QuorumMessage::Held(_, None) => f.write_str("Held{nothing}"),
-            QuorumMessage::Held(_, Some(versioned)) => write!(f, "Held{{{versioned}}}"),
+            QuorumMessage::QueryResponse(_, None) => f.write_str("QueryResponse{none}"),
+            QuorumMessage::QueryResponse(_, Some(versioned)) => {
+                write!(f, "QueryResponse{{{versioned}}}")
+            }
             QuorumMessage::Store(_, versioned) => write!(f, "Store{{{versioned}}}"),
-            QuorumMessage::Stored(_) => f.write_str("Stored"),
+            QuorumMessage::StoreAck(_) => f.write_str("StoreAck"),
             QuorumMessage::Recovered => f.write_str("Recovered"),
         }
     }
@@ -152,7 +156,7 @@ pub enum RequestTargets {
 /// A replica of a register that holds a `V`, over links `Q`. It executes local operations one at a time, in request
 /// order.
 ///
-/// Marks `register_message_refused` when it drops an invalid message.
+/// Marks `register_message_rejected` when it drops an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct QuorumRegister<V, Q> {
     settings: QuorumSettings,
@@ -161,7 +165,7 @@ pub struct QuorumRegister<V, Q> {
     /// Pending operations. The first one is in progress.
     pending: VecDeque<RegisterOperation<V>>,
     phase: Phase<V>,
-    /// Id of the current phase. The high 32 bits are the incarnation, so responses from before a restart never match.
+    /// ID of the current phase. The high 32 bits are the incarnation, so responses from before a restart never match.
     phase_id: u64,
     /// The replicas that have responded in the current phase.
     responders: BTreeSet<NodeId>,
@@ -174,7 +178,7 @@ enum Phase<V> {
     Idle,
     /// Waiting for a read quorum. Holds the newest value received so far.
     Querying(Option<Versioned<V>>),
-    /// Waiting for a write quorum to store this value.
+    /// Waiting for a write quorum to store the given value.
     Storing(Versioned<V>),
 }
 
@@ -220,7 +224,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for QuorumRegister<V, Q> {
             }
             Event::Indication(Arrival { from, msg }) => {
                 if !msg.is_valid(fx.nodes()) || from.0 >= fx.nodes() {
-                    return fx.mark("register_message_refused");
+                    return fx.mark("register_message_rejected");
                 }
                 self.on_message(from, msg, fx);
             }
@@ -233,13 +237,16 @@ impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
     fn on_message(&mut self, from: NodeId, msg: QuorumMessage<V>, fx: &mut impl Effects<Self>) {
         match msg {
             QuorumMessage::Query(phase_id) => {
-                fx.send(from, QuorumMessage::Held(phase_id, self.stored.0.clone()));
+                fx.send(
+                    from,
+                    QuorumMessage::QueryResponse(phase_id, self.stored.0.clone()),
+                );
             }
             QuorumMessage::Store(phase_id, value) => {
                 self.store_if_newer(value, fx);
-                fx.send(from, QuorumMessage::Stored(phase_id));
+                fx.send(from, QuorumMessage::StoreAck(phase_id));
             }
-            QuorumMessage::Held(phase_id, versioned) if phase_id == self.phase_id => {
+            QuorumMessage::QueryResponse(phase_id, versioned) if phase_id == self.phase_id => {
                 let Phase::Querying(newest) = &mut self.phase else {
                     return;
                 };
@@ -250,7 +257,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
                     self.on_query_complete(newest, fx);
                 }
             }
-            QuorumMessage::Stored(phase_id) if phase_id == self.phase_id => {
+            QuorumMessage::StoreAck(phase_id) if phase_id == self.phase_id => {
                 let Phase::Storing(stored) = &self.phase else {
                     return;
                 };
@@ -269,14 +276,14 @@ impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
                 }
             },
             // Ignore responses to earlier phases.
-            QuorumMessage::Held(..) | QuorumMessage::Stored(_) => (),
+            QuorumMessage::QueryResponse(..) | QuorumMessage::StoreAck(_) => (),
         }
     }
 
     /// Stores and persists `value` if it is newer than the local value.
     fn store_if_newer(&mut self, value: Versioned<V>, fx: &mut impl Effects<Self>) {
-        let known = self.stored.0.as_ref().map(|versioned| versioned.version);
-        if known < Some(value.version) {
+        let existing = self.stored.0.as_ref().map(|versioned| versioned.version);
+        if existing < Some(value.version) {
             self.stored.apply(value.clone());
             fx.persist(value.clone());
             fx.indicate(Reply::Changed(vec![value.value]));
@@ -320,9 +327,13 @@ impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
         match (self.pending.front().cloned(), newest) {
             (Some(RegisterOperation::Write(value)), newest) => self.write(newest, value, fx),
             (_, Some(newest)) if self.settings.write_back => self.start_store_phase(newest, fx),
-            (_, newest) => {
-                self.complete_operation(newest.into_iter().map(|it| it.value).collect(), fx)
-            }
+            (_, newest) => self.complete_operation(
+                newest
+                    .into_iter()
+                    .map(|versioned_value| versioned_value.value)
+                    .collect(),
+                fx,
+            ),
         }
     }
 
@@ -334,7 +345,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
             writer: fx.me(),
         };
         let value = Versioned { version, value };
-        // Persist before sending, or the writer could reuse the version after a crash.
+        // Persist before sending, so that the writer cannot reuse the version after a crash.
         self.store_if_newer(value.clone(), fx);
         self.start_store_phase(value, fx);
     }
@@ -414,7 +425,7 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn all(msg: Message) -> Effect<Replica> {
+    fn broadcast_effect(msg: Message) -> Effect<Replica> {
         let to = Group::All;
         Effect::Request(Transmit { to, msg })
     }
@@ -426,26 +437,29 @@ mod tests {
             .boot()
             .request(RegisterOperation::Write('a'))
             .effects();
-        assert_eq!(queries, [all(Message::Query(1))]);
-        assert_eq!(receive(&mut harness, 0, Message::Held(1, None)), []);
-        let known = Some(versioned(4, 2, 'z'));
+        assert_eq!(queries, [broadcast_effect(Message::Query(1))]);
+        assert_eq!(
+            receive(&mut harness, 0, Message::QueryResponse(1, None)),
+            []
+        );
+        let existing = Some(versioned(4, 2, 'z'));
         let new = versioned(5, 0, 'a');
         assert_eq!(
-            receive(&mut harness, 1, Message::Held(1, known)),
+            receive(&mut harness, 1, Message::QueryResponse(1, existing)),
             [
                 Effect::Persist(new.clone()),
                 Effect::Indicate(Reply::Changed(vec!['a'])),
-                all(Message::Store(2, new)),
+                broadcast_effect(Message::Store(2, new)),
             ]
         );
-        assert_eq!(receive(&mut harness, 0, Message::Stored(2)), []);
+        assert_eq!(receive(&mut harness, 0, Message::StoreAck(2)), []);
         assert_eq!(
-            receive(&mut harness, 0, Message::Stored(2)),
+            receive(&mut harness, 0, Message::StoreAck(2)),
             [],
             "a duplicate acknowledgment is ignored"
         );
-        let done = receive(&mut harness, 2, Message::Stored(2));
-        assert_eq!(done, [Effect::Indicate(Reply::Wrote('a'))]);
+        let on_quorum = receive(&mut harness, 2, Message::StoreAck(2));
+        assert_eq!(on_quorum, [Effect::Indicate(Reply::Wrote('a'))]);
     }
 
     #[test]
@@ -457,21 +471,28 @@ mod tests {
             };
             let mut harness = TestHarness::new(Replica::new(settings));
             harness.boot().request(RegisterOperation::Read).effects();
-            receive(&mut harness, 0, Message::Held(1, None));
-            let known = versioned(1, 2, 'z');
-            let next = receive(&mut harness, 1, Message::Held(1, Some(known.clone())));
+            receive(&mut harness, 0, Message::QueryResponse(1, None));
+            let existing = versioned(1, 2, 'z');
+            let on_read_quorum = receive(
+                &mut harness,
+                1,
+                Message::QueryResponse(1, Some(existing.clone())),
+            );
             let value = Effect::Indicate(Reply::Value(vec!['z']));
             if write_back {
-                assert_eq!(next, [all(Message::Store(2, known))]);
-                receive(&mut harness, 1, Message::Stored(2));
-                assert_eq!(receive(&mut harness, 2, Message::Stored(2)), [value]);
+                assert_eq!(
+                    on_read_quorum,
+                    [broadcast_effect(Message::Store(2, existing))]
+                );
+                receive(&mut harness, 1, Message::StoreAck(2));
+                assert_eq!(receive(&mut harness, 2, Message::StoreAck(2)), [value]);
             } else {
-                assert_eq!(next, [value]);
+                assert_eq!(on_read_quorum, [value]);
             }
         }
     }
 
-    /// Partial quorums, as in Dynamo-style systems.
+    /// A read can use partial quorums, as in Dynamo-style systems.
     #[test]
     fn read_can_query_exactly_one_quorum() {
         let settings = QuorumSettings {
@@ -496,18 +517,18 @@ mod tests {
         let (old, new) = (versioned(2, 1, 'a'), versioned(2, 2, 'b'));
         let stored = |phase_id| {
             let to = NodeId(1).into();
-            let msg = Message::Stored(phase_id);
+            let msg = Message::StoreAck(phase_id);
             Effect::Request(Transmit { to, msg })
         };
-        let first = receive(&mut harness, 1, Message::Store(7, new.clone()));
-        assert_eq!(first[0], Effect::Persist(new));
-        assert_eq!(first[2], stored(7));
+        let effects = receive(&mut harness, 1, Message::Store(7, new.clone()));
+        assert_eq!(effects[0], Effect::Persist(new));
+        assert_eq!(effects[2], stored(7));
         assert_eq!(
             receive(&mut harness, 1, Message::Store(8, old)),
             [stored(8)]
         );
         let invalid = versioned(0, 1, 'c');
         assert_eq!(receive(&mut harness, 1, Message::Store(9, invalid)), []);
-        assert_eq!(harness.marks(), ["register_message_refused"]);
+        assert_eq!(harness.marks(), ["register_message_rejected"]);
     }
 }

@@ -19,30 +19,30 @@ pub enum TimestampKind {
     Hybrid,
     /// A version vector. It distinguishes newer writes from concurrent ones, and the register keeps concurrent values
     /// as siblings.
-    Versions,
+    VersionVector,
 }
 
 /// The timestamp of a write.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timestamp {
-    /// A wall-clock timestamp. The higher process id wins ties.
+    /// A wall-clock timestamp. The higher process ID wins ties.
     Wall {
         /// The clock reading, in nanoseconds.
         time_ns: i64,
         /// The process that wrote the value.
-        by: NodeId,
+        writer: NodeId,
     },
-    /// A hybrid logical clock timestamp. The higher process id wins ties.
+    /// A hybrid logical clock timestamp. The higher process ID wins ties.
     Hybrid {
         /// The highest wall-clock reading that the writer has seen, in nanoseconds.
         time_ns: i64,
         /// The logical counter, which orders events with the same `time_ns`.
         count: u32,
         /// The process that wrote the value.
-        by: NodeId,
+        writer: NodeId,
     },
     /// A version vector.
-    Versions(VersionVector),
+    VersionVector(VersionVector),
 }
 
 impl Timestamp {
@@ -52,7 +52,7 @@ impl Timestamp {
         match self {
             Timestamp::Wall { .. } => TimestampKind::Wall,
             Timestamp::Hybrid { .. } => TimestampKind::Hybrid,
-            Timestamp::Versions(_) => TimestampKind::Versions,
+            Timestamp::VersionVector(_) => TimestampKind::VersionVector,
         }
     }
 
@@ -62,7 +62,7 @@ impl Timestamp {
     pub fn is_well_formed(&self) -> bool {
         match self {
             Timestamp::Wall { .. } | Timestamp::Hybrid { .. } => true,
-            Timestamp::Versions(version) => version.is_well_formed(),
+            Timestamp::VersionVector(version) => version.is_well_formed(),
         }
     }
 
@@ -71,7 +71,9 @@ impl Timestamp {
     #[must_use]
     pub fn compare(&self, other: &Timestamp) -> Option<Ordering> {
         match (self, other) {
-            (Timestamp::Versions(left), Timestamp::Versions(right)) => left.compare(right),
+            (Timestamp::VersionVector(left), Timestamp::VersionVector(right)) => {
+                left.compare(right)
+            }
             (left, right) => Some(left.cmp(right)),
         }
     }
@@ -80,14 +82,18 @@ impl Timestamp {
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Timestamp::Wall { time_ns, by } => write!(f, "{}/{by}", Millis(*time_ns)),
-            Timestamp::Hybrid { time_ns, count, by } => HybridTime {
+            Timestamp::Wall { time_ns, writer } => write!(f, "{}/{writer}", Millis(*time_ns)),
+            Timestamp::Hybrid {
+                time_ns,
+                count,
+                writer,
+            } => HybridTime {
                 time_ns: *time_ns,
                 count: *count,
-                node: *by,
+                node: *writer,
             }
             .fmt(f),
-            Timestamp::Versions(version) => version.fmt(f),
+            Timestamp::VersionVector(version) => version.fmt(f),
         }
     }
 }
@@ -99,18 +105,23 @@ mod tests {
 
     #[test]
     fn timestamps_display_as_exact_milliseconds() {
-        let by = NodeId(1);
+        let writer = NodeId(1);
         for (time_ns, text) in [
             (700_000_000, "700ms/n1"),
             (1_090_500_001, "1090.500001ms/n1"),
             (-2_050_000, "-2.05ms/n1"),
             (0, "0ms/n1"),
         ] {
-            assert_eq!(Timestamp::Wall { time_ns, by }.to_string(), text);
+            assert_eq!(Timestamp::Wall { time_ns, writer }.to_string(), text);
         }
         let (time_ns, count) = (1_000_000, 2);
         assert_eq!(
-            Timestamp::Hybrid { time_ns, count, by }.to_string(),
+            Timestamp::Hybrid {
+                time_ns,
+                count,
+                writer
+            }
+            .to_string(),
             "1ms+2/n1"
         );
     }

@@ -5,7 +5,7 @@
 use sim_core::kernel::protocol::{Effects, Protocol};
 use sim_core::kernel::time::SimDuration;
 
-/// Resolution of the jitter: the number of equal steps into which the range of delays is divided.
+/// Resolution of the jitter. The range of delays is divided into this many equal steps.
 const JITTER_STEPS: u32 = 1 << 24;
 
 /// A backoff schedule. The delays are `base`, `base·factor`, `base·factor²` and so on, capped at `max` and randomized

@@ -14,7 +14,8 @@ use super::policy::CircuitBreakerSettings;
 pub struct CircuitBreaker {
     settings: CircuitBreakerSettings,
     state: State,
-    /// Number of times the breaker has opened. Results of attempts from an earlier generation are ignored.
+    /// Number of times the breaker has opened. The result of an attempt is ignored if the breaker has opened since the
+    /// attempt started.
     generation: u32,
 }
 
@@ -24,7 +25,7 @@ pub struct Permit(u32);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum State {
-    /// Times of the recent failures, oldest first. There are fewer than the failure threshold.
+    /// Times of the recent failures, oldest first. The list is always shorter than the failure threshold.
     Closed(VecDeque<LocalTime>),
     Open {
         since: LocalTime,
@@ -32,8 +33,8 @@ enum State {
     HalfOpen {
         /// Number of successful probes.
         successes: u32,
-        /// Send time of the probe in flight. If that probe never completes, another is admitted after the reset
-        /// timeout.
+        /// Send time of the probe in flight. If that probe never completes, the breaker admits another probe after the
+        /// reset timeout.
         probe_sent_at: Option<LocalTime>,
     },
 }
@@ -49,8 +50,8 @@ impl CircuitBreaker {
         }
     }
 
-    /// Returns a permit if the breaker admits an attempt now. The caller must then make the attempt, because it may
-    /// count as a probe.
+    /// Returns a permit if the breaker admits an attempt now. The caller must then make the attempt, because a
+    /// half-open breaker treats it as the probe and waits for its result.
     pub fn try_acquire(&mut self, now: LocalTime) -> Option<Permit> {
         let is_admitted = match &mut self.state {
             State::Closed(_) => true,
@@ -65,8 +66,8 @@ impl CircuitBreaker {
                 reset_elapsed
             }
             State::HalfOpen { probe_sent_at, .. } => {
-                let is_admitted =
-                    probe_sent_at.is_none_or(|sent| now.since(sent) >= self.settings.reset_timeout);
+                let is_admitted = probe_sent_at
+                    .is_none_or(|sent_at| now.since(sent_at) >= self.settings.reset_timeout);
                 if is_admitted {
                     *probe_sent_at = Some(now);
                 }
@@ -76,7 +77,7 @@ impl CircuitBreaker {
         is_admitted.then_some(Permit(self.generation))
     }
 
-    /// Records a successful attempt. Returns `true` if this closed the breaker.
+    /// Records a successful attempt. Returns `true` if the breaker closes as a result.
     pub fn record_success(&mut self, permit: Permit) -> bool {
         if permit != Permit(self.generation) {
             return false;
@@ -89,26 +90,26 @@ impl CircuitBreaker {
             } => {
                 *successes += 1;
                 *probe_sent_at = None;
-                let closes = *successes >= self.settings.success_threshold;
-                if closes {
+                let should_close = *successes >= self.settings.success_threshold;
+                if should_close {
                     self.state = State::Closed(VecDeque::new());
                 }
-                closes
+                should_close
             }
         }
     }
 
-    /// Records an attempt that was rejected or timed out. Returns `true` if this opened the breaker.
+    /// Records an attempt that was rejected or timed out. Returns `true` if the breaker opens as a result.
     pub fn record_failure(&mut self, permit: Permit, now: LocalTime) -> bool {
         if permit != Permit(self.generation) {
             return false;
         }
-        let opens = match &mut self.state {
+        let should_open = match &mut self.state {
             State::Closed(failures) => {
                 let settings = &self.settings;
                 while failures
                     .front()
-                    .is_some_and(|at| now.since(*at) > settings.window)
+                    .is_some_and(|failed_at| now.since(*failed_at) > settings.window)
                 {
                     failures.pop_front();
                 }
@@ -118,11 +119,11 @@ impl CircuitBreaker {
             State::Open { .. } => false,
             State::HalfOpen { .. } => true,
         };
-        if opens {
+        if should_open {
             self.state = State::Open { since: now };
             self.generation += 1;
         }
-        opens
+        should_open
     }
 }
 
@@ -131,7 +132,7 @@ mod tests {
     use super::*;
     use sim_core::kernel::time::SimDuration;
 
-    fn at(ms: u64) -> LocalTime {
+    fn time_ms(ms: u64) -> LocalTime {
         LocalTime::default().after(SimDuration::from_millis(ms))
     }
 
@@ -147,59 +148,83 @@ mod tests {
     #[test]
     fn opens_after_enough_failures_within_the_window() {
         let mut breaker = breaker();
-        let permit = breaker.try_acquire(at(0)).expect("the breaker is closed");
-        assert!(!breaker.record_failure(permit, at(0)) && !breaker.record_failure(permit, at(90)));
+        let permit = breaker
+            .try_acquire(time_ms(0))
+            .expect("a closed breaker should issue a permit");
         assert!(
-            !breaker.record_failure(permit, at(101)),
+            !breaker.record_failure(permit, time_ms(0))
+                && !breaker.record_failure(permit, time_ms(90))
+        );
+        assert!(
+            !breaker.record_failure(permit, time_ms(101)),
             "the first failure is outside the window"
         );
-        assert_eq!(breaker.try_acquire(at(102)), Some(permit));
-        assert!(breaker.record_failure(permit, at(103)));
-        assert_eq!(breaker.try_acquire(at(152)), None);
+        assert_eq!(breaker.try_acquire(time_ms(102)), Some(permit));
+        assert!(breaker.record_failure(permit, time_ms(103)));
+        assert_eq!(breaker.try_acquire(time_ms(152)), None);
     }
 
-    fn open() -> (CircuitBreaker, Permit) {
+    fn open_breaker() -> (CircuitBreaker, Permit) {
         let mut breaker = breaker();
-        let permit = breaker.try_acquire(at(0)).expect("the breaker is closed");
-        let opened = (0..3).filter(|_| breaker.record_failure(permit, at(0)));
+        let permit = breaker
+            .try_acquire(time_ms(0))
+            .expect("a closed breaker should issue a permit");
+        let opened = (0..3).filter(|_| breaker.record_failure(permit, time_ms(0)));
         assert_eq!(opened.count(), 1);
         (breaker, permit)
     }
 
     #[test]
     fn closes_after_sequential_probes_succeed() {
-        let (mut breaker, _) = open();
-        let probe = breaker.try_acquire(at(50)).expect("a probe is admitted");
+        let (mut breaker, _) = open_breaker();
+        let probe = breaker
+            .try_acquire(time_ms(50))
+            .expect("the breaker should admit a probe");
         assert_eq!(
-            breaker.try_acquire(at(51)),
+            breaker.try_acquire(time_ms(51)),
             None,
-            "only one probe at a time"
+            "the breaker should admit only one probe at a time"
         );
         assert!(!breaker.record_success(probe));
         let probe = breaker
-            .try_acquire(at(52))
-            .expect("a second probe is admitted");
+            .try_acquire(time_ms(52))
+            .expect("the breaker should admit a second probe");
         assert!(
             breaker.record_success(probe),
             "two consecutive successes close the breaker"
         );
-        assert!(breaker.try_acquire(at(53)).is_some() && breaker.try_acquire(at(53)).is_some());
+        assert!(
+            breaker.try_acquire(time_ms(53)).is_some()
+                && breaker.try_acquire(time_ms(53)).is_some()
+        );
     }
 
     #[test]
     fn failed_probe_reopens_and_lost_probe_is_replaced() {
-        let (mut breaker, _) = open();
-        let probe = breaker.try_acquire(at(50)).expect("a probe is admitted");
-        assert!(breaker.record_failure(probe, at(60)));
-        assert!(breaker.try_acquire(at(109)).is_none() && breaker.try_acquire(at(110)).is_some());
-        assert!(breaker.try_acquire(at(159)).is_none() && breaker.try_acquire(at(160)).is_some());
+        let (mut breaker, _) = open_breaker();
+        let probe = breaker
+            .try_acquire(time_ms(50))
+            .expect("the breaker should admit a probe");
+        assert!(breaker.record_failure(probe, time_ms(60)));
+        assert!(
+            breaker.try_acquire(time_ms(109)).is_none()
+                && breaker.try_acquire(time_ms(110)).is_some()
+        );
+        assert!(
+            breaker.try_acquire(time_ms(159)).is_none()
+                && breaker.try_acquire(time_ms(160)).is_some()
+        );
     }
 
     #[test]
     fn ignores_attempts_sent_before_opening() {
-        let (mut breaker, old) = open();
-        let probe = breaker.try_acquire(at(50)).expect("a probe is admitted");
-        assert!(!breaker.record_failure(old, at(51)) && !breaker.record_success(old));
+        let (mut breaker, old_permit) = open_breaker();
+        let probe = breaker
+            .try_acquire(time_ms(50))
+            .expect("the breaker should admit a probe");
+        assert!(
+            !breaker.record_failure(old_permit, time_ms(51)) && !breaker.record_success(old_permit)
+        );
         assert!(!breaker.record_success(probe));
     }
 }

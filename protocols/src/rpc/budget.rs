@@ -1,7 +1,8 @@
 //! A retry budget, which limits retries to a fraction of all calls so that they cannot multiply the load on an
 //! overloaded server.
 //!
-//! Source: Beyer et al., *Site Reliability Engineering* (2016), ch. 21, "client-side throttling"; Finagle's `RetryBudget`.
+//! Source: Beyer et al., *Site Reliability Engineering* (2016), ch. 21, "client-side throttling"; Finagle's
+//! `RetryBudget`.
 
 use super::policy::RetryBudgetSettings;
 
@@ -37,11 +38,11 @@ impl RetryBudget {
 
     /// Withdraws one token for a retry. Returns `false` if none is available.
     pub const fn withdraw(&mut self) -> bool {
-        let enough = self.has_token();
-        if enough {
+        let has_token = self.has_token();
+        if has_token {
             self.balance_permille -= 1000;
         }
-        enough
+        has_token
     }
 }
 
@@ -60,7 +61,10 @@ mod tests {
             budget.deposit();
             retries += u32::from(budget.withdraw());
         }
-        assert_eq!(retries, 101, "a burst of 2, then one retry per ten calls");
+        assert_eq!(
+            retries, 101,
+            "the budget should allow a burst of 2, then one retry per ten calls"
+        );
     }
 
     #[test]

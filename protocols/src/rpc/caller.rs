@@ -1,8 +1,8 @@
 //! The calling side of an RPC: attempts, timeouts, retries and hedging.
 //!
 //! Both [clients](super::Client) and [servers](super::Server) that call backends contain a caller. A call is reported
-//! as rejected only if every attempt was rejected and the links cannot duplicate a request. Otherwise the outcome of a
-//! call without a reply is unknown.
+//! as rejected only if every attempt was rejected and the links cannot duplicate a request. Any other call that ends
+//! without a reply has an unknown outcome.
 
 mod balancing;
 
@@ -43,7 +43,8 @@ pub struct NewCall<Q> {
     pub target: Option<NodeId>,
     /// Deadline, on the monotonic clock.
     pub deadline: Option<LocalTime>,
-    /// The client's watermark, or `None` if this process is the client.
+    /// Sequence number of the client's oldest incomplete call. If `None`, this process is the client, and the number is
+    /// derived from its pending calls.
     pub first_incomplete: Option<u32>,
 }
 
@@ -63,7 +64,7 @@ struct PendingCall<Q> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Attempt {
-    to: NodeId,
+    server: NodeId,
     sent_at: LocalTime,
     /// Permit from the server's circuit breaker, if there is a breaker.
     permit: Option<Permit>,
@@ -147,19 +148,19 @@ impl<S: Service> Caller<S> {
         self.pending.len()
     }
 
-    /// Returns the deadline for a call that starts now: the policy's deadline or the `inherited` one, whichever is
-    /// earlier. The inherited deadline applies only if the policy propagates deadlines.
+    /// Returns the deadline for a call that starts now: the earlier of the policy's deadline and `inherited`. The
+    /// inherited deadline applies only if the policy propagates deadlines.
     pub fn effective_deadline<P: Protocol>(
         &self,
         inherited: Option<LocalTime>,
         fx: &mut impl Effects<P>,
     ) -> Option<LocalTime> {
         let inherited = inherited.filter(|_| self.policy.propagate_deadline);
-        let Some(own) = self.policy.deadline else {
+        let Some(policy_deadline) = self.policy.deadline else {
             return inherited;
         };
-        let own = fx.monotonic().after(own);
-        Some(inherited.map_or(own, |inherited| inherited.min(own)))
+        let policy_deadline = fx.monotonic().after(policy_deadline);
+        Some(inherited.map_or(policy_deadline, |inherited| inherited.min(policy_deadline)))
     }
 
     /// Starts a call. Returns the completed call if it fails immediately.
@@ -177,12 +178,12 @@ impl<S: Service> Caller<S> {
         let is_full = |limit| self.pending.len() >= limit as usize;
         let failure = if self.policy.max_in_flight.is_some_and(is_full) {
             fx.mark("too_many_calls");
-            Some(FailureCause::TooMany)
+            Some(FailureCause::BulkheadFull)
         } else if call
             .deadline
             .is_some_and(|deadline| deadline <= fx.monotonic())
         {
-            Some(FailureCause::TooLate)
+            Some(FailureCause::DeadlineExceeded)
         } else {
             None
         };
@@ -224,24 +225,24 @@ impl<S: Service> Caller<S> {
         let index = attempt.checked_sub(1)? as usize;
         let pending = self.pending.get_mut(&number);
         let pending = pending.filter(|_| call_id.incarnation == self.incarnation)?;
-        let sent = pending
+        let sent_attempt = pending
             .attempts
             .get_mut(index)
-            .filter(|sent| sent.to == from)?;
-        let (previous_state, permit) = (sent.state, sent.permit);
+            .filter(|sent_attempt| sent_attempt.server == from)?;
+        let (previous_state, permit) = (sent_attempt.state, sent_attempt.permit);
         if previous_state == AttemptState::TimedOut && self.policy.cancel_on_timeout {
             return None;
         }
-        sent.state = match &result {
-            CallResult::Done(_) | CallResult::Expired => AttemptState::Replied,
-            CallResult::Refused | CallResult::Elsewhere(_) => AttemptState::Rejected,
+        sent_attempt.state = match &result {
+            CallResult::Success(_) | CallResult::Expired => AttemptState::Replied,
+            CallResult::Rejected | CallResult::NotLeader(_) => AttemptState::Rejected,
             CallResult::Unknown => AttemptState::Unknown,
         };
         match result {
-            CallResult::Done(reply) => {
-                let retried = pending.retries > 0;
+            CallResult::Success(reply) => {
+                let was_retried = pending.retries > 0;
                 self.record_success(from, permit, fx);
-                if retried {
+                if was_retried {
                     fx.mark("retry_succeeded");
                 }
                 return self.complete(number, CallOutcome::Success(reply), fx);
@@ -250,25 +251,25 @@ impl<S: Service> Caller<S> {
                 self.record_success(from, permit, fx);
                 return self.complete(number, CallOutcome::Expired, fx);
             }
-            // An attempt that already timed out was counted as a failure then, so it is not counted again below.
-            CallResult::Elsewhere(Some(leader)) => {
+            // An attempt that has timed out was already counted as a failure, so the arms below do not count it again.
+            CallResult::NotLeader(Some(leader)) => {
                 self.record_success(from, permit, fx);
                 if self.follow_redirect(number, from, leader) {
                     return self.start_attempt(number, fx);
                 }
             }
-            CallResult::Refused | CallResult::Unknown | CallResult::Elsewhere(None)
+            CallResult::Rejected | CallResult::Unknown | CallResult::NotLeader(None)
                 if previous_state == AttemptState::InFlight =>
             {
                 self.record_failure(from, permit, now, fx);
             }
-            CallResult::Refused | CallResult::Unknown | CallResult::Elsewhere(None) => (),
+            CallResult::Rejected | CallResult::Unknown | CallResult::NotLeader(None) => (),
         }
         let pending = &self.pending[&number];
         let has_in_flight = pending
             .attempts
             .iter()
-            .any(|sent| sent.state == AttemptState::InFlight);
+            .any(|sent_attempt| sent_attempt.state == AttemptState::InFlight);
         if has_in_flight || pending.is_backing_off {
             return None;
         }
@@ -299,18 +300,20 @@ impl<S: Service> Caller<S> {
         // Each attempt has a separate timeout, so a hedged request times out later than the original.
         let timeout = self.policy.timeout;
         let mut timed_out = Vec::new();
-        let mut next = None;
+        let mut next_timeout = None;
         for attempt in pending
             .attempts
             .iter_mut()
             .filter(|attempt| attempt.state == AttemptState::InFlight)
         {
-            let end = attempt.sent_at.after(timeout);
-            if deadline_passed || end <= now {
+            let timeout_at = attempt.sent_at.after(timeout);
+            if deadline_passed || timeout_at <= now {
                 attempt.state = AttemptState::TimedOut;
-                timed_out.push((attempt.to, attempt.permit));
+                timed_out.push((attempt.server, attempt.permit));
             } else {
-                next = Some(next.map_or(end, |next: LocalTime| next.min(end)));
+                next_timeout = Some(next_timeout.map_or(timeout_at, |next_timeout: LocalTime| {
+                    next_timeout.min(timeout_at)
+                }));
             }
         }
         for (server, permit) in timed_out {
@@ -331,10 +334,10 @@ impl<S: Service> Caller<S> {
             let outcome = self.pending[&number].outcome(&self.policy);
             return self.complete(number, outcome, fx);
         }
-        match next {
-            Some(next) => {
-                let remaining = self.remaining(number, fx);
-                let delay = next.since(now);
+        match next_timeout {
+            Some(next_timeout) => {
+                let remaining = self.time_to_deadline(number, fx);
+                let delay = next_timeout.since(now);
                 fx.arm(
                     Timer::Attempt(number),
                     remaining.map_or(delay, |remaining| remaining.min(delay)),
@@ -345,7 +348,7 @@ impl<S: Service> Caller<S> {
         }
     }
 
-    /// Sends a hedged request to a server that this call has not tried yet.
+    /// Sends a hedged request to a server that the call has not tried yet.
     pub fn on_hedge_timer<P, Q>(&mut self, number: u32, fx: &mut impl Effects<P>)
     where
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
@@ -358,10 +361,10 @@ impl<S: Service> Caller<S> {
             pending
                 .attempts
                 .iter()
-                .any(|attempt| attempt.to == **server)
+                .any(|attempt| attempt.server == **server)
         };
-        let last_tried = pending.attempts.last().map(|attempt| attempt.to);
-        let after = self
+        let last_tried = pending.attempts.last().map(|attempt| attempt.server);
+        let last_index = self
             .servers
             .iter()
             .position(|server| Some(*server) == last_tried);
@@ -369,18 +372,20 @@ impl<S: Service> Caller<S> {
             .servers
             .iter()
             .cycle()
-            .skip(after.map_or(0, |at| at + 1));
-        let other = candidates
+            .skip(last_index.map_or(0, |index| index + 1));
+        let hedge_target = candidates
             .take(self.servers.len())
             .find(|server| !was_tried(server));
-        if let (Some(other), None, false) =
-            (other.copied(), pending.call.target, pending.is_backing_off)
-            && self.has_budget(fx)
-            && let Some(permit) = self.acquire_permit(other, fx)
+        if let (Some(hedge_target), None, false) = (
+            hedge_target.copied(),
+            pending.call.target,
+            pending.is_backing_off,
+        ) && self.has_budget(fx)
+            && let Some(permit) = self.acquire_permit(hedge_target, fx)
         {
             self.withdraw(fx);
             fx.mark("hedged");
-            self.transmit(number, other, permit, fx);
+            self.transmit(number, hedge_target, permit, fx);
         }
     }
 
@@ -395,7 +400,7 @@ impl<S: Service> Caller<S> {
         Q: Guarantee,
     {
         let Some((to, permit)) = self.pick_server(number, fx) else {
-            fx.mark("breaker_refused");
+            fx.mark("breaker_rejected");
             let pending = &self.pending[&number];
             let outcome = match pending.attempts.is_empty() {
                 true => CallOutcome::Failed(FailureCause::BreakerOpen),
@@ -404,7 +409,7 @@ impl<S: Service> Caller<S> {
             return self.complete(number, outcome, fx);
         };
         self.transmit(number, to, permit, fx);
-        let remaining = self.remaining(number, fx);
+        let remaining = self.time_to_deadline(number, fx);
         let timeout = self.policy.timeout;
         fx.arm(
             Timer::Attempt(number),
@@ -416,22 +421,22 @@ impl<S: Service> Caller<S> {
     fn transmit<P, Q>(
         &mut self,
         number: u32,
-        to: NodeId,
+        server: NodeId,
         permit: Option<Permit>,
         fx: &mut impl Effects<P>,
     ) where
         P: Protocol<Needs = Link<Message<S::Request, S::Reply>, Q>, Timer = Timer>,
         Q: Guarantee,
     {
-        let (remaining, sent_at) = (self.remaining(number, fx), fx.monotonic());
-        let propagates = self.policy.propagate_deadline;
+        let (remaining, sent_at) = (self.time_to_deadline(number, fx), fx.monotonic());
+        let propagate_deadline = self.policy.propagate_deadline;
         let first_incomplete = self.pending.keys().next().copied().unwrap_or(number);
         let incarnation = self.incarnation;
         let Some(pending) = self.pending.get_mut(&number) else {
             return;
         };
         pending.attempts.push(Attempt {
-            to,
+            server,
             sent_at,
             permit,
             state: AttemptState::InFlight,
@@ -445,14 +450,18 @@ impl<S: Service> Caller<S> {
             attempt: u32::try_from(pending.attempts.len()).unwrap_or(u32::MAX),
             key: call.key,
             first_incomplete: call.first_incomplete.unwrap_or(first_incomplete),
-            remaining: remaining.filter(|_| propagates),
+            remaining: remaining.filter(|_| propagate_deadline),
             request: call.request.clone(),
         };
-        fx.send(to, request);
+        fx.send(server, request);
     }
 
-    /// Returns the time remaining until a call's deadline.
-    fn remaining<P: Protocol>(&self, number: u32, fx: &mut impl Effects<P>) -> Option<SimDuration> {
+    /// Returns the time remaining until a call's deadline, or `None` if the call has no deadline.
+    fn time_to_deadline<P: Protocol>(
+        &self,
+        number: u32,
+        fx: &mut impl Effects<P>,
+    ) -> Option<SimDuration> {
         let deadline = self.pending.get(&number)?.call.deadline?;
         Some(deadline.since(fx.monotonic()))
     }
@@ -474,7 +483,7 @@ impl<S: Service> Caller<S> {
             self.pending[&number].last_backoff,
         );
         let delay = self.policy.backoff.sample(retries, last_backoff, fx);
-        let remaining = self.remaining(number, fx);
+        let remaining = self.time_to_deadline(number, fx);
         let pending = self.pending.get_mut(&number)?;
         pending.retries += 1;
         pending.last_backoff = Some(delay);
@@ -489,7 +498,7 @@ impl<S: Service> Caller<S> {
         None
     }
 
-    /// Completes a call. If the hedging policy uses tied requests, cancels the unanswered attempts.
+    /// Completes a call. If the hedging policy sets `cancel_slower`, cancels the unanswered attempts.
     fn complete<P, Q>(
         &mut self,
         number: u32,
@@ -509,8 +518,8 @@ impl<S: Service> Caller<S> {
         let (now, incarnation) = (fx.monotonic(), self.incarnation);
         for attempt in &pending.attempts {
             if attempt.state == AttemptState::InFlight {
-                // This attempt lost the race against another one, which the breaker counts as a failure.
-                self.record_failure(attempt.to, attempt.permit, now, fx);
+                // Another attempt completed the call first. The breaker counts this slower attempt as a failure.
+                self.record_failure(attempt.server, attempt.permit, now, fx);
             }
             if hedge.cancel_slower
                 && matches!(
@@ -523,7 +532,7 @@ impl<S: Service> Caller<S> {
                     incarnation,
                     number,
                 };
-                fx.send(attempt.to, Message::Cancel { call_id, key });
+                fx.send(attempt.server, Message::Cancel { call_id, key });
             }
         }
         Some(pending.into_completed(number, outcome))
@@ -536,7 +545,7 @@ impl<Q> PendingCall<Q> {
         let is_rejected =
             |attempt: &Attempt| attempt.state == AttemptState::Rejected && !policy.links_duplicate;
         match self.attempts.iter().all(is_rejected) {
-            true => CallOutcome::Refused,
+            true => CallOutcome::Rejected,
             false => CallOutcome::Unknown,
         }
     }

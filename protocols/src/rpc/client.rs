@@ -1,15 +1,16 @@
 //! An RPC client, which makes calls, retries them and reports their outcomes.
 //!
-//! Source: Birrell and Nelson 1984; CDK §5.3. The [policy](super::CallPolicy) module lists further sources. The client
-//! requires only fair-loss links, because it retransmits requests itself, and provides [`ClientPort`].
+//! Source: Birrell and Nelson 1984; Coulouris, Dollimore, Kindberg and Blair, §5.3. The [policy](super::CallPolicy)
+//! module lists further sources. The client provides [`ClientPort`]. It requires only fair-loss links, because it
+//! retransmits its own requests.
 //!
 //! Cost without failures: 2 messages and two message delays per call.
 //!
 //! Fault model: crash-recovery. After a restart, the client has lost its pending calls and uses new idempotency keys.
 //!
 //! Limitations: the outcome of a call that times out is `Unknown`, never `Failed`, because the server may have executed
-//! it or may still do so. A server that does not deduplicate by idempotency key executes every attempt that it
-//! receives.
+//! the call or may still execute it. A server that does not deduplicate by idempotency key executes every attempt that
+//! it receives.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -29,9 +30,9 @@ use super::policy::CallPolicy;
 /// Marks:
 /// * `timed_out` (once per attempt), `retry_succeeded`, `deadline_passed`, `hedged`, `retry_budget_empty` and
 ///   `too_many_calls`.
-/// * `breaker_opened`, `breaker_refused` and `breaker_closed`.
+/// * `breaker_opened`, `breaker_rejected` and `breaker_closed`.
 /// * `conflict`: an operation conflicted with another client's and must start over.
-/// * `rpc_message_refused`: the client received an unexpected message.
+/// * `rpc_message_rejected`: the client received an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Client<S: Service, Q> {
     caller: Caller<S>,
@@ -104,16 +105,16 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Client<S, Q> {
                         ..
                     },
             }) => self.caller.on_reply(from, (call_id, attempt, result), fx),
-            Event::Indication(_) => return fx.mark("rpc_message_refused"),
+            Event::Indication(_) => return fx.mark("rpc_message_rejected"),
             Event::Timer(Timer::Attempt(number)) => self.caller.on_attempt_timer(number, fx),
             Event::Timer(Timer::Hedge(number)) => return self.caller.on_hedge_timer(number, fx),
-            Event::Timer(Timer::Again(backoff_id)) => {
+            Event::Timer(Timer::ConflictBackoff(backoff_id)) => {
                 if let Some(operation) = self.backing_off.remove(&backoff_id) {
                     self.start_call(operation.first_request.clone(), operation, fx);
                 }
                 return;
             }
-            Event::Timer(Timer::Core(_) | Timer::Io(_)) => return,
+            Event::Timer(Timer::Cpu(_) | Timer::Io(_)) => return,
         };
         if let Some(completed) = completed {
             self.on_call_completed(completed, fx);
@@ -133,11 +134,12 @@ impl<S: Service, Q: AtLeast<FairLoss>> Client<S, Q> {
             client: fx.me(),
             incarnation: self.caller.incarnation(),
             seq,
-            part: 0,
+            subcall: 0,
         };
-        let until = operation.deadline;
-        let deadline = until.map(|until| until.since(fx.monotonic()));
-        fx.indicate(CallEvent::Begun {
+        let absolute_deadline = operation.deadline;
+        let deadline =
+            absolute_deadline.map(|absolute_deadline| absolute_deadline.since(fx.monotonic()));
+        fx.indicate(CallEvent::Started {
             key,
             request: request.clone(),
             deadline,
@@ -147,7 +149,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> Client<S, Q> {
             key,
             request,
             target: None,
-            deadline: until,
+            deadline: absolute_deadline,
             first_incomplete: None,
         };
         if let Some(completed) = self.caller.call(call, fx) {
@@ -168,18 +170,18 @@ impl<S: Service, Q: AtLeast<FairLoss>> Client<S, Q> {
             attempts,
         } = completed;
         let operation = self.operations.remove(&number);
-        let next = match (&outcome, &operation) {
+        let follow_up = match (&outcome, &operation) {
             (CallOutcome::Success(reply), Some(operation)) => {
                 S::follow_up(&operation.first_request, &request, reply)
             }
             _ => FollowUp::Done,
         };
-        fx.indicate(CallEvent::Ended {
+        fx.indicate(CallEvent::Finished {
             key,
             outcome,
             attempts,
         });
-        match (next, operation) {
+        match (follow_up, operation) {
             (FollowUp::Next(request), Some(operation)) => self.start_call(request, operation, fx),
             (FollowUp::Retry(request), Some(operation)) => self.back_off(request, operation, fx),
             _ => (),
@@ -201,6 +203,6 @@ impl<S: Service, Q: AtLeast<FairLoss>> Client<S, Q> {
         operation.first_request = first_request;
         self.last_backoff_id += 1;
         self.backing_off.insert(self.last_backoff_id, operation);
-        fx.arm(Timer::Again(self.last_backoff_id), delay);
+        fx.arm(Timer::ConflictBackoff(self.last_backoff_id), delay);
     }
 }

@@ -20,26 +20,26 @@ pub struct CallId {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CallResult<R> {
     /// The server executed the call, either for this attempt or for an earlier one.
-    Done(R),
+    Success(R),
     /// The server is overloaded and did not execute this copy of the request.
-    Refused,
+    Rejected,
     /// The outcome is unknown, because the server has discarded any completion record of the call.
     Expired,
     /// The outcome is unknown, because a backend did not reply or the replica lost leadership.
     Unknown,
     /// This replica is not the leader and did not execute the request. Contains the leader, if known.
-    Elsewhere(Option<NodeId>),
+    NotLeader(Option<NodeId>),
 }
 
 impl<R: fmt::Display> fmt::Display for CallResult<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            CallResult::Done(reply) => reply.fmt(f),
-            CallResult::Refused => f.write_str("refused"),
+            CallResult::Success(reply) => reply.fmt(f),
+            CallResult::Rejected => f.write_str("rejected"),
             CallResult::Expired => f.write_str("expired"),
             CallResult::Unknown => f.write_str("unknown"),
-            CallResult::Elsewhere(Some(leader)) => write!(f, "ask {leader}"),
-            CallResult::Elsewhere(None) => f.write_str("no leader"),
+            CallResult::NotLeader(Some(leader)) => write!(f, "redirect to {leader}"),
+            CallResult::NotLeader(None) => f.write_str("no leader"),
         }
     }
 }
@@ -79,8 +79,8 @@ pub enum Message<Q, R> {
         attempt: u32,
         /// Idempotency key of the operation.
         key: IdempotencyKey,
-        /// The client's watermark (RIFL's `firstIncomplete`). The client no longer needs the replies to calls with
-        /// lower sequence numbers.
+        /// Sequence number of the client's oldest incomplete call (RIFL's `firstIncomplete`). The client no longer
+        /// needs the replies to calls with lower sequence numbers.
         first_incomplete: u32,
         /// Time remaining until the caller's deadline, or `None` if the caller propagates no deadline.
         remaining: Option<SimDuration>,
@@ -131,15 +131,15 @@ impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
 /// A timer of a caller or a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
-    /// Caller: an attempt of this call timed out, the call's deadline passed, or its backoff ended.
+    /// Caller: an attempt of the given call timed out, the call's deadline passed, or its backoff ended.
     Attempt(u32),
-    /// Caller: the hedging delay of this call elapsed.
+    /// Caller: the hedging delay of the given call elapsed.
     Hedge(u32),
     /// Client: the backoff after a conflict ended.
-    Again(u32),
-    /// Server: this job finished its CPU time.
-    Core(u32),
-    /// Server: this job's I/O completed.
+    ConflictBackoff(u32),
+    /// Server: the given job finished its CPU phase.
+    Cpu(u32),
+    /// Server: the given job's I/O completed.
     Io(u32),
 }
 
@@ -147,9 +147,9 @@ impl fmt::Display for Timer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Timer::Attempt(call) => write!(f, "call {call}"),
-            Timer::Hedge(call) => write!(f, "hedge of call {call}"),
-            Timer::Again(backoff_id) => write!(f, "again {backoff_id}"),
-            Timer::Core(job) => write!(f, "core, job {job}"),
+            Timer::Hedge(call) => write!(f, "hedge call {call}"),
+            Timer::ConflictBackoff(backoff_id) => write!(f, "conflict backoff {backoff_id}"),
+            Timer::Cpu(job) => write!(f, "cpu, job {job}"),
             Timer::Io(job) => write!(f, "io, job {job}"),
         }
     }

@@ -1,8 +1,8 @@
 //! Call policies: timeouts, deadlines, retries, circuit breakers, hedging and load balancing.
 //!
-//! Sources: Birrell and Nelson 1984 for retransmission; Brooker 2015 ("Exponential backoff and jitter") for jitter; Nygard, *Release
-//! It!* for circuit breakers and bulkheads; Beyer et al., *Site Reliability Engineering* (ch. 22) and Finagle for retry budgets;
-//! Dean and Barroso 2013 ("The tail at scale") for hedged and tied requests.
+//! Sources: Birrell and Nelson 1984 for retransmission; Brooker 2015 ("Exponential backoff and jitter") for jitter;
+//! Nygard, *Release It!* for circuit breakers and bulkheads; Beyer et al., *Site Reliability Engineering* (ch. 22) and
+//! Finagle for retry budgets; Dean and Barroso 2013 ("The tail at scale") for hedged and tied requests.
 
 use sim_core::kernel::time::SimDuration;
 
@@ -15,9 +15,9 @@ pub struct CallPolicy {
     pub timeout: SimDuration,
     /// Time limit for a call, including all its attempts, on the caller's monotonic clock.
     pub deadline: Option<SimDuration>,
-    /// Whether to propagate the remaining deadline to the server. Otherwise each hop starts a new deadline.
+    /// Whether to send the server the time remaining until the deadline. If `false`, each hop starts a new deadline.
     pub propagate_deadline: bool,
-    /// Maximum number of retries per call. Zero gives *maybe* semantics.
+    /// Maximum number of retries per call. Zero gives *maybe* call semantics: a call may or may not be executed.
     pub max_retries: u32,
     /// Backoff between retries.
     pub backoff: Backoff,
@@ -33,7 +33,8 @@ pub struct CallPolicy {
     pub load_balancing: LoadBalancing,
     /// Whether to cancel an attempt that times out and ignore its late reply, as HTTP and gRPC clients do.
     pub cancel_on_timeout: bool,
-    /// Whether the links can deliver a request twice. A rejection then proves nothing, because the other copy may be executed.
+    /// Whether the links can deliver a request twice. If so, a rejection does not prove that the call failed, because
+    /// the server may execute the other copy.
     pub links_duplicate: bool,
 }
 
@@ -50,13 +51,13 @@ pub struct RetryBudgetSettings {
 /// The thresholds of a circuit breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CircuitBreakerSettings {
-    /// Number of failed attempts within `window` that opens the breaker.
+    /// Number of failed attempts within `window` after which the breaker opens.
     pub failure_threshold: u32,
     /// Length of the sliding window in which failures are counted.
     pub window: SimDuration,
     /// Time that the breaker stays open before it admits a probe.
     pub reset_timeout: SimDuration,
-    /// Number of consecutive successful probes that closes the breaker.
+    /// Number of consecutive successful probes after which the breaker closes.
     pub success_threshold: u32,
 }
 
@@ -78,8 +79,8 @@ pub enum LoadBalancing {
     RoundRobin,
     /// A random server.
     Random,
-    /// The server with the fewest attempts in flight from this caller, out of a random sample of the given size (power
-    /// of d choices, Mitzenmacher 2001). The sample size is at least 1.
+    /// The least loaded server in a random sample of the given size (power of d choices, Mitzenmacher 2001). Load is
+    /// the number of attempts in flight from this caller. The sample size is at least 1.
     LeastRequest(u32),
     /// The presumed leader of a group of replicas. After a failed attempt, the caller tries the next replica.
     Leader,

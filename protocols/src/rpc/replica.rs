@@ -13,8 +13,8 @@
 //! Reads are not logged: the leader waits until the log confirms that a read is safe. Followers redirect clients to the
 //! leader.
 //!
-//! The leader reports each effect when it applies it. After a leader change, the new leader may report the same effect
-//! again.
+//! The leader reports each effect when it applies the write. After a leader change, the new leader may report the same
+//! effect again.
 
 use alloc::collections::BTreeMap;
 use core::marker::PhantomData;
@@ -31,8 +31,8 @@ use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
 /// One replica of a server for the service `S`, over links with the guarantee `Q`.
 ///
-/// Marks `duplicate_suppressed`, `key_expired`, `load_shed` and `rpc_message_refused` like a [single
-/// server](super::Server), and `call_sent_on` when it redirects a call because it is not the leader.
+/// Records the marks `duplicate_suppressed`, `key_expired`, `load_shed` and `rpc_message_rejected`, as a [single
+/// server](super::Server) does. Records `call_redirected` when it redirects a call because it is not the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ReplicatedServer<S: Service, Q> {
     /// Retention of completion records. If `None`, duplicate requests are executed again.
@@ -46,7 +46,7 @@ pub struct ReplicatedServer<S: Service, Q> {
     is_leader: bool,
     /// Writes that were appended to the log and are waiting for their commit.
     pending_writes: BTreeMap<IdempotencyKey, Waiter>,
-    /// Reads that are waiting for the log's confirmation, by read ID.
+    /// Reads that are waiting for the log to confirm that they are safe to serve, by read ID.
     pending_reads: BTreeMap<u32, PendingRead<S::Request>>,
     /// ID of the most recent read request to the log.
     last_read_id: u32,
@@ -115,7 +115,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for ReplicatedServer<S, Q> {
                     };
                     self.on_request(waiter, key, first_incomplete, request, fx);
                 }
-                _ => fx.mark("rpc_message_refused"),
+                _ => fx.mark("rpc_message_rejected"),
             },
         }
     }
@@ -132,8 +132,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         fx: &mut impl Effects<Self>,
     ) {
         if !self.is_leader {
-            fx.mark("call_sent_on");
-            return reply(waiter, key, CallResult::Elsewhere(self.leader), fx);
+            fx.mark("call_redirected");
+            return reply(waiter, key, CallResult::NotLeader(self.leader), fx);
         }
         if S::is_read_only(&request) {
             self.last_read_id += 1;
@@ -145,8 +145,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
             self.pending_reads.insert(self.last_read_id, read);
             return fx.request(Either::Left(LogRequest::Read(self.last_read_id)));
         }
-        let at = fx.now();
-        let cutoff = self.cutoff(at);
+        let now = fx.now();
+        let cutoff = self.cutoff(now);
         if let Some(result) = self.check_duplicate(&key, &cutoff, fx) {
             return reply(waiter, key, result, fx);
         }
@@ -156,7 +156,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         let commit = CommitRecord {
             key,
             request,
-            at,
+            executed_at: now,
             store_reply: self.retention.is_some(),
             first_incomplete,
             cutoff,
@@ -183,7 +183,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         self.retention?;
         let (mark, result) = match self.state.status(key, cutoff) {
             CallStatus::New => return None,
-            CallStatus::Done(reply) => ("duplicate_suppressed", CallResult::Done(reply)),
+            CallStatus::Executed(reply) => ("duplicate_suppressed", CallResult::Success(reply)),
             CallStatus::Expired => ("key_expired", CallResult::Expired),
         };
         fx.mark(mark);
@@ -193,8 +193,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
 
 /// Indications from the replicated log.
 impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
-    /// Handles a leader change. A deposed leader reports the outcome of its pending writes as unknown and redirects its
-    /// pending reads.
+    /// Handles a leader change. If this replica is no longer the leader, it responds to its pending writes with
+    /// `CallResult::Unknown` and redirects its pending reads.
     fn on_leader(&mut self, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
         self.is_leader = leader == Some(fx.me());
         self.leader = leader;
@@ -207,7 +207,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         for PendingRead { waiter, key, .. } in
             core::mem::take(&mut self.pending_reads).into_values()
         {
-            reply(waiter, key, CallResult::Elsewhere(leader), fx);
+            reply(waiter, key, CallResult::NotLeader(leader), fx);
         }
     }
 
@@ -223,10 +223,10 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
             Some(result) => result,
             None => {
                 let executed = self.state.commit(commit);
-                let result = CallResult::Done(executed.reply.clone());
+                let result = CallResult::Success(executed.reply.clone());
                 if self.is_leader {
                     fx.indicate(Executed {
-                        effect: executed.effect.map(EffectNumber::shared),
+                        effect: executed.effect.map(EffectNumber::into_shared),
                         ..executed
                     });
                 }
@@ -250,12 +250,12 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         commit: &CommitRecord<S::Request>,
         fx: &mut impl Effects<Self>,
     ) -> Option<CallResult<S::Reply>> {
-        let per_client = self.retention?.max_per_client;
-        if self.state.has_capacity(commit, per_client) {
+        let max_per_client = self.retention?.max_per_client;
+        if self.state.has_capacity(commit, max_per_client) {
             return None;
         }
         fx.mark("load_shed");
-        Some(CallResult::Refused)
+        Some(CallResult::Rejected)
     }
 
     fn on_restored(&mut self, index: u64, state: &[u8], fx: &mut impl Effects<Self>) {
@@ -264,7 +264,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
                 self.state = state;
                 self.snapshot_index = index;
             }
-            None => fx.mark("rpc_message_refused"),
+            None => fx.mark("rpc_message_rejected"),
         }
     }
 
@@ -284,7 +284,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
             reply: result.clone(),
             effect: None,
         });
-        reply(waiter, key, CallResult::Done(result), fx);
+        reply(waiter, key, CallResult::Success(result), fx);
     }
 }
 

@@ -1,7 +1,7 @@
 //! An RPC server, which executes calls with optional deduplication or forwards them to backends.
 //!
-//! Source: CDK §5.3 for at-most-once semantics and saved replies; Lee et al. 2015 (RIFL) for the retention of
-//! completion records and for writing them atomically with the state change.
+//! Source: Coulouris, Dollimore, Kindberg and Blair, §5.3, for at-most-once semantics and saved replies; Lee et al.
+//! 2015 (RIFL) for the retention of completion records and for writing them atomically with the state change.
 //! [`WorkerPool`](super::worker_pool::WorkerPool) describes the threading model. Requires fair-loss links and provides
 //! [`ServerPort`].
 //!
@@ -37,7 +37,8 @@ pub use proxy::{Backends, FanOut};
 pub enum Storage {
     /// The service state and the completion records, in one atomic write.
     Durable,
-    /// Only the service state. This demonstrates duplicate execution after a crash.
+    /// Only the service state, without the completion records. This setting demonstrates duplicate execution after a
+    /// crash.
     VolatileTable,
     /// Nothing is persisted.
     Volatile,
@@ -45,8 +46,8 @@ pub enum Storage {
 
 /// A server for the service `S`, over links with the guarantee `Q`.
 ///
-/// Marks `duplicate_suppressed`, `key_expired`, `load_shed`, `work_too_late` (a job was dropped because its deadline
-/// passed), `call_cancelled` and `rpc_message_refused`. A server that calls backends also emits the marks of a
+/// Marks `duplicate_suppressed`, `key_expired`, `load_shed`, `expired_call_dropped` (a job was dropped because its deadline
+/// passed), `call_canceled` and `rpc_message_rejected`. A server that calls backends also emits the marks of a
 /// [client](super::Client).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Server<S: Service, Q> {
@@ -70,7 +71,7 @@ pub struct Server<S: Service, Q> {
 /// A request that the server is processing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Job<Q, R> {
-    /// The attempts that are waiting for the reply. There are several if the call arrived through several proxies.
+    /// The attempts that are waiting for the reply. A call that arrives through several proxies has several waiters.
     waiters: Vec<Waiter>,
     key: IdempotencyKey,
     first_incomplete: u32,
@@ -80,11 +81,11 @@ struct Job<Q, R> {
     /// Number of backend calls started so far.
     backend_calls: u32,
     backend_replies: u32,
-    /// The merged result of the completed backend calls, and the lowest part number among them.
+    /// The lowest index among the completed backend calls, and the merged result of those calls.
     result: Option<(u32, CallResult<R>)>,
 }
 
-type JobOf<S> = Job<<S as Service>::Request, <S as Service>::Reply>;
+type ServiceJob<S> = Job<<S as Service>::Request, <S as Service>::Reply>;
 
 impl<S: Service, Q> Server<S, Q> {
     /// Creates a server that executes calls itself.
@@ -129,7 +130,7 @@ impl<S: Service, Q> Server<S, Q> {
 
     /// Returns the number of stored completion records.
     #[must_use]
-    pub fn completion_records(&self) -> usize {
+    pub fn completion_record_count(&self) -> usize {
         self.state.record_count()
     }
 
@@ -151,7 +152,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Server<S, Q> {
             Event::Boot(boot) => self.on_boot(boot, fx),
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
-            Event::Timer(Timer::Core(job)) => {
+            Event::Timer(Timer::Cpu(job)) => {
                 self.release_core(fx);
                 self.on_cpu_done(job, fx);
             }
@@ -168,16 +169,16 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Server<S, Q> {
                     proxy.caller.on_hedge_timer(call, fx);
                 }
             }
-            Event::Timer(Timer::Again(_)) => (),
+            Event::Timer(Timer::ConflictBackoff(_)) => (),
         }
         // Assign free threads to queued jobs. This is a loop, not recursion, because a job can finish as soon as it
         // starts and the queue can be long.
-        while let Some(next) = self.workers.start_next(&self.capacity) {
-            self.start_job(next, fx);
+        while let Some(next_job) = self.workers.start_next(&self.capacity) {
+            self.start_job(next_job, fx);
         }
-        let waiting = self.workers.waiting();
-        if self.reported_queue_len.replace(waiting) != Some(waiting) {
-            fx.gauge("queue", waiting as u64);
+        let queue_len = self.workers.waiting_count();
+        if self.reported_queue_len.replace(queue_len) != Some(queue_len) {
+            fx.gauge("queue", queue_len as u64);
         }
     }
 }
@@ -191,8 +192,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         if boot.is_recovery() {
             self.state = boot.disk;
             // The server may have crashed after the last write but before it reported the effect.
-            if let Some(last) = self.state.last_executed() {
-                fx.indicate(last.clone());
+            if let Some(last_executed) = self.state.last_executed() {
+                fx.indicate(last_executed.clone());
             }
         }
     }
@@ -213,13 +214,13 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
                 request,
             } => {
                 let now = fx.monotonic();
-                let waiting = Waiter {
+                let waiter = Waiter {
                     caller: from,
                     call_id,
                     attempt,
                 };
                 let job = Job {
-                    waiters: alloc::vec![waiting],
+                    waiters: alloc::vec![waiter],
                     key,
                     first_incomplete,
                     deadline: remaining.map(|remaining| now.after(remaining)),
@@ -241,18 +242,18 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
                     let completed = proxy.caller.on_reply(from, (call_id, attempt, result), fx);
                     self.on_backend_completed(completed, fx);
                 }
-                None => fx.mark("rpc_message_refused"),
+                None => fx.mark("rpc_message_rejected"),
             },
         }
     }
 
-    fn on_request(&mut self, from: NodeId, job: JobOf<S>, fx: &mut impl Effects<Self>) {
+    fn on_request(&mut self, from: NodeId, job: ServiceJob<S>, fx: &mut impl Effects<Self>) {
         let is_authorized = match self.frontends.is_empty() {
             true => job.key.client == from,
             false => self.frontends.contains(&from),
         };
         if !is_authorized || job.key.client.0 >= fx.nodes() {
-            return fx.mark("rpc_message_refused");
+            return fx.mark("rpc_message_rejected");
         }
         let mut is_full = false;
         if let (Some(retention), false) = (self.retention, S::is_read_only(&job.request)) {
@@ -273,7 +274,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         match admission {
             Admission::Full => {
                 fx.mark("load_shed");
-                self.reply(&copy, &CallResult::Refused, fx);
+                self.reply(&copy, &CallResult::Rejected, fx);
             }
             Admission::Queued(number) => {
                 self.in_flight.insert(key, number);
@@ -285,12 +286,13 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         }
     }
 
-    /// Returns the mark and the result for a duplicate of an executed call, or `None` if the call is new. Read-only
-    /// calls have no completion records, and a proxy leaves this check to its backends.
+    /// Returns the mark and the result for a duplicate of an executed call, or `None` if the call is new. A proxy
+    /// always returns `None`, because it leaves this check to its backends. Read-only calls are never checked, because
+    /// they have no completion records.
     fn check_duplicate(
         &mut self,
         retention: &DedupRetention,
-        job: &JobOf<S>,
+        job: &ServiceJob<S>,
         fx: &mut impl Effects<Self>,
     ) -> Option<(&'static str, CallResult<S::Reply>)> {
         if self.proxy.is_some() {
@@ -300,38 +302,42 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         self.state.acknowledge(&job.key, job.first_incomplete);
         match self.state.status(&job.key, &cutoff) {
             CallStatus::New => None,
-            CallStatus::Done(reply) => Some(("duplicate_suppressed", CallResult::Done(reply))),
+            CallStatus::Executed(reply) => {
+                Some(("duplicate_suppressed", CallResult::Success(reply)))
+            }
             CallStatus::Expired => Some(("key_expired", CallResult::Expired)),
         }
     }
 
     /// If the same call is already in progress, adds the new attempt to its waiters and returns `true`.
-    fn join_in_flight(&mut self, job: &JobOf<S>) -> bool {
+    fn join_in_flight(&mut self, job: &ServiceJob<S>) -> bool {
         let number = self.in_flight.get(&job.key).copied();
         let Some(existing) = number.and_then(|number| self.workers.job(number)) else {
             return false;
         };
-        for waiting in &job.waiters {
+        for waiter in &job.waiters {
             existing
                 .waiters
-                .retain(|existing| existing.caller != waiting.caller);
-            existing.waiters.push(*waiting);
+                .retain(|existing| existing.caller != waiter.caller);
+            existing.waiters.push(*waiter);
         }
         true
     }
 
-    /// Returns `true` if the client has reached its limit on completion records, including calls in progress.
+    /// Returns `true` if `client` has reached its limit on completion records. Calls in progress count toward the
+    /// limit.
     fn is_table_full(&self, retention: &DedupRetention, client: NodeId) -> bool {
-        let first = |client| IdempotencyKey {
+        let first_key = |client| IdempotencyKey {
             client: NodeId(client),
             incarnation: 0,
             seq: 0,
-            part: 0,
+            subcall: 0,
         };
-        let client_keys = first(client.0)..first(client.0.saturating_add(1));
+        let client_keys = first_key(client.0)..first_key(client.0.saturating_add(1));
         let in_progress = self.in_flight.range(client_keys).count();
         self.proxy.is_none()
-            && self.state.record_count_of(client) + in_progress >= retention.max_per_client as usize
+            && self.state.client_record_count(client) + in_progress
+                >= retention.max_per_client as usize
     }
 
     /// Handles a cancellation. Drops the job if it has no other waiters and has not started to run on a core.
@@ -348,16 +354,21 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         else {
             return;
         };
-        let is_canceled = |waiting: &Waiter| waiting.caller == caller && waiting.call_id == call_id;
+        let is_canceled = |waiter: &Waiter| waiter.caller == caller && waiter.call_id == call_id;
         if job.waiters.iter().all(is_canceled) && self.workers.cancel(number).is_some() {
             self.in_flight.remove(&key);
-            fx.mark("call_cancelled");
+            fx.mark("call_canceled");
         }
     }
 
-    fn reply(&self, job: &JobOf<S>, result: &CallResult<S::Reply>, fx: &mut impl Effects<Self>) {
-        for waiting in &job.waiters {
-            fx.send(waiting.caller, waiting.reply(job.key, result.clone()));
+    fn reply(
+        &self,
+        job: &ServiceJob<S>,
+        result: &CallResult<S::Reply>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        for waiter in &job.waiters {
+            fx.send(waiter.caller, waiter.reply(job.key, result.clone()));
         }
     }
 }
@@ -375,32 +386,32 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         }
     }
 
-    /// Returns `true`, and marks `work_too_late`, if the job's deadline has passed.
+    /// Returns `true` if the job's deadline has passed, and records the mark `expired_call_dropped` in that case.
     fn deadline_passed(&mut self, number: u32, fx: &mut impl Effects<Self>) -> bool {
         let now = fx.monotonic();
         let job = self.workers.job(number);
         let is_late = job.is_some_and(|job| job.deadline.is_some_and(|deadline| deadline <= now));
         if is_late {
-            fx.mark("work_too_late");
+            fx.mark("expired_call_dropped");
         }
         is_late
     }
 
     /// Releases a core to the next ready job, dropping any jobs whose deadlines have passed.
     fn release_core(&mut self, fx: &mut impl Effects<Self>) {
-        while let Some(next) = self.workers.release_core() {
-            if !self.deadline_passed(next, fx) {
-                return self.run_on_core(next, fx);
+        while let Some(next_job) = self.workers.release_core() {
+            if !self.deadline_passed(next_job, fx) {
+                return self.run_on_core(next_job, fx);
             }
-            self.finish_job(next, None, fx);
+            self.finish_job(next_job, None, fx);
         }
     }
 
     /// Runs a job on the core that it has acquired.
     fn run_on_core(&mut self, number: u32, fx: &mut impl Effects<Self>) {
         if let Some(cpu) = &self.capacity.cpu {
-            let time = fx.draw("cpu", cpu);
-            fx.arm(Timer::Core(number), time);
+            let duration = fx.draw("cpu", cpu);
+            fx.arm(Timer::Cpu(number), duration);
         }
     }
 
@@ -411,8 +422,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         }
         match &self.capacity.io {
             Some(io) => {
-                let time = fx.draw("io", io);
-                fx.arm(Timer::Io(number), time);
+                let duration = fx.draw("io", io);
+                fx.arm(Timer::Io(number), duration);
             }
             None => self.execute(number, fx),
         }
@@ -424,9 +435,9 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
             return;
         };
         let (key, request, first_incomplete) = (job.key, job.request.clone(), job.first_incomplete);
-        let at = fx.now();
+        let now = fx.now();
         let executed = if S::is_read_only(&request) {
-            let reply = self.state.read(&request, at);
+            let reply = self.state.read(&request, now);
             Executed {
                 key,
                 request,
@@ -442,10 +453,10 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
             let commit = CommitRecord {
                 key,
                 request,
-                at,
+                executed_at: now,
                 store_reply: self.retention.is_some(),
                 first_incomplete,
-                cutoff: self.retention.unwrap_or(no_retention).cutoff(at),
+                cutoff: self.retention.unwrap_or(no_retention).cutoff(now),
             };
             match self.storage {
                 Storage::Durable => fx.persist(commit.clone()),
@@ -457,7 +468,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
             }
             self.state.commit(commit)
         };
-        let result = CallResult::Done(executed.reply.clone());
+        let result = CallResult::Success(executed.reply.clone());
         fx.indicate(executed);
         self.finish_job(number, Some(result), fx);
     }

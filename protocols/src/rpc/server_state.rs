@@ -1,13 +1,14 @@
 //! The state of a server: the service state and a completion record for each executed call.
 //!
-//! Source: Lee et al. 2015 (RIFL), §3. The server stores each reply atomically with the state change and keeps it until
-//! the client acknowledges it. Three mechanisms bound the number of records:
-//! * Each client sends a watermark, below which its records are discarded.
-//! * Each client has a record limit, at which its calls are rejected.
+//! Source: Lee et al. 2015 (RIFL), §3. The server stores each reply atomically with the state change and keeps the
+//! reply until the client acknowledges it. Three mechanisms bound the number of records:
+//! * Each client sends a watermark, and the server discards the records below it.
+//! * The server rejects the calls of a client that has reached its record limit.
 //! * Records have a time to live (TTL).
 //!
-//! If the server discards an unacknowledged record, it raises the watermark itself. It then responds to a late retry
-//! with [`CallResult::Expired`](super::message::CallResult::Expired) and never executes the call again.
+//! If the server discards an unacknowledged record, it raises the client's watermark past that record. The server then
+//! responds to a late retry with [`CallResult::Expired`](super::message::CallResult::Expired) and never executes the
+//! call again.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -21,7 +22,7 @@ use sim_core::kernel::prelude::*;
 pub struct DedupRetention {
     /// Time to live of a record, on the server's wall clock.
     pub ttl: SimDuration,
-    /// Maximum number of records per client. Calls of a client at this limit are rejected.
+    /// Maximum number of records per client. While a client is at this limit, the server rejects its calls.
     pub max_per_client: u32,
     /// Handling of a retry that arrives after its record has expired.
     pub late_retry: LateRetry,
@@ -45,7 +46,7 @@ pub struct CommitRecord<Q> {
     /// Operation to execute.
     pub request: Q,
     /// Execution time, on the server's wall clock.
-    pub at: LocalTime,
+    pub executed_at: LocalTime,
     /// Whether to store a completion record.
     pub store_reply: bool,
     /// The client's watermark. The client no longer needs the replies to calls with lower sequence numbers.
@@ -54,12 +55,13 @@ pub struct CommitRecord<Q> {
     pub cutoff: ExpiryCutoff,
 }
 
-/// The point in time before which completion records are expired.
+/// The cutoff time for completion records, and how to handle retries of calls whose records are older.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ExpiryCutoff {
     /// Execution time of the oldest records to keep. Earlier records are discarded.
     pub keep_since: LocalTime,
-    /// Whether a retry of a discarded call is reported as expired. Otherwise it is treated as a new call.
+    /// Whether a retry is reported as expired if its record was discarded. If `false`, the retry is treated as a new
+    /// call.
     pub report_expired: bool,
 }
 
@@ -77,11 +79,7 @@ impl DedupRetention {
 
 impl<Q: fmt::Display> fmt::Display for CommitRecord<Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let suffix = if self.store_reply {
-            " and its reply"
-        } else {
-            ""
-        };
+        let suffix = if self.store_reply { " with reply" } else { "" };
         write!(f, "Commit{{{} {}{suffix}}}", self.key, self.request)
     }
 }
@@ -92,7 +90,7 @@ impl<Q: fmt::Display> fmt::Display for CommitRecord<Q> {
 pub struct ServerState<S: Service> {
     state: S::State,
     /// Number of state changes so far.
-    effects: u64,
+    effect_count: u64,
     /// The most recent state change.
     last_executed: Option<Executed<S::Request, S::Reply>>,
     clients: BTreeMap<NodeId, Session<S::Reply>>,
@@ -103,7 +101,7 @@ impl<S: Service> Default for ServerState<S> {
     fn default() -> Self {
         ServerState {
             state: S::State::default(),
-            effects: 0,
+            effect_count: 0,
             last_executed: None,
             clients: BTreeMap::new(),
         }
@@ -115,9 +113,9 @@ impl<S: Service> Default for ServerState<S> {
 struct Session<R> {
     /// The client's latest known incarnation. Records of earlier incarnations are discarded.
     incarnation: u32,
-    /// Records of calls with lower sequence numbers are discarded.
+    /// The client's watermark. Records with lower sequence numbers are discarded.
     watermark: u32,
-    /// Records by the sequence number and part number of the call.
+    /// Completion records, keyed by the call's sequence number and subcall number.
     records: BTreeMap<(u32, u32), CompletionRecord<R>>,
 }
 
@@ -132,14 +130,14 @@ struct CompletionRecord<R> {
 pub enum CallStatus<R> {
     /// The call has not been executed.
     New,
-    /// The call was executed and produced this reply.
-    Done(R),
+    /// The call was executed and produced the given reply.
+    Executed(R),
     /// The call's record may have been discarded.
     Expired,
 }
 
 impl<S: Service> ServerState<S> {
-    /// Looks up whether the call with this key has been executed.
+    /// Looks up whether the call with the idempotency key `key` has been executed.
     #[must_use]
     pub fn status(&self, key: &IdempotencyKey, cutoff: &ExpiryCutoff) -> CallStatus<S::Reply> {
         let Some(session) = self.clients.get(&key.client) else {
@@ -151,9 +149,9 @@ impl<S: Service> ServerState<S> {
                 false => CallStatus::Expired,
             };
         }
-        match session.records.get(&(key.seq, key.part)) {
-            Some(saved) if saved.executed_at >= cutoff.keep_since => {
-                CallStatus::Done(saved.reply.clone())
+        match session.records.get(&(key.seq, key.subcall)) {
+            Some(record) if record.executed_at >= cutoff.keep_since => {
+                CallStatus::Executed(record.reply.clone())
             }
             Some(_) if cutoff.report_expired => CallStatus::Expired,
             Some(_) => CallStatus::New,
@@ -172,28 +170,28 @@ impl<S: Service> ServerState<S> {
     }
 
     /// Executes a read-only call.
-    pub fn read(&mut self, request: &S::Request, at: LocalTime) -> S::Reply {
-        S::apply(&mut self.state, request, at)
+    pub fn read(&mut self, request: &S::Request, now: LocalTime) -> S::Reply {
+        S::apply(&mut self.state, request, now)
     }
 
     /// Applies a state change and, if requested, stores its completion record.
     pub fn commit(&mut self, commit: CommitRecord<S::Request>) -> Executed<S::Request, S::Reply> {
-        let reply = S::apply(&mut self.state, &commit.request, commit.at);
-        self.effects += 1;
+        let reply = S::apply(&mut self.state, &commit.request, commit.executed_at);
+        self.effect_count += 1;
         self.collect_garbage(&commit);
         if commit.store_reply {
-            let (key, executed_at, reply) = (&commit.key, commit.at, reply.clone());
+            let (key, executed_at, reply) = (&commit.key, commit.executed_at, reply.clone());
             let session = self.session(key);
             if key.incarnation == session.incarnation {
-                let saved = CompletionRecord { reply, executed_at };
-                session.records.insert((key.seq, key.part), saved);
+                let record = CompletionRecord { reply, executed_at };
+                session.records.insert((key.seq, key.subcall), record);
             }
         }
         let executed = Executed {
             key: commit.key,
             request: commit.request,
             reply,
-            effect: Some(EffectNumber::Own(self.effects)),
+            effect: Some(EffectNumber::Local(self.effect_count)),
         };
         self.last_executed = Some(executed.clone());
         executed
@@ -205,14 +203,14 @@ impl<S: Service> ServerState<S> {
         self.last_executed.as_ref()
     }
 
-    /// Returns `true` if the client has fewer than `max_per_client` records. If it is at the limit, first discards
-    /// acknowledged and expired records.
+    /// Returns `true` if the client has fewer than `max_per_client` records. If the client is at the limit, first
+    /// discards acknowledged and expired records.
     pub fn has_capacity(&mut self, commit: &CommitRecord<S::Request>, max_per_client: u32) -> bool {
         let client = commit.key.client;
-        if self.record_count_of(client) >= max_per_client as usize {
+        if self.client_record_count(client) >= max_per_client as usize {
             self.collect_garbage(commit);
         }
-        self.record_count_of(client) < max_per_client as usize
+        self.client_record_count(client) < max_per_client as usize
     }
 
     /// Returns the total number of completion records.
@@ -224,7 +222,7 @@ impl<S: Service> ServerState<S> {
 
     /// Returns the number of completion records of one client.
     #[must_use]
-    pub fn record_count_of(&self, client: NodeId) -> usize {
+    pub fn client_record_count(&self, client: NodeId) -> usize {
         let session = self.clients.get(&client);
         session.map_or(0, |session| session.records.len())
     }
@@ -243,13 +241,17 @@ impl<S: Service> ServerState<S> {
     fn collect_garbage(&mut self, commit: &CommitRecord<S::Request>) {
         self.acknowledge(&commit.key, commit.first_incomplete);
         for session in self.clients.values_mut() {
-            let mut last = None;
-            session.records.retain(|(number, _), saved| {
-                let is_expired = saved.executed_at < commit.cutoff.keep_since;
-                last = if is_expired { Some(*number) } else { last };
+            let mut last_expired = None;
+            session.records.retain(|(number, _), record| {
+                let is_expired = record.executed_at < commit.cutoff.keep_since;
+                last_expired = if is_expired {
+                    Some(*number)
+                } else {
+                    last_expired
+                };
                 !is_expired
             });
-            if let (Some(number), true) = (last, commit.cutoff.report_expired) {
+            if let (Some(number), true) = (last_expired, commit.cutoff.report_expired) {
                 session.raise_watermark(number.saturating_add(1));
             }
         }

@@ -37,7 +37,7 @@ fn key(seq: u32) -> IdempotencyKey {
         client: NodeId(2),
         incarnation: 0,
         seq,
-        part: 0,
+        subcall: 0,
     }
 }
 
@@ -68,8 +68,8 @@ fn reply(number: u32, attempt: u32, result: CallResult<CounterReply>) -> TestMes
     }
 }
 
-fn done(value: i64) -> CallResult<CounterReply> {
-    CallResult::Done(CounterReply::Is(value))
+fn success(value: i64) -> CallResult<CounterReply> {
+    CallResult::Success(CounterReply::Value(value))
 }
 
 fn send<P>(to: u32, msg: TestMessage) -> Effect<P>
@@ -92,16 +92,20 @@ where
     harness.indication(Arrival { from, msg }).effects()
 }
 
-fn ended(number: u32, outcome: CallOutcome<CounterReply>, attempts: u32) -> Effect<TestClient> {
-    Effect::Indicate(CallEvent::Ended {
+fn ended_effect(
+    number: u32,
+    outcome: CallOutcome<CounterReply>,
+    attempts: u32,
+) -> Effect<TestClient> {
+    Effect::Indicate(CallEvent::Finished {
         key: key(number),
         outcome,
         attempts,
     })
 }
 
-fn arm_attempt_timer(number: u32, after: SimDuration) -> Effect<TestClient> {
-    Effect::Arm(Timer::Attempt(number), after)
+fn arm_attempt_timer(number: u32, delay: SimDuration) -> Effect<TestClient> {
+    Effect::Arm(Timer::Attempt(number), delay)
 }
 
 fn is_sent_to(effects: &[Effect<TestClient>], to: u32) -> bool {
@@ -114,7 +118,7 @@ fn is_sent_to(effects: &[Effect<TestClient>], to: u32) -> bool {
 #[test]
 fn call_completes_on_reply() {
     let mut client = client(policy(3));
-    let begun = Effect::Indicate(CallEvent::Begun {
+    let begun = Effect::Indicate(CallEvent::Started {
         key: key(1),
         request: ADD,
         deadline: None,
@@ -125,15 +129,15 @@ fn call_completes_on_reply() {
         [begun, sent, arm_attempt_timer(1, TIMEOUT)]
     );
     assert_eq!(
-        receive(&mut client, 0, reply(1, 1, done(1))),
+        receive(&mut client, 0, reply(1, 1, success(1))),
         [
             Effect::Disarm(Timer::Attempt(1)),
-            ended(1, CallOutcome::Success(CounterReply::Is(1)), 1)
+            ended_effect(1, CallOutcome::Success(CounterReply::Value(1)), 1)
         ]
     );
     assert_eq!(client.layer.in_flight(), 0);
     assert_eq!(
-        receive(&mut client, 0, reply(1, 1, done(1))),
+        receive(&mut client, 0, reply(1, 1, success(1))),
         [],
         "a duplicate reply is ignored"
     );
@@ -154,8 +158,8 @@ fn timeout_triggers_retry_then_unknown_outcome() {
         retry,
         [send(0, request(1, 2)), arm_attempt_timer(1, TIMEOUT)]
     );
-    let end = client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
-    assert_eq!(end[1], ended(1, CallOutcome::Unknown, 2));
+    let final_effects = client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
+    assert_eq!(final_effects[1], ended_effect(1, CallOutcome::Unknown, 2));
 }
 
 #[test]
@@ -163,32 +167,32 @@ fn late_reply_completes_call_during_backoff() {
     let mut client = client(policy(1));
     call(&mut client);
     client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
-    let end = receive(&mut client, 0, reply(1, 1, done(1)));
+    let final_effects = receive(&mut client, 0, reply(1, 1, success(1)));
     assert_eq!(
-        end[1],
-        ended(1, CallOutcome::Success(CounterReply::Is(1)), 1)
+        final_effects[1],
+        ended_effect(1, CallOutcome::Success(CounterReply::Value(1)), 1)
     );
     assert_eq!(client.timer(Timer::Attempt(1)).effects(), []);
 }
 
 #[test]
 fn call_is_rejected_only_if_every_attempt_was_rejected() {
-    let mut refused = client(policy(1));
-    call(&mut refused);
-    receive(&mut refused, 0, reply(1, 1, CallResult::Refused));
-    refused.timer(Timer::Attempt(1)).effects();
-    let end = receive(&mut refused, 0, reply(1, 2, CallResult::Refused));
-    assert_eq!(end[1], ended(1, CallOutcome::Refused, 2));
+    let mut rejected_client = client(policy(1));
+    call(&mut rejected_client);
+    receive(&mut rejected_client, 0, reply(1, 1, CallResult::Rejected));
+    rejected_client.timer(Timer::Attempt(1)).effects();
+    let final_effects = receive(&mut rejected_client, 0, reply(1, 2, CallResult::Rejected));
+    assert_eq!(final_effects[1], ended_effect(1, CallOutcome::Rejected, 2));
 
-    let mut uncertain = client(policy(1));
-    call(&mut uncertain);
-    uncertain
+    let mut timed_out_client = client(policy(1));
+    call(&mut timed_out_client);
+    timed_out_client
         .advance(TIMEOUT)
         .timer(Timer::Attempt(1))
         .effects();
-    uncertain.timer(Timer::Attempt(1)).effects();
-    let end = receive(&mut uncertain, 0, reply(1, 2, CallResult::Refused));
-    assert_eq!(end[1], ended(1, CallOutcome::Unknown, 2));
+    timed_out_client.timer(Timer::Attempt(1)).effects();
+    let final_effects = receive(&mut timed_out_client, 0, reply(1, 2, CallResult::Rejected));
+    assert_eq!(final_effects[1], ended_effect(1, CallOutcome::Unknown, 2));
 }
 
 #[test]
@@ -200,20 +204,20 @@ fn deadline_spans_all_attempts_and_propagates() {
     });
     let sent = call(&mut client);
     assert!(
-        matches!(&sent[1], Effect::Request(sent) if matches!(sent.msg, Message::Request { remaining: Some(left), .. } if left == deadline))
+        matches!(&sent[1], Effect::Request(sent) if matches!(sent.msg, Message::Request { remaining: Some(time_left), .. } if time_left == deadline))
     );
     client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
     let retry = client
         .advance(SimDuration::from_millis(10))
         .timer(Timer::Attempt(1))
         .effects();
-    let left = SimDuration::from_millis(10);
+    let time_left = SimDuration::from_millis(10);
     assert!(
-        matches!(&retry[0], Effect::Request(sent) if matches!(sent.msg, Message::Request { remaining: Some(expected_marks), .. } if expected_marks == left))
+        matches!(&retry[0], Effect::Request(sent) if matches!(sent.msg, Message::Request { remaining: Some(actual), .. } if actual == time_left))
     );
-    assert_eq!(retry[1], arm_attempt_timer(1, left));
-    let end = client.advance(left).timer(Timer::Attempt(1)).effects();
-    assert_eq!(end[1], ended(1, CallOutcome::Unknown, 2));
+    assert_eq!(retry[1], arm_attempt_timer(1, time_left));
+    let final_effects = client.advance(time_left).timer(Timer::Attempt(1)).effects();
+    assert_eq!(final_effects[1], ended_effect(1, CallOutcome::Unknown, 2));
     assert_eq!(
         client.marks(),
         ["timed_out", "timed_out", "deadline_passed"]
@@ -234,10 +238,14 @@ fn hedging_calls_second_server_and_cancels_slower_request() {
     assert_eq!(sent[3], Effect::Arm(Timer::Hedge(1), hedge.delay));
     let hedged = client.timer(Timer::Hedge(1)).effects();
     assert_eq!(hedged, [send(1, request(1, 2))]);
-    let end = receive(&mut client, 1, reply(1, 2, done(1)));
+    let final_effects = receive(&mut client, 1, reply(1, 2, success(1)));
     let (call_id, key) = (call_id(1), key(1));
-    assert!(end.contains(&send(0, Message::Cancel { call_id, key })));
-    assert!(end.contains(&ended(1, CallOutcome::Success(CounterReply::Is(1)), 2)));
+    assert!(final_effects.contains(&send(0, Message::Cancel { call_id, key })));
+    assert!(final_effects.contains(&ended_effect(
+        1,
+        CallOutcome::Success(CounterReply::Value(1)),
+        2
+    )));
 }
 
 #[test]
@@ -263,11 +271,11 @@ fn open_breaker_fails_fast() {
     let failed = call(&mut client);
     assert!(!is_sent_to(&failed, 0));
     let outcome = CallOutcome::Failed(FailureCause::BreakerOpen);
-    assert!(failed.contains(&ended(3, outcome, 0)));
+    assert!(failed.contains(&ended_effect(3, outcome, 0)));
     let probe = { client.advance(SimDuration::from_millis(100)) };
     let probe = call(probe);
     assert!(is_sent_to(&probe, 0), "a half-open breaker admits a probe");
-    receive(&mut client, 0, reply(4, 1, done(1)));
+    receive(&mut client, 0, reply(4, 1, success(1)));
     assert!(client.marks().contains(&"breaker_closed"));
 }
 
@@ -282,14 +290,14 @@ fn bulkhead_limits_calls_and_budget_limits_retries() {
         ..policy(5)
     });
     call(&mut client);
-    let outcome = CallOutcome::Failed(FailureCause::TooMany);
-    assert!(call(&mut client).contains(&ended(2, outcome, 0)));
+    let outcome = CallOutcome::Failed(FailureCause::BulkheadFull);
+    assert!(call(&mut client).contains(&ended_effect(2, outcome, 0)));
     client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
     client.timer(Timer::Attempt(1)).effects();
-    let end = client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
+    let final_effects = client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
     assert_eq!(
-        end[1],
-        ended(1, CallOutcome::Unknown, 2),
+        final_effects[1],
+        ended_effect(1, CallOutcome::Unknown, 2),
         "the budget allows only one retry"
     );
     let expected_marks = [
@@ -313,7 +321,7 @@ fn client_ignores_replies_to_earlier_incarnation() {
     client.boot_with(boot).effects();
     call(&mut client);
     assert_eq!(
-        receive(&mut client, 0, reply(1, 1, done(1))),
+        receive(&mut client, 0, reply(1, 1, success(1))),
         [],
         "the reply is for an earlier incarnation"
     );
@@ -349,12 +357,12 @@ fn instant_capacity() -> Capacity {
     }
 }
 
-fn executed(number: u32, value: i64, effect: u64) -> Effect<TestServer> {
+fn executed_effect(number: u32, value: i64, effect: u64) -> Effect<TestServer> {
     Effect::Indicate(Executed {
         key: key(number),
         request: ADD,
-        reply: CounterReply::Is(value),
-        effect: Some(EffectNumber::Own(effect)),
+        reply: CounterReply::Value(value),
+        effect: Some(EffectNumber::Local(effect)),
     })
 }
 
@@ -372,10 +380,10 @@ fn server_persists_state_and_reply_atomically_before_replying() {
     assert!(matches!(effects[0], Effect::Persist(_)));
     assert_eq!(
         effects[1..],
-        [executed(1, 1, 1), send(2, reply(1, 1, done(1)))]
+        [executed_effect(1, 1, 1), send(2, reply(1, 1, success(1)))]
     );
     let retry = receive(&mut server, 2, request(1, 2));
-    assert_eq!(retry, [send(2, reply(1, 2, done(1)))]);
+    assert_eq!(retry, [send(2, reply(1, 2, success(1)))]);
     assert_eq!(server.marks(), ["duplicate_suppressed"]);
 }
 
@@ -383,7 +391,10 @@ fn server_persists_state_and_reply_atomically_before_replying() {
 fn duplicates_are_executed_without_idempotency_keys() {
     let mut server = server(None, Storage::Durable, instant_capacity());
     receive(&mut server, 2, request(1, 1));
-    assert_eq!(receive(&mut server, 2, request(1, 2))[1], executed(1, 2, 2));
+    assert_eq!(
+        receive(&mut server, 2, request(1, 2))[1],
+        executed_effect(1, 2, 2)
+    );
 }
 
 /// Restarts the server with a disk that contains the writes in `effects`.
@@ -411,11 +422,11 @@ fn only_durable_completion_records_survive_a_crash() {
     restart(&mut durable, &effects, Storage::Durable);
     assert_eq!(
         durable.effects(),
-        [executed(1, 1, 1)],
+        [executed_effect(1, 1, 1)],
         "the last effect is reported again"
     );
     let retry = receive(&mut durable, 2, request(1, 2));
-    assert_eq!(retry, [send(2, reply(1, 2, done(1)))]);
+    assert_eq!(retry, [send(2, reply(1, 2, success(1)))]);
 
     let mut volatile = server(retention(), Storage::VolatileTable, instant_capacity());
     let effects = receive(&mut volatile, 2, request(1, 1));
@@ -424,7 +435,7 @@ fn only_durable_completion_records_survive_a_crash() {
     volatile.effects();
     assert_eq!(
         receive(&mut volatile, 2, request(1, 2))[1],
-        executed(1, 2, 2)
+        executed_effect(1, 2, 2)
     );
 }
 
@@ -438,24 +449,24 @@ fn late_retry_expires_or_executes_again() {
     assert_eq!(receive(&mut expiring, 2, request(1, 2)), expired);
     assert_eq!(expiring.marks(), ["key_expired"]);
 
-    let forgetting = retention().map(|keys| DedupRetention {
+    let reexecuting_retention = retention().map(|base| DedupRetention {
         late_retry: LateRetry::New,
-        ..keys
+        ..base
     });
-    let mut forgetful = server(forgetting, Storage::Durable, instant_capacity());
-    receive(&mut forgetful, 2, request(1, 1));
-    forgetful.advance(late);
+    let mut reexecuting = server(reexecuting_retention, Storage::Durable, instant_capacity());
+    receive(&mut reexecuting, 2, request(1, 1));
+    reexecuting.advance(late);
     assert_eq!(
-        receive(&mut forgetful, 2, request(1, 2))[1],
-        executed(1, 2, 2)
+        receive(&mut reexecuting, 2, request(1, 2))[1],
+        executed_effect(1, 2, 2)
     );
 }
 
-/// The client has not received the reply to its first call, so its watermark does not advance at first.
+/// The client has not received the reply to its first call, so its watermark initially stays at 1.
 #[test]
 fn completion_records_are_bounded_and_freed_by_watermark() {
     let mut server = server(retention(), Storage::Durable, instant_capacity());
-    let early = |number| match request(number, 1) {
+    let request_with_low_watermark = |number| match request(number, 1) {
         Message::Request {
             call_id,
             attempt,
@@ -473,18 +484,18 @@ fn completion_records_are_bounded_and_freed_by_watermark() {
         },
         other => other,
     };
-    receive(&mut server, 2, early(2));
-    receive(&mut server, 2, early(3));
-    let refused = [send(2, reply(4, 1, CallResult::Refused))];
+    receive(&mut server, 2, request_with_low_watermark(2));
+    receive(&mut server, 2, request_with_low_watermark(3));
+    let rejected = [send(2, reply(4, 1, CallResult::Rejected))];
     assert_eq!(
-        receive(&mut server, 2, early(4)),
-        refused,
+        receive(&mut server, 2, request_with_low_watermark(4)),
+        rejected,
         "the client is at its record limit"
     );
-    assert_eq!(server.layer.completion_records(), 2);
+    assert_eq!(server.layer.completion_record_count(), 2);
     receive(&mut server, 2, request(4, 2));
     assert_eq!(
-        server.layer.completion_records(),
+        server.layer.completion_record_count(),
         1,
         "calls below 4 are acknowledged"
     );
@@ -496,7 +507,7 @@ fn completion_records_are_bounded_and_freed_by_watermark() {
 fn new_client_incarnation_expires_old_records() {
     let mut server = server(retention(), Storage::Durable, instant_capacity());
     receive(&mut server, 2, request(1, 1));
-    let later = Message::Request {
+    let new_incarnation_request = Message::Request {
         call_id: CallId {
             incarnation: 1,
             number: 1,
@@ -510,7 +521,7 @@ fn new_client_incarnation_expires_old_records() {
         remaining: None,
         request: ADD,
     };
-    let effects = receive(&mut server, 2, later);
+    let effects = receive(&mut server, 2, new_incarnation_request);
     assert_eq!(stores_reply(&effects), Some(true), "the call is new");
     let expired = [send(2, reply(1, 2, CallResult::Expired))];
     assert_eq!(receive(&mut server, 2, request(1, 2)), expired);
@@ -524,27 +535,27 @@ fn full_server_sheds_load_and_queued_jobs_can_be_canceled() {
         cpu: Some(sampler()),
         ..instant_capacity()
     };
-    let generous = retention().map(|keys| DedupRetention {
+    let large_retention = retention().map(|base| DedupRetention {
         max_per_client: 10,
-        ..keys
+        ..base
     });
-    let mut server = server(generous, Storage::Durable, capacity);
+    let mut server = server(large_retention, Storage::Durable, capacity);
     server.choices(&[7, 7, 7]);
     assert!(matches!(
         receive(&mut server, 2, request(1, 1))[..],
-        [Effect::Arm(Timer::Core(1), _)]
+        [Effect::Arm(Timer::Cpu(1), _)]
     ));
     assert_eq!(
         receive(&mut server, 2, request(2, 1)),
         [],
         "the request is queued"
     );
-    let refused = [send(2, reply(3, 1, CallResult::Refused))];
-    assert_eq!(receive(&mut server, 2, request(3, 1)), refused);
-    let next = server.timer(Timer::Core(1)).effects();
+    let rejected = [send(2, reply(3, 1, CallResult::Rejected))];
+    assert_eq!(receive(&mut server, 2, request(3, 1)), rejected);
+    let next = server.timer(Timer::Cpu(1)).effects();
     assert!(matches!(
         next[..],
-        [Effect::Persist(_), _, _, Effect::Arm(Timer::Core(2), _)]
+        [Effect::Persist(_), _, _, Effect::Arm(Timer::Cpu(2), _)]
     ));
     assert_eq!(
         receive(&mut server, 2, request(3, 2)),
@@ -557,13 +568,15 @@ fn full_server_sheds_load_and_queued_jobs_can_be_canceled() {
         receive(&mut server, 2, Message::Cancel { call_id, key }),
         []
     );
-    assert_eq!(server.marks(), ["call_cancelled"]);
+    assert_eq!(server.marks(), ["call_canceled"]);
     assert_eq!(server.layer.in_flight(), 1);
 }
 
 fn sampler() -> sim_core::kernel::random::Sampler {
     let distribution = sim_core::kernel::random::Delay::Fixed(SimDuration::from_millis(7));
-    distribution.sampler().expect("a valid distribution")
+    distribution
+        .sampler()
+        .expect("the service time distribution should be valid")
 }
 
 #[test]
@@ -576,7 +589,7 @@ fn server_drops_jobs_past_their_deadline() {
     let mut server = server(retention(), Storage::Durable, capacity);
     server.choices(&[7, 7]);
     receive(&mut server, 2, request(1, 1));
-    let short = Message::Request {
+    let short_deadline_request = Message::Request {
         call_id: call_id(2),
         attempt: 1,
         key: key(2),
@@ -584,13 +597,13 @@ fn server_drops_jobs_past_their_deadline() {
         remaining: Some(SimDuration::from_millis(5)),
         request: ADD,
     };
-    receive(&mut server, 2, short);
+    receive(&mut server, 2, short_deadline_request);
     let effects = server
         .advance(SimDuration::from_millis(7))
-        .timer(Timer::Core(1))
+        .timer(Timer::Cpu(1))
         .effects();
     assert_eq!(effects.len(), 3, "the second job does not start");
-    assert_eq!(server.marks(), ["work_too_late"]);
+    assert_eq!(server.marks(), ["expired_call_dropped"]);
 }
 
 /// An event loop starts every job immediately. A job that is still waiting for a core can be canceled, and is dropped
@@ -601,15 +614,15 @@ fn event_loop_drops_canceled_and_late_jobs() {
         cpu: Some(sampler()),
         ..instant_capacity()
     };
-    let generous = retention().map(|keys| DedupRetention {
+    let large_retention = retention().map(|base| DedupRetention {
         max_per_client: 10,
-        ..keys
+        ..base
     });
-    let mut server = server(generous, Storage::Durable, capacity);
+    let mut server = server(large_retention, Storage::Durable, capacity);
     server.choices(&[7, 7, 7]);
     receive(&mut server, 2, request(1, 1));
     receive(&mut server, 2, request(2, 1));
-    let short = Message::Request {
+    let short_deadline_request = Message::Request {
         call_id: call_id(3),
         attempt: 1,
         key: key(3),
@@ -617,7 +630,7 @@ fn event_loop_drops_canceled_and_late_jobs() {
         remaining: Some(SimDuration::from_millis(5)),
         request: ADD,
     };
-    receive(&mut server, 2, short);
+    receive(&mut server, 2, short_deadline_request);
     let cancel = Message::Cancel {
         call_id: call_id(2),
         key: key(2),
@@ -625,10 +638,14 @@ fn event_loop_drops_canceled_and_late_jobs() {
     receive(&mut server, 2, cancel);
     let effects = server
         .advance(SimDuration::from_millis(7))
-        .timer(Timer::Core(1))
+        .timer(Timer::Cpu(1))
         .effects();
-    assert_eq!(effects.len(), 3, "a write, an indication and a reply");
-    assert_eq!(server.marks(), ["call_cancelled", "work_too_late"]);
+    assert_eq!(
+        effects.len(),
+        3,
+        "the first job should produce a write, an indication and a reply"
+    );
+    assert_eq!(server.marks(), ["call_canceled", "expired_call_dropped"]);
     assert_eq!(server.layer.in_flight(), 0);
 }
 
@@ -636,14 +653,14 @@ fn event_loop_drops_canceled_and_late_jobs() {
 fn only_frontends_may_call_on_behalf_of_clients() {
     let mut direct = server(retention(), Storage::Durable, instant_capacity());
     assert_eq!(receive(&mut direct, 1, request(1, 1)), []);
-    assert_eq!(direct.marks(), ["rpc_message_refused"]);
+    assert_eq!(direct.marks(), ["rpc_message_rejected"]);
     let backend = Server::new(instant_capacity(), retention(), Storage::Durable)
         .with_frontends(vec![NodeId(1)]);
     let mut backend: TestHarness<TestServer> = TestHarness::new(backend);
     backend.as_node(NodeId(0), 3).boot();
     assert_eq!(receive(&mut backend, 1, request(1, 1)).len(), 3);
     assert_eq!(receive(&mut backend, 2, request(2, 1)), []);
-    assert_eq!(backend.marks(), ["rpc_message_refused"]);
+    assert_eq!(backend.marks(), ["rpc_message_rejected"]);
 }
 
 /// Every queued job finishes as soon as it starts, because its deadline has passed.
@@ -669,10 +686,10 @@ fn long_queue_does_not_overflow_the_stack() {
         };
         receive(&mut server, 2, late);
     }
-    let end = server
+    let final_effects = server
         .advance(SimDuration::from_millis(7))
-        .timer(Timer::Core(1));
-    assert_eq!(end.effects().len(), 3);
+        .timer(Timer::Cpu(1));
+    assert_eq!(final_effects.effects().len(), 3);
     assert_eq!(server.layer.in_flight(), 0);
 }
 
@@ -683,22 +700,26 @@ fn server_replies_to_every_waiter_of_a_call() {
         ..instant_capacity()
     };
     let frontends = vec![NodeId(1), NodeId(2)];
-    let both = Server::new(capacity, retention(), Storage::Durable).with_frontends(frontends);
-    let mut both: TestHarness<TestServer> = TestHarness::new(both);
-    both.as_node(NodeId(0), 3).choices(&[7]).boot();
-    receive(&mut both, 1, request(1, 1));
-    receive(&mut both, 2, request(1, 1));
+    let shared_server =
+        Server::new(capacity, retention(), Storage::Durable).with_frontends(frontends);
+    let mut shared_server: TestHarness<TestServer> = TestHarness::new(shared_server);
+    shared_server.as_node(NodeId(0), 3).choices(&[7]).boot();
+    receive(&mut shared_server, 1, request(1, 1));
+    receive(&mut shared_server, 2, request(1, 1));
     let (call_id, key) = (call_id(1), key(1));
     let cancel = Message::Cancel { call_id, key };
     assert_eq!(
-        receive(&mut both, 1, cancel),
+        receive(&mut shared_server, 1, cancel),
         [],
         "the other caller is still waiting"
     );
-    let effects = both.timer(Timer::Core(1)).effects();
+    let effects = shared_server.timer(Timer::Cpu(1)).effects();
     assert_eq!(
         effects[2..],
-        [send(1, reply(1, 1, done(1))), send(2, reply(1, 1, done(1)))]
+        [
+            send(1, reply(1, 1, success(1))),
+            send(2, reply(1, 1, success(1)))
+        ]
     );
 }
 
@@ -727,23 +748,23 @@ fn proxy_forwards_client_key_and_holds_a_thread() {
         request: ADD,
     };
     assert_eq!(forwarded[0], send(1, expected));
-    let refused = [send(2, reply(8, 1, CallResult::Refused))];
+    let rejected = [send(2, reply(8, 1, CallResult::Rejected))];
     assert_eq!(
         receive(&mut proxy, 2, request(8, 1)),
-        refused,
+        rejected,
         "no thread is free"
     );
     let backend_reply = Message::Reply {
         call_id: call_id(1),
         attempt: 1,
         key: key(7),
-        result: done(3),
+        result: success(3),
     };
-    let answered = receive(&mut proxy, 1, backend_reply);
-    assert_eq!(answered[1], send(2, reply(7, 1, done(3))));
+    let on_backend_reply = receive(&mut proxy, 1, backend_reply);
+    assert_eq!(on_backend_reply[1], send(2, reply(7, 1, success(3))));
     receive(&mut proxy, 2, request(8, 2));
-    let lost = proxy.advance(TIMEOUT).timer(Timer::Attempt(2)).effects();
-    assert_eq!(lost[1], send(2, reply(8, 2, CallResult::Unknown)));
+    let on_timeout = proxy.advance(TIMEOUT).timer(Timer::Attempt(2)).effects();
+    assert_eq!(on_timeout[1], send(2, reply(8, 2, CallResult::Unknown)));
 }
 
 #[test]
@@ -764,26 +785,26 @@ fn fan_out_uses_distinct_keys_and_merges_results() {
             .filter(|effect| matches!(effect, Effect::Request(_)));
         (sent.count(), proxy)
     };
-    let part = |number, part, result| Message::Reply {
+    let subcall = |number, subcall, result| Message::Reply {
         call_id: call_id(number),
         attempt: 1,
-        key: IdempotencyKey { part, ..key(1) },
+        key: IdempotencyKey { subcall, ..key(1) },
         result,
     };
     let (sent, mut parallel) = fan_out_call(FanOut::Parallel);
     assert_eq!(sent, 2);
-    let first = receive(&mut parallel, 2, part(2, 1, done(5)));
+    let first = receive(&mut parallel, 2, subcall(2, 1, success(5)));
     assert_eq!(first.len(), 1, "the only effect is to disarm the timer");
-    let last = receive(&mut parallel, 1, part(1, 0, CallResult::Refused));
+    let last = receive(&mut parallel, 1, subcall(1, 0, CallResult::Rejected));
     let unknown = send(2, reply(1, 1, CallResult::Unknown));
     assert_eq!(last[1], unknown, "only one part was executed");
 
     let (sent, mut sequential) = fan_out_call(FanOut::Sequential);
     assert_eq!(sent, 1);
-    let next = receive(&mut sequential, 1, part(1, 0, done(4)));
+    let next = receive(&mut sequential, 1, subcall(1, 0, success(4)));
     assert!(matches!(&next[1], Effect::Request(sent) if sent.to == Group::One(NodeId(2))));
-    let last = receive(&mut sequential, 2, part(2, 1, done(5)));
-    assert_eq!(last[1], send(2, reply(1, 1, done(4))));
+    let last = receive(&mut sequential, 2, subcall(2, 1, success(5)));
+    assert_eq!(last[1], send(2, reply(1, 1, success(4))));
 }
 
 #[test]

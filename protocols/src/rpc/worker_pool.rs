@@ -1,7 +1,7 @@
 //! The worker pool of a server: threads, cores and a queue of jobs that are waiting for a thread.
 //!
-//! A job holds a thread from start to finish, but holds a core only during its CPU phase. While it waits for a disk or
-//! another server, it keeps the thread and releases the core. An event loop has one core and no thread limit.
+//! A job holds a thread from start to finish, but holds a core only during its CPU phase. While a job waits for a disk
+//! or another server, the job keeps its thread and releases its core. An event loop has one core and no thread limit.
 //!
 //! If each job needs CPU time `D` and waiting time `Z`, the maximum throughput is as follows (Little 1961):
 //! * One thread: `1/(D+Z)`.
@@ -19,8 +19,8 @@ pub struct Capacity {
     pub threads: Option<u32>,
     /// Number of CPU cores.
     pub cores: u32,
-    /// Maximum number of jobs waiting for a thread or, for an event loop, maximum total number of jobs. Additional jobs
-    /// are rejected.
+    /// Maximum number of jobs waiting for a thread. For an event loop, the limit applies to the total number of jobs.
+    /// Additional jobs are rejected.
     pub queue_limit: u32,
     /// Distribution of the CPU time per job. `None` means zero.
     pub cpu: Option<Sampler>,
@@ -45,9 +45,9 @@ pub struct WorkerPool<J> {
 /// The result of submitting a job to the pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
-    /// The job received this number and acquired a thread.
+    /// The job acquired a thread. Contains the job number.
     Started(u32),
-    /// The job received this number and is waiting for a thread.
+    /// The job is waiting for a thread. Contains the job number.
     Queued(u32),
     /// The job was rejected because the queue is full.
     Full,
@@ -102,7 +102,7 @@ impl<J> WorkerPool<J> {
         is_free
     }
 
-    /// Releases a core. Returns the ready job that takes it over, if any.
+    /// Releases a core. If a job is waiting for a core, gives the core to that job and returns the job's number.
     pub fn release_core(&mut self) -> Option<u32> {
         let next = self.ready.pop_front();
         if next.is_none() {
@@ -133,7 +133,7 @@ impl<J> WorkerPool<J> {
 
     /// Removes a job that waits for a thread or for a core.
     pub fn cancel(&mut self, number: u32) -> Option<J> {
-        let is_job = |waiting: &u32| *waiting == number;
+        let is_job = |waiting_job: &u32| *waiting_job == number;
         if let Some(index) = self.queue.iter().position(is_job) {
             self.queue.remove(index);
             return self.jobs.remove(&number);
@@ -143,13 +143,13 @@ impl<J> WorkerPool<J> {
         self.finish(number)
     }
 
-    /// Returns the job with this number.
+    /// Returns the job with the given number.
     pub fn job(&mut self, number: u32) -> Option<&mut J> {
         self.jobs.get_mut(&number)
     }
 
     /// Returns the number of jobs that are waiting for a thread or a core.
-    pub fn waiting(&self) -> usize {
+    pub fn waiting_count(&self) -> usize {
         self.queue.len() + self.ready.len()
     }
 

@@ -6,5 +6,5 @@ pub enum Bug {
     /// A coordinator does not persist its saga log.
     KeepsLogInMemory,
     /// Compensation is not idempotent: a service compensates its step again for each duplicate request.
-    CompensatesAgain,
+    CompensatesTwice,
 }

@@ -1,5 +1,5 @@
-//! The saga coordinator (orchestrator). It calls the services in order, and compensates the completed steps if one is
-//! rejected.
+//! The saga coordinator (orchestrator). It calls the services in order. If a service rejects its step, the coordinator
+//! compensates the completed steps.
 //!
 //! Source: the saga execution component and its log in Garcia-Molina and Salem 1987.
 //!
@@ -26,8 +26,8 @@ use crate::atomic_commit::TransactionOutcome;
 /// Coordinator settings. All coordinators must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CoordinatorSettings {
-    /// Number of services, at least 1. The services are processes 1, 2 and so on, and each executes one step in that
-    /// order.
+    /// Number of services, at least 1. The services are processes 1, 2 and so on. Each executes one step of a saga,
+    /// starting with process 1.
     pub services: u32,
     /// Time to wait for a response before retrying.
     pub retry_interval: SimDuration,
@@ -38,10 +38,10 @@ pub struct CoordinatorSettings {
 /// The current step of a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SagaStage {
-    /// This service must execute its step.
-    Does(NodeId),
-    /// This service must compensate its step.
-    Compensates(NodeId),
+    /// The given service must execute its step.
+    Executing(NodeId),
+    /// The given service must compensate its step.
+    Compensating(NodeId),
 }
 
 /// The coordinator's saga log. The coordinator keeps it on disk, with a copy in memory.
@@ -56,7 +56,7 @@ pub struct SagaLog {
 /// A record in the saga log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SagaLogRecord {
-    /// A saga has advanced to this stage.
+    /// A saga has advanced to the given stage.
     Reached(SagaId, SagaStage),
     /// A saga has committed or aborted.
     Ended(SagaId, TransactionOutcome),
@@ -65,11 +65,11 @@ pub enum SagaLogRecord {
 impl fmt::Display for SagaLogRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            SagaLogRecord::Reached(saga, SagaStage::Does(node)) => {
-                write!(f, "{saga}: node {} does", node.0)
+            SagaLogRecord::Reached(saga, SagaStage::Executing(node)) => {
+                write!(f, "{saga}: node {} executing", node.0)
             }
-            SagaLogRecord::Reached(saga, SagaStage::Compensates(node)) => {
-                write!(f, "{saga}: node {} compensates", node.0)
+            SagaLogRecord::Reached(saga, SagaStage::Compensating(node)) => {
+                write!(f, "{saga}: node {} compensating", node.0)
             }
             SagaLogRecord::Ended(saga, outcome) => write!(f, "{saga}: {outcome}"),
         }
@@ -98,13 +98,13 @@ pub struct RetryTimer(pub SagaId);
 
 impl fmt::Display for RetryTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} unanswered", self.0)
+        write!(f, "retry {}", self.0)
     }
 }
 
 /// A process that coordinates sagas, over links `Q`.
 ///
-/// Marks `saga_message_refused` when it receives a message that is meant for a service.
+/// The coordinator emits the mark `saga_message_rejected` when it receives a message that is meant for a service.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Coordinator<Q> {
     settings: CoordinatorSettings,
@@ -152,9 +152,9 @@ impl<Q: AtLeast<FairLoss>> Coordinator<Q> {
     fn on_boot(&mut self, boot: Boot<SagaLog>, fx: &mut impl Effects<Self>) {
         self.incarnation = boot.incarnation;
         self.log = boot.disk;
-        // The coordinator may have crashed after logging the outcome but before indicating it.
+        // The coordinator may have crashed after it logged the outcome but before it indicated the outcome.
         if let Some((saga, outcome)) = self.log.last_ended {
-            fx.indicate(SagaEvent::Ended(saga, outcome));
+            fx.indicate(SagaEvent::Finished(saga, outcome));
         }
         let in_progress: Vec<SagaId> = self.log.in_progress.keys().copied().collect();
         for saga in in_progress {
@@ -170,7 +170,10 @@ impl<Q: AtLeast<FairLoss>> Coordinator<Q> {
             seq: self.next_number,
         };
         self.next_number += 1;
-        self.persist(SagaLogRecord::Reached(saga, SagaStage::Does(NodeId(1))), fx);
+        self.persist(
+            SagaLogRecord::Reached(saga, SagaStage::Executing(NodeId(1))),
+            fx,
+        );
         self.indicate_begun(saga, fx);
         if self.full_services.is_empty() {
             self.send_request(saga, fx);
@@ -181,14 +184,14 @@ impl<Q: AtLeast<FairLoss>> Coordinator<Q> {
 
     fn indicate_begun(&self, saga: SagaId, fx: &mut impl Effects<Self>) {
         let steps = self.settings.services;
-        fx.indicate(SagaEvent::Begun { saga, steps });
+        fx.indicate(SagaEvent::Started { saga, steps });
     }
 
     /// Sends the request for the saga's current step, and arms the retry timer.
     fn send_request(&self, saga: SagaId, fx: &mut impl Effects<Self>) {
         match self.log.in_progress.get(&saga) {
-            Some(SagaStage::Does(service)) => fx.send(*service, Message::Do(saga)),
-            Some(SagaStage::Compensates(service)) => fx.send(*service, Message::Compensate(saga)),
+            Some(SagaStage::Executing(service)) => fx.send(*service, Message::Execute(saga)),
+            Some(SagaStage::Compensating(service)) => fx.send(*service, Message::Compensate(saga)),
             None => return,
         }
         fx.arm(RetryTimer(saga), self.settings.retry_interval);
@@ -196,8 +199,8 @@ impl<Q: AtLeast<FairLoss>> Coordinator<Q> {
 
     fn on_response(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
         let saga = match msg {
-            Message::Done(saga) | Message::Refused(saga) | Message::Compensated(saga) => saga,
-            Message::Room(has_capacity) => {
+            Message::Executed(saga) | Message::Rejected(saga) | Message::Compensated(saga) => saga,
+            Message::HasCapacity(has_capacity) => {
                 if has_capacity {
                     self.full_services.remove(&from);
                 } else {
@@ -205,20 +208,22 @@ impl<Q: AtLeast<FairLoss>> Coordinator<Q> {
                 }
                 return;
             }
-            Message::Do(_) | Message::Compensate(_) => return fx.mark("saga_message_refused"),
+            Message::Execute(_) | Message::Compensate(_) => {
+                return fx.mark("saga_message_rejected");
+            }
         };
         let compensate_previous =
-            || (from.0 > 1).then(|| SagaStage::Compensates(NodeId(from.0 - 1)));
+            || (from.0 > 1).then(|| SagaStage::Compensating(NodeId(from.0 - 1)));
         let (next, outcome) = match (self.log.in_progress.get(&saga), msg) {
-            (Some(SagaStage::Does(service)), Message::Done(_)) if *service == from => {
+            (Some(SagaStage::Executing(service)), Message::Executed(_)) if *service == from => {
                 let is_last = from.0 >= self.settings.services;
-                let next = (!is_last).then(|| SagaStage::Does(NodeId(from.0 + 1)));
+                let next = (!is_last).then(|| SagaStage::Executing(NodeId(from.0 + 1)));
                 (next, TransactionOutcome::Commit)
             }
-            (Some(SagaStage::Does(service)), Message::Refused(_)) if *service == from => {
+            (Some(SagaStage::Executing(service)), Message::Rejected(_)) if *service == from => {
                 (compensate_previous(), TransactionOutcome::Abort)
             }
-            (Some(SagaStage::Compensates(service)), Message::Compensated(_))
+            (Some(SagaStage::Compensating(service)), Message::Compensated(_))
                 if *service == from =>
             {
                 (compensate_previous(), TransactionOutcome::Abort)
@@ -237,7 +242,7 @@ impl<Q: AtLeast<FairLoss>> Coordinator<Q> {
 
     fn end(&mut self, saga: SagaId, outcome: TransactionOutcome, fx: &mut impl Effects<Self>) {
         self.persist(SagaLogRecord::Ended(saga, outcome), fx);
-        fx.indicate(SagaEvent::Ended(saga, outcome));
+        fx.indicate(SagaEvent::Finished(saga, outcome));
     }
 
     /// Applies a record to the in-memory log and persists it.

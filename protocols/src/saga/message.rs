@@ -9,28 +9,28 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// Requests that the service execute its step.
-    Do(SagaId),
+    Execute(SagaId),
     /// Requests that the service compensate its step.
     Compensate(SagaId),
     /// Response: the service has executed its step.
-    Done(SagaId),
+    Executed(SagaId),
     /// Response: the service rejected the step because it has no spare capacity.
-    Refused(SagaId),
+    Rejected(SagaId),
     /// Response: the service has compensated its step.
     Compensated(SagaId),
     /// Periodic report to all coordinators: whether the service has spare capacity.
-    Room(bool),
+    HasCapacity(bool),
 }
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Message::Do(saga) => write!(f, "Do{{{saga}}}"),
+            Message::Execute(saga) => write!(f, "Execute{{{saga}}}"),
             Message::Compensate(saga) => write!(f, "Compensate{{{saga}}}"),
-            Message::Done(saga) => write!(f, "Done{{{saga}}}"),
-            Message::Refused(saga) => write!(f, "Refused{{{saga}}}"),
+            Message::Executed(saga) => write!(f, "Executed{{{saga}}}"),
+            Message::Rejected(saga) => write!(f, "Rejected{{{saga}}}"),
             Message::Compensated(saga) => write!(f, "Compensated{{{saga}}}"),
-            Message::Room(has_capacity) => write!(f, "Room{{{has_capacity}}}"),
+            Message::HasCapacity(has_capacity) => write!(f, "HasCapacity{{{has_capacity}}}"),
         }
     }
 }

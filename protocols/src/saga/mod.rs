@@ -1,5 +1,5 @@
-//! Sagas: transactions that consist of steps at different services, and that undo the completed steps if one is
-//! rejected.
+//! Sagas: transactions that consist of steps at different services. If a step is rejected, the saga undoes its
+//! completed steps.
 //!
 //! Source: Garcia-Molina and Salem 1987 ("Sagas").
 //!

@@ -8,8 +8,9 @@
 //! * Fault model: crash-recovery.
 //! * Limitations: if compensation is not idempotent, duplicate requests free capacity that is still in use.
 //!
-//! The service records the result for every saga, because requests can be duplicated and delayed. Otherwise, a late
-//! duplicate could execute a step after its saga has aborted, once capacity is available again.
+//! The service records the result for every saga, because requests can be duplicated and delayed. Without that record,
+//! a duplicate of a rejected request could arrive when capacity is available again, and the service would execute a
+//! step of a saga that has already aborted.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -39,20 +40,20 @@ pub struct ServiceSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum StepStatus {
     /// The step was executed, and uses one unit of capacity.
-    Done,
+    Executed,
     /// The step was rejected for lack of capacity.
-    Refused,
+    Rejected,
     /// The step was undone, and its capacity is free again.
     Compensated,
 }
 
-/// The status of all steps at a service. The service keeps it on disk, with a copy in memory.
+/// The status of all steps at a service. The service keeps this log on disk, with a copy in memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StepLog {
     steps: BTreeMap<SagaId, StepStatus>,
     /// Units of capacity in use.
     used_capacity: u32,
-    last: Option<StepRecord>,
+    last_record: Option<StepRecord>,
 }
 
 /// A record in the step log: the new status of a saga's step.
@@ -71,12 +72,12 @@ impl Disk for StepLog {
     fn apply(&mut self, record: StepRecord) {
         let StepRecord(saga, status) = record;
         match status {
-            StepStatus::Done => self.used_capacity += 1,
-            StepStatus::Refused => (),
+            StepStatus::Executed => self.used_capacity += 1,
+            StepStatus::Rejected => (),
             StepStatus::Compensated => self.used_capacity = self.used_capacity.saturating_sub(1),
         }
         self.steps.insert(saga, status);
-        self.last = Some(record);
+        self.last_record = Some(record);
     }
 }
 
@@ -86,13 +87,14 @@ pub struct ReportTimer;
 
 impl fmt::Display for ReportTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("tells")
+        f.write_str("capacity report")
     }
 }
 
 /// A process that executes one step of each saga, over links `Q`.
 ///
-/// Marks `saga_message_refused` when it drops an invalid request. The gauge `taken` reports the capacity in use.
+/// The service emits the mark `saga_message_rejected` when it drops an invalid request. The gauge `used_capacity` reports the
+/// capacity in use.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SagaService<Q> {
     settings: ServiceSettings,
@@ -123,15 +125,15 @@ impl<Q: AtLeast<FairLoss>> Protocol for SagaService<Q> {
             Event::Boot(boot) => {
                 self.log = boot.disk;
                 // The service may have crashed after logging the step but before indicating it.
-                if let Some(last) = self.log.last {
-                    Self::indicate_progress(last, fx);
+                if let Some(last_record) = self.log.last_record {
+                    Self::indicate_progress(last_record, fx);
                 }
                 self.report_capacity(fx);
             }
             Event::Request(never) => match never {},
             // Capacity reports from other services are meant for coordinators.
             Event::Indication(Arrival {
-                msg: Message::Room(_),
+                msg: Message::HasCapacity(_),
                 ..
             }) => (),
             Event::Indication(Arrival { from, msg }) => self.on_request(from, msg, fx),
@@ -143,52 +145,55 @@ impl<Q: AtLeast<FairLoss>> Protocol for SagaService<Q> {
 impl<Q: AtLeast<FairLoss>> SagaService<Q> {
     fn on_request(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
         let (saga, status) = match msg {
-            Message::Do(saga) if saga.coordinator == from => {
-                let known = self.log.steps.get(&saga).copied();
-                (saga, known.unwrap_or_else(|| self.try_step(saga, fx)))
+            Message::Execute(saga) if saga.coordinator == from => {
+                let recorded_status = self.log.steps.get(&saga).copied();
+                (
+                    saga,
+                    recorded_status.unwrap_or_else(|| self.try_step(saga, fx)),
+                )
             }
             Message::Compensate(saga) if saga.coordinator == from => {
-                let is_idempotent = self.settings.bug != Some(Bug::CompensatesAgain);
+                let is_idempotent = self.settings.bug != Some(Bug::CompensatesTwice);
                 match self.log.steps.get(&saga) {
                     Some(StepStatus::Compensated) if is_idempotent => (),
-                    Some(StepStatus::Done | StepStatus::Compensated) => {
+                    Some(StepStatus::Executed | StepStatus::Compensated) => {
                         self.persist(StepRecord(saga, StepStatus::Compensated), fx);
                     }
                     // A correct coordinator never compensates a step that was not executed.
-                    Some(StepStatus::Refused) | None => return fx.mark("saga_message_refused"),
+                    Some(StepStatus::Rejected) | None => return fx.mark("saga_message_rejected"),
                 }
                 (saga, StepStatus::Compensated)
             }
-            _ => return fx.mark("saga_message_refused"),
+            _ => return fx.mark("saga_message_rejected"),
         };
         let response = match status {
-            StepStatus::Done => Message::Done(saga),
-            StepStatus::Refused => Message::Refused(saga),
+            StepStatus::Executed => Message::Executed(saga),
+            StepStatus::Rejected => Message::Rejected(saga),
             StepStatus::Compensated => Message::Compensated(saga),
         };
         fx.send(from, response);
     }
 
     fn has_capacity(&self) -> bool {
-        let used = self.log.used_capacity;
+        let used_capacity = self.log.used_capacity;
         self.settings
             .capacity
-            .is_none_or(|capacity| used < capacity)
+            .is_none_or(|capacity| used_capacity < capacity)
     }
 
     fn report_capacity(&self, fx: &mut impl Effects<Self>) {
         if let Some(interval) = self.settings.report_interval {
-            fx.send(Group::Others, Message::Room(self.has_capacity()));
+            fx.send(Group::Others, Message::HasCapacity(self.has_capacity()));
             fx.arm(ReportTimer, interval);
         }
     }
 
     fn try_step(&mut self, saga: SagaId, fx: &mut impl Effects<Self>) -> StepStatus {
-        let is_done = self.settings.report_interval.is_some() || self.has_capacity();
-        let status = if is_done {
-            StepStatus::Done
+        let can_execute = self.settings.report_interval.is_some() || self.has_capacity();
+        let status = if can_execute {
+            StepStatus::Executed
         } else {
-            StepStatus::Refused
+            StepStatus::Rejected
         };
         self.persist(StepRecord(saga, status), fx);
         status
@@ -198,14 +203,14 @@ impl<Q: AtLeast<FairLoss>> SagaService<Q> {
     fn persist(&mut self, record: StepRecord, fx: &mut impl Effects<Self>) {
         self.log.apply(record);
         fx.persist(record);
-        fx.gauge("taken", self.log.used_capacity.into());
+        fx.gauge("used_capacity", self.log.used_capacity.into());
         Self::indicate_progress(record, fx);
     }
 
     fn indicate_progress(StepRecord(saga, status): StepRecord, fx: &mut impl Effects<Self>) {
         fx.indicate(match status {
-            StepStatus::Done => SagaEvent::Done(saga),
-            StepStatus::Refused => SagaEvent::Refused(saga),
+            StepStatus::Executed => SagaEvent::Executed(saga),
+            StepStatus::Rejected => SagaEvent::Rejected(saga),
             StepStatus::Compensated => SagaEvent::Compensated(saga),
         });
     }

@@ -8,8 +8,8 @@ use sim_core::kernel::test_harness::TestHarness;
 use super::*;
 use crate::atomic_commit::TransactionOutcome;
 
-type C = Coordinator<FairLoss>;
-type S = SagaService<FairLoss>;
+type TestCoordinator = Coordinator<FairLoss>;
+type TestService = SagaService<FairLoss>;
 
 const RETRY: SimDuration = SimDuration::from_millis(100);
 /// The first saga of process 0, which is the coordinator in these tests.
@@ -23,7 +23,7 @@ const fn saga(seq: u32) -> SagaId {
     }
 }
 
-fn coordinator(bug: Option<Bug>) -> TestHarness<C> {
+fn coordinator(bug: Option<Bug>) -> TestHarness<TestCoordinator> {
     TestHarness::new(Coordinator::new(CoordinatorSettings {
         services: 3,
         retry_interval: RETRY,
@@ -31,16 +31,20 @@ fn coordinator(bug: Option<Bug>) -> TestHarness<C> {
     }))
 }
 
-fn deliver_response(harness: &mut TestHarness<C>, from: u32, msg: Message) -> Vec<Effect<C>> {
+fn deliver_response(
+    harness: &mut TestHarness<TestCoordinator>,
+    from: u32,
+    msg: Message,
+) -> Vec<Effect<TestCoordinator>> {
     let from = NodeId(from);
     harness.indication(Arrival { from, msg }).effects()
 }
 
 /// Returns the effects of advancing to `stage`: the log write, the request and the retry timer.
-fn advance_effects(stage: SagaStage) -> [Effect<C>; 3] {
+fn advance_effects(stage: SagaStage) -> [Effect<TestCoordinator>; 3] {
     let (to, msg) = match stage {
-        SagaStage::Does(node) => (node.into(), Message::Do(SAGA)),
-        SagaStage::Compensates(node) => (node.into(), Message::Compensate(SAGA)),
+        SagaStage::Executing(node) => (node.into(), Message::Execute(SAGA)),
+        SagaStage::Compensating(node) => (node.into(), Message::Compensate(SAGA)),
     };
     [
         Effect::Persist(SagaLogRecord::Reached(SAGA, stage)),
@@ -52,39 +56,42 @@ fn advance_effects(stage: SagaStage) -> [Effect<C>; 3] {
 #[test]
 fn completed_steps_are_compensated_in_reverse_order() {
     let mut harness = coordinator(None);
-    let begun = harness.boot().request(Begin).effects();
+    let begin_effects = harness.boot().request(Begin).effects();
     assert_eq!(
-        begun[1],
-        Effect::Indicate(SagaEvent::Begun {
+        begin_effects[1],
+        Effect::Indicate(SagaEvent::Started {
             saga: SAGA,
             steps: 3
         })
     );
-    let done = deliver_response(&mut harness, 1, Message::Done(SAGA));
-    assert_eq!(done, advance_effects(SagaStage::Does(NodeId(2))));
+    let executed = deliver_response(&mut harness, 1, Message::Executed(SAGA));
+    assert_eq!(executed, advance_effects(SagaStage::Executing(NodeId(2))));
     assert_eq!(
-        deliver_response(&mut harness, 1, Message::Done(SAGA)),
+        deliver_response(&mut harness, 1, Message::Executed(SAGA)),
         [],
-        "a duplicate response is ignored"
+        "a duplicate response should be ignored"
     );
-    deliver_response(&mut harness, 2, Message::Done(SAGA));
-    let rejected = deliver_response(&mut harness, 3, Message::Refused(SAGA));
-    assert_eq!(rejected, advance_effects(SagaStage::Compensates(NodeId(2))));
+    deliver_response(&mut harness, 2, Message::Executed(SAGA));
+    let rejected = deliver_response(&mut harness, 3, Message::Rejected(SAGA));
+    assert_eq!(
+        rejected,
+        advance_effects(SagaStage::Compensating(NodeId(2)))
+    );
     let compensated = deliver_response(&mut harness, 2, Message::Compensated(SAGA));
     assert_eq!(
         compensated,
-        advance_effects(SagaStage::Compensates(NodeId(1)))
+        advance_effects(SagaStage::Compensating(NodeId(1)))
     );
-    let ended = deliver_response(&mut harness, 1, Message::Compensated(SAGA));
-    let aborted = Effect::Indicate(SagaEvent::Ended(SAGA, TransactionOutcome::Abort));
-    assert_eq!(ended.last(), Some(&aborted));
+    let end_effects = deliver_response(&mut harness, 1, Message::Compensated(SAGA));
+    let aborted = Effect::Indicate(SagaEvent::Finished(SAGA, TransactionOutcome::Abort));
+    assert_eq!(end_effects.last(), Some(&aborted));
     assert_eq!(harness.timer(RetryTimer(SAGA)).effects(), []);
 }
 
 /// Returns the boot event of a restarted process whose disk contains these writes.
-fn restart_with<D: Disk>(written: impl IntoIterator<Item = D::Write>) -> Boot<D> {
+fn restart_with<D: Disk>(writes: impl IntoIterator<Item = D::Write>) -> Boot<D> {
     let mut disk = D::default();
-    for write in written {
+    for write in writes {
         disk.apply(write);
     }
     let incarnation = 1;
@@ -93,21 +100,21 @@ fn restart_with<D: Disk>(written: impl IntoIterator<Item = D::Write>) -> Boot<D>
 
 #[test]
 fn coordinator_resumes_sagas_only_from_persisted_log() {
-    let stage = SagaStage::Compensates(NodeId(2));
+    let stage = SagaStage::Compensating(NodeId(2));
     let mut harness = coordinator(None);
     let effects = harness
         .boot_with(restart_with([SagaLogRecord::Reached(SAGA, stage)]))
         .effects();
     assert_eq!(effects[1..], advance_effects(stage)[1..]);
-    let begun = coordinator(Some(Bug::KeepsLogInMemory))
+    let begin_effects = coordinator(Some(Bug::KeepsLogInMemory))
         .boot()
         .request(Begin)
         .effects();
-    let writes = |effect: &Effect<C>| matches!(effect, Effect::Persist(_));
-    assert!(!begun.iter().any(writes));
+    let is_write = |effect: &Effect<TestCoordinator>| matches!(effect, Effect::Persist(_));
+    assert!(!begin_effects.iter().any(is_write));
 }
 
-fn service(bug: Option<Bug>) -> TestHarness<S> {
+fn service(bug: Option<Bug>) -> TestHarness<TestService> {
     let (capacity, report_interval) = (Some(1), None);
     let mut harness = TestHarness::new(SagaService::new(ServiceSettings {
         capacity,
@@ -119,62 +126,74 @@ fn service(bug: Option<Bug>) -> TestHarness<S> {
 }
 
 /// Delivers a request to a service. Returns its progress indication, if any, and its response.
-fn deliver_request(harness: &mut TestHarness<S>, msg: Message) -> (Option<SagaEvent>, Message) {
+fn deliver_request(
+    harness: &mut TestHarness<TestService>,
+    msg: Message,
+) -> (Option<SagaEvent>, Message) {
     let from = NodeId(0);
     let effects = harness.indication(Arrival { from, msg }).effects();
-    let reported = effects.iter().find_map(|effect| match effect {
-        Effect::Indicate(reported) => Some(*reported),
+    let report = effects.iter().find_map(|effect| match effect {
+        Effect::Indicate(report) => Some(*report),
         _ => None,
     });
     match effects.last() {
-        Some(Effect::Request(Transmit { msg, .. })) => (reported, *msg),
+        Some(Effect::Request(Transmit { msg, .. })) => (report, *msg),
         other => panic!("expected a response, got {other:?}"),
     }
 }
 
-/// When the duplicate request arrives, there is capacity for the second saga. If the service executed the step then, it
-/// would never be compensated.
+/// The second saga is rejected, but capacity is free again by the time a duplicate of its request arrives. If the
+/// service executed the duplicate, the step would never be compensated.
 #[test]
 fn delayed_duplicate_request_has_no_effect() {
     let (first, second) = (saga(0), saga(1));
     let mut harness = service(None);
-    let done = (Some(SagaEvent::Done(first)), Message::Done(first));
-    assert_eq!(deliver_request(&mut harness, Message::Do(first)), done);
-    let rejected = (Some(SagaEvent::Refused(second)), Message::Refused(second));
-    assert_eq!(deliver_request(&mut harness, Message::Do(second)), rejected);
+    let executed = (Some(SagaEvent::Executed(first)), Message::Executed(first));
+    assert_eq!(
+        deliver_request(&mut harness, Message::Execute(first)),
+        executed
+    );
+    let rejected = (Some(SagaEvent::Rejected(second)), Message::Rejected(second));
+    assert_eq!(
+        deliver_request(&mut harness, Message::Execute(second)),
+        rejected
+    );
     let compensated = Message::Compensated(first);
-    let reported = (Some(SagaEvent::Compensated(first)), compensated);
+    let report = (Some(SagaEvent::Compensated(first)), compensated);
     assert_eq!(
         deliver_request(&mut harness, Message::Compensate(first)),
-        reported
+        report
     );
     assert_eq!(
         deliver_request(&mut harness, Message::Compensate(first)),
         (None, compensated)
     );
     assert_eq!(
-        deliver_request(&mut harness, Message::Do(second)),
+        deliver_request(&mut harness, Message::Execute(second)),
         (None, rejected.1)
     );
     assert_eq!(
-        deliver_request(&mut harness, Message::Do(first)),
+        deliver_request(&mut harness, Message::Execute(first)),
         (None, compensated)
     );
 }
 
 #[test]
 fn non_idempotent_compensation_frees_capacity_twice() {
-    let mut harness = service(Some(Bug::CompensatesAgain));
-    deliver_request(&mut harness, Message::Do(saga(0)));
+    let mut harness = service(Some(Bug::CompensatesTwice));
+    deliver_request(&mut harness, Message::Execute(saga(0)));
     deliver_request(&mut harness, Message::Compensate(saga(0)));
-    deliver_request(&mut harness, Message::Do(saga(1)));
-    let again = deliver_request(&mut harness, Message::Compensate(saga(0)));
-    assert_eq!(again.0, Some(SagaEvent::Compensated(saga(0))));
-    let both = deliver_request(&mut harness, Message::Do(saga(2)));
+    deliver_request(&mut harness, Message::Execute(saga(1)));
+    let repeated_compensation = deliver_request(&mut harness, Message::Compensate(saga(0)));
     assert_eq!(
-        both.1,
-        Message::Done(saga(2)),
-        "two steps now share a capacity of one"
+        repeated_compensation.0,
+        Some(SagaEvent::Compensated(saga(0)))
+    );
+    let over_capacity = deliver_request(&mut harness, Message::Execute(saga(2)));
+    assert_eq!(
+        over_capacity.1,
+        Message::Executed(saga(2)),
+        "the bug should let two steps share a capacity of one"
     );
 }
 
@@ -182,34 +201,34 @@ fn non_idempotent_compensation_frees_capacity_twice() {
 #[test]
 fn stale_capacity_reports_admit_too_many_sagas() {
     let report_interval = Some(SimDuration::from_millis(50));
-    let mut harness = TestHarness::new(S::new(ServiceSettings {
+    let mut harness = TestHarness::new(TestService::new(ServiceSettings {
         capacity: Some(1),
         report_interval,
         bug: None,
     }));
-    let reported = |harness: &mut TestHarness<S>| match harness.effects().first() {
+    let report = |harness: &mut TestHarness<TestService>| match harness.effects().first() {
         Some(Effect::Request(Transmit { msg, .. })) => *msg,
         other => panic!("expected a capacity report, got {other:?}"),
     };
-    assert_eq!(reported(harness.boot()), Message::Room(true));
-    for number in 0..2 {
-        let done = Message::Done(saga(number));
+    assert_eq!(report(harness.boot()), Message::HasCapacity(true));
+    for seq in 0..2 {
+        let executed = Message::Executed(saga(seq));
         assert_eq!(
-            deliver_request(&mut harness, Message::Do(saga(number))).1,
-            done
+            deliver_request(&mut harness, Message::Execute(saga(seq))).1,
+            executed
         );
     }
-    let full = reported(harness.timer(ReportTimer));
-    assert_eq!(full, Message::Room(false));
+    let full_report = report(harness.timer(ReportTimer));
+    assert_eq!(full_report, Message::HasCapacity(false));
     let mut harness = coordinator(None);
     harness.boot();
-    deliver_response(&mut harness, 1, full);
-    let ended = harness.request(Begin).effects();
-    let aborted = Effect::Indicate(SagaEvent::Ended(SAGA, TransactionOutcome::Abort));
-    assert_eq!(ended.last(), Some(&aborted));
-    let sends = |effect: &Effect<C>| matches!(effect, Effect::Request(_));
+    deliver_response(&mut harness, 1, full_report);
+    let end_effects = harness.request(Begin).effects();
+    let aborted = Effect::Indicate(SagaEvent::Finished(SAGA, TransactionOutcome::Abort));
+    assert_eq!(end_effects.last(), Some(&aborted));
+    let is_send = |effect: &Effect<TestCoordinator>| matches!(effect, Effect::Request(_));
     assert!(
-        !ended.iter().any(sends),
-        "the coordinator aborts without sending a request"
+        !end_effects.iter().any(is_send),
+        "the coordinator should abort without sending a request"
     );
 }

@@ -1,8 +1,8 @@
 //! Run bundles: single files with everything needed to inspect and reproduce a run on another machine.
 //!
-//! A bundle is a standard ZIP archive. It contains the run directory without machine-specific data, and the files that
-//! the scenario references under `files/`. Opening a bundle extracts it under the runs root, where it behaves like any
-//! other run directory.
+//! A bundle is a standard ZIP archive. It contains the run directory without machine-specific data. The files that the
+//! scenario references are stored under `files/`. Opening a bundle extracts it into the directory that holds all runs.
+//! The extracted bundle behaves like any other run directory.
 
 mod zip;
 
@@ -13,22 +13,23 @@ use std::path::{Component, Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::format::{Scenario, Sources};
-use crate::reader::words::shown;
-use crate::run_directory::{REPORT, RESOLVED, RESULT, at, put};
+use crate::reader::message_text::sanitize_input;
+use crate::run_directory::{REPORT, RESOLVED, RESULT, error_with_path, write_atomically};
 use zip::Entry;
 
-/// Subdirectory of the runs root into which bundles are extracted.
+/// Name of the directory into which bundles are extracted. It is inside the directory that holds all runs.
 const BUNDLES_DIRECTORY: &str = "bundles";
 /// Optional files of a run directory that are included if present.
 const OPTIONAL_FILES: [&str; 2] = ["trace.bin", "metrics.csv"];
-/// Maximum number of components in an entry's path. Two bytes of a path can create a directory, which occupies a disk block.
+/// Maximum number of components in an entry's path. Without a limit, a small archive could fill the disk, because every
+/// two bytes of a path can create a directory.
 const PATH_DEPTH_MAX: usize = 8;
 /// File name of the bundle manifest.
-pub const VERSIONS: &str = crate::reader::file::BUNDLE_MANIFEST;
+pub const MANIFEST_FILE: &str = crate::reader::file::BUNDLE_MANIFEST;
 
 /// The bundle manifest, which records the versions that created the bundle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Versions {
+pub struct BundleManifest {
     /// Stormglass version.
     pub program: String,
     /// Version of the simulation semantics. Within one version, a scenario and a seed always produce the same run.
@@ -37,11 +38,11 @@ pub struct Versions {
 
 /// Reads the manifest of an extracted bundle.
 #[must_use]
-pub fn versions_of(directory: &Path) -> Option<Versions> {
-    serde_json::from_slice(&fs::read(directory.join(VERSIONS)).ok()?).ok()
+pub fn read_manifest(directory: &Path) -> Option<BundleManifest> {
+    serde_json::from_slice(&fs::read(directory.join(MANIFEST_FILE)).ok()?).ok()
 }
 
-/// Returns whether the directory contains a recording of a real run.
+/// Returns whether `directory` contains a `.recording` file, which is written by a run over a real network.
 #[must_use]
 pub fn has_recordings(directory: &Path) -> bool {
     sorted_file_names(directory).is_ok_and(|names| names.iter().any(|name| is_recording(name)))
@@ -74,22 +75,22 @@ pub fn pack(
     scenario: &Scenario,
     sources: &Sources,
     reproduce_command: &str,
-    versions: &Versions,
+    manifest: &BundleManifest,
 ) -> io::Result<Vec<u8>> {
     let (text, files) = scenario.resolved_with_files(sources)?;
     // The manifest comes first, so that it identifies the archive.
     let mut entries: Vec<Entry> = vec![
-        (VERSIONS.to_owned(), serde_json::to_vec(versions)?),
+        (MANIFEST_FILE.to_owned(), serde_json::to_vec(manifest)?),
         (RESOLVED.to_owned(), text.into_bytes()),
     ];
-    // The original command refers to a file that the recipient does not have.
+    // Replace the stored `reproduce` command, because it refers to a file that the bundle's recipient does not have.
     let mut result: serde_json::Value = serde_json::from_slice(&read(&directory.join(RESULT))?)?;
     if !result.is_object() {
         let reason = io::Error::other("not a valid run result");
-        return Err(at(&directory.join(RESULT), &reason));
+        return Err(error_with_path(&directory.join(RESULT), &reason));
     }
-    let original_command = result["again"].as_str().unwrap_or_default().to_owned();
-    result["again"] = reproduce_command.into();
+    let original_command = result["reproduce"].as_str().unwrap_or_default().to_owned();
+    result["reproduce"] = reproduce_command.into();
     let result = format!("{}\n", serde_json::to_string_pretty(&result)?);
     entries.push((RESULT.to_owned(), result.into_bytes()));
     let mut report = String::from_utf8_lossy(&read(&directory.join(REPORT))?).into_owned();
@@ -120,7 +121,7 @@ pub fn pack(
 }
 
 fn read(path: &Path) -> io::Result<Vec<u8>> {
-    fs::read(path).map_err(|error| at(path, &error))
+    fs::read(path).map_err(|error| error_with_path(path, &error))
 }
 
 /// Returns whether `path` is a bundle rather than a directory, trace or scenario.
@@ -129,31 +130,33 @@ pub fn is_bundle(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "zip") && path.is_file()
 }
 
-/// Extracts a bundle under the runs root and returns its directory. The same bundle always maps to the same directory.
+/// Extracts the bundle at `path` into a directory under `root`, and returns that directory. The same bundle always maps
+/// to the same directory.
 ///
 /// # Errors
 /// Fails if the file cannot be read or is not a bundle. The error message includes the path.
 pub fn unpack(root: &Path, path: &Path) -> io::Result<PathBuf> {
-    // The slack is for the archive's headers.
+    // Allow twice the content limit, to leave room for the archive's headers.
     if fs::metadata(path).is_ok_and(|file| file.len() > 2 * zip::CONTENT_MAX as u64) {
         let reason = "too large for a bundle, which holds at most 1 GiB";
-        return Err(at(path, &io::Error::other(reason)));
+        return Err(error_with_path(path, &io::Error::other(reason)));
     }
     let bytes = read(path)?;
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let name = format!("{stem}-{:08x}", crc32fast::hash(&bytes));
     let directory = root.join(BUNDLES_DIRECTORY).join(name);
     // The manifest is written last, so its presence means that extraction completed.
-    if directory.join(VERSIONS).exists() {
+    if directory.join(MANIFEST_FILE).exists() {
         return Ok(directory);
     }
-    let mut entries = parse(&bytes).map_err(|reason| at(path, &io::Error::other(reason)))?;
-    entries.sort_by_key(|(name, _)| name == VERSIONS);
+    let mut entries =
+        parse(&bytes).map_err(|reason| error_with_path(path, &io::Error::other(reason)))?;
+    entries.sort_by_key(|(name, _)| name == MANIFEST_FILE);
     for (name, content) in entries {
         let file = directory.join(name);
         let parent = file.parent().unwrap_or(&directory);
-        fs::create_dir_all(parent).map_err(|error| at(parent, &error))?;
-        put(&file, &content)?;
+        fs::create_dir_all(parent).map_err(|error| error_with_path(parent, &error))?;
+        write_atomically(&file, &content)?;
     }
     Ok(directory)
 }
@@ -163,8 +166,11 @@ fn parse(bytes: &[u8]) -> Result<Vec<Entry>, String> {
     let mut entries = zip::read(bytes).map_err(|error| error.to_string())?;
     // Other ZIP tools add entries for directories.
     entries.retain(|(name, _)| !name.ends_with('/'));
-    let has = |name: &str| entries.iter().any(|(known, _)| known == name);
-    if ![VERSIONS, RESOLVED, RESULT, REPORT].into_iter().all(has) {
+    let has_entry = |name: &str| entries.iter().any(|(entry_name, _)| entry_name == name);
+    if ![MANIFEST_FILE, RESOLVED, RESULT, REPORT]
+        .into_iter()
+        .all(has_entry)
+    {
         let reason = "this archive does not contain a run (create one with `stormglass bundle`)";
         return Err(reason.to_owned());
     }
@@ -178,7 +184,7 @@ fn parse(bytes: &[u8]) -> Result<Vec<Entry>, String> {
         if Path::new(name).components().count() > PATH_DEPTH_MAX {
             return Err(format!(
                 "the path `{}` is more than {PATH_DEPTH_MAX} levels deep; recreate the archive with `stormglass bundle`",
-                shown(name)
+                sanitize_input(name)
             ));
         }
     }
@@ -193,10 +199,10 @@ pub fn parse_for_fuzzing(bytes: &[u8]) -> Result<Vec<Entry>, String> {
 
 /// Returns whether `name` is a relative path that stays inside the extraction directory.
 fn is_safe_path(name: &str) -> bool {
-    let is_plain = |part: Component<'_>| matches!(part, Component::Normal(_));
+    let is_normal = |component: Component<'_>| matches!(component, Component::Normal(_));
     !name.is_empty()
         && !name.contains(['\\', ':', '\0'])
-        && Path::new(name).components().all(is_plain)
+        && Path::new(name).components().all(is_normal)
 }
 
 #[cfg(test)]
@@ -215,7 +221,7 @@ mod tests {
     fn path_depth_is_limited() {
         let bundle = |depth| {
             let path = "a/".repeat(depth) + "b";
-            let names = [VERSIONS, RESOLVED, RESULT, REPORT, &path];
+            let names = [MANIFEST_FILE, RESOLVED, RESULT, REPORT, &path];
             parse(&zip::write(
                 &names.map(|name| (name.to_owned(), Vec::new())),
             ))

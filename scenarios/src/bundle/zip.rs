@@ -55,20 +55,24 @@ impl fmt::Display for ZipError {
 #[must_use]
 pub fn write(entries: &[Entry]) -> Vec<u8> {
     let total: usize = entries.iter().map(|(_, content)| content.len()).sum();
-    assert!(total <= CONTENT_MAX, "the caller checked the size");
-    let (mut all, mut central_directory) = (Vec::new(), Vec::new());
+    assert!(
+        total <= CONTENT_MAX,
+        "the total size should not exceed CONTENT_MAX"
+    );
+    let (mut output, mut central_directory) = (Vec::new(), Vec::new());
     for (name, content) in entries {
-        let packed = compress_to_vec(content, COMPRESSION_LEVEL);
+        let compressed = compress_to_vec(content, COMPRESSION_LEVEL);
         // Fields shared by the local file header and the central directory entry.
         let mut shared_fields = Vec::new();
-        for short in [VERSION, UTF8, DEFLATED, 0, DATE] {
-            shared_fields.extend(short.to_le_bytes());
+        for u16_field in [VERSION, UTF8, DEFLATED, 0, DATE] {
+            shared_fields.extend(u16_field.to_le_bytes());
         }
-        let lengths = [packed.len(), content.len()].map(short);
-        for long in [crc32fast::hash(content), lengths[0], lengths[1]] {
-            shared_fields.extend(long.to_le_bytes());
+        let lengths = [compressed.len(), content.len()].map(to_u32);
+        for u32_field in [crc32fast::hash(content), lengths[0], lengths[1]] {
+            shared_fields.extend(u32_field.to_le_bytes());
         }
-        let name_length = u16::try_from(name.len()).expect("a short name");
+        let name_length =
+            u16::try_from(name.len()).expect("the file name should be shorter than 64 KiB");
         shared_fields.extend(name_length.to_le_bytes());
         shared_fields.extend([0; 2]);
 
@@ -76,29 +80,30 @@ pub fn write(entries: &[Entry]) -> Vec<u8> {
         central_directory.extend(VERSION.to_le_bytes());
         central_directory.extend(&shared_fields);
         central_directory.extend([0; 10]);
-        central_directory.extend(short(all.len()).to_le_bytes());
+        central_directory.extend(to_u32(output.len()).to_le_bytes());
         central_directory.extend(name.as_bytes());
 
-        all.extend(LOCAL_HEADER_SIGNATURE.to_le_bytes());
-        all.extend(shared_fields);
-        all.extend(name.as_bytes());
-        all.extend(packed);
+        output.extend(LOCAL_HEADER_SIGNATURE.to_le_bytes());
+        output.extend(shared_fields);
+        output.extend(name.as_bytes());
+        output.extend(compressed);
     }
-    let count = u16::try_from(entries.len()).expect("few files");
-    let offset = all.len();
-    all.extend(&central_directory);
-    all.extend(EOCD_SIGNATURE.to_le_bytes());
-    all.extend([0; 4]);
-    all.extend(count.to_le_bytes());
-    all.extend(count.to_le_bytes());
-    all.extend(short(central_directory.len()).to_le_bytes());
-    all.extend(short(offset).to_le_bytes());
-    all.extend([0; 2]);
-    all
+    let count =
+        u16::try_from(entries.len()).expect("the archive should have at most 65,535 entries");
+    let offset = output.len();
+    output.extend(&central_directory);
+    output.extend(EOCD_SIGNATURE.to_le_bytes());
+    output.extend([0; 4]);
+    output.extend(count.to_le_bytes());
+    output.extend(count.to_le_bytes());
+    output.extend(to_u32(central_directory.len()).to_le_bytes());
+    output.extend(to_u32(offset).to_le_bytes());
+    output.extend([0; 2]);
+    output
 }
 
-fn short(length: usize) -> u32 {
-    u32::try_from(length).expect("a bundle has less than 4 GiB")
+fn to_u32(length: usize) -> u32 {
+    u32::try_from(length).expect("sizes and offsets should be less than 4 GiB")
 }
 
 /// Returns the entries of an archive in order.
@@ -111,40 +116,44 @@ pub fn read(bytes: &[u8]) -> Result<Vec<Entry>, ZipError> {
     let first = last.saturating_sub(usize::from(u16::MAX));
     let end = (first..=last)
         .rev()
-        .find(|at| long(bytes, *at) == Some(EOCD_SIGNATURE))
+        .find(|position| read_u32(bytes, *position) == Some(EOCD_SIGNATURE))
         .ok_or(ZipError::NotAnArchive)?;
-    entries(bytes, end).ok_or(ZipError::Corrupted)?
+    read_entries(bytes, end).ok_or(ZipError::Corrupted)?
 }
 
 /// Reads the entries listed in the central directory. Returns `None` if the archive is malformed.
-fn entries(bytes: &[u8], end: usize) -> Option<Result<Vec<Entry>, ZipError>> {
+fn read_entries(bytes: &[u8], end: usize) -> Option<Result<Vec<Entry>, ZipError>> {
     let count = read_u16(bytes, end + 10)?;
-    let mut at = length(bytes, end + 16)?;
-    let (mut all, mut total) = (Vec::new(), 0_usize);
-    let mut unclaimed = bytes.len();
+    let mut position = read_usize(bytes, end + 16)?;
+    let (mut entries, mut total) = (Vec::new(), 0_usize);
+    let mut remaining_bytes = bytes.len();
     for _ in 0..count {
-        if long(bytes, at)? != CENTRAL_HEADER_SIGNATURE {
+        if read_u32(bytes, position)? != CENTRAL_HEADER_SIGNATURE {
             return None;
         }
-        let method = read_u16(bytes, at + 10)?;
-        let checksum = long(bytes, at + 16)?;
-        let (packed, size) = (length(bytes, at + 20)?, length(bytes, at + 24)?);
-        let [name, extra, comment] = [28, 30, 32].map(|offset| read_u16(bytes, at + offset));
+        let method = read_u16(bytes, position + 10)?;
+        let checksum = read_u32(bytes, position + 16)?;
+        let (compressed, size) = (
+            read_usize(bytes, position + 20)?,
+            read_usize(bytes, position + 24)?,
+        );
+        let [name, extra, comment] = [28, 30, 32].map(|offset| read_u16(bytes, position + offset));
         let (name, extra, comment) = (name?.into(), usize::from(extra?), usize::from(comment?));
-        let local = length(bytes, at + 42)?;
-        let name_text = String::from_utf8(slice_at(bytes, at + 46, name)?.to_vec()).ok()?;
-        at += 46 + name + extra + comment;
+        let local_header_offset = read_usize(bytes, position + 42)?;
+        let name_text = String::from_utf8(slice_at(bytes, position + 46, name)?.to_vec()).ok()?;
+        position += 46 + name + extra + comment;
 
         total = total.saturating_add(size);
         if total > CONTENT_MAX {
             return Some(Err(ZipError::TooLarge));
         }
-        let head = 30
-            + usize::from(read_u16(bytes, local + 26)?)
-            + usize::from(read_u16(bytes, local + 28)?);
-        let body = slice_at(bytes, local + head, packed)?;
-        // Entries that share their data could make the reader decompress the whole archive once per entry.
-        unclaimed = unclaimed.checked_sub(packed)?;
+        let header_length = 30
+            + usize::from(read_u16(bytes, local_header_offset + 26)?)
+            + usize::from(read_u16(bytes, local_header_offset + 28)?);
+        let body = slice_at(bytes, local_header_offset + header_length, compressed)?;
+        // Reject the archive if the compressed sizes add up to more than its length. Such entries overlap, and could
+        // make the reader decompress the whole archive once per entry.
+        remaining_bytes = remaining_bytes.checked_sub(compressed)?;
         let content = match method {
             0 => body.to_vec(),
             DEFLATED => decompress_to_vec_with_limit(body, size).ok()?,
@@ -153,34 +162,34 @@ fn entries(bytes: &[u8], end: usize) -> Option<Result<Vec<Entry>, ZipError>> {
         if content.len() != size || crc32fast::hash(&content) != checksum {
             return None;
         }
-        all.push((name_text, content));
+        entries.push((name_text, content));
     }
-    Some(Ok(all))
+    Some(Ok(entries))
 }
 
-fn slice_at(bytes: &[u8], at: usize, length: usize) -> Option<&[u8]> {
-    bytes.get(at..at.checked_add(length)?)
+fn slice_at(bytes: &[u8], position: usize, length: usize) -> Option<&[u8]> {
+    bytes.get(position..position.checked_add(length)?)
 }
 
-fn read_u16(bytes: &[u8], at: usize) -> Option<u16> {
-    let word = slice_at(bytes, at, 2)?.try_into().ok()?;
+fn read_u16(bytes: &[u8], position: usize) -> Option<u16> {
+    let word = slice_at(bytes, position, 2)?.try_into().ok()?;
     Some(u16::from_le_bytes(word))
 }
 
-fn long(bytes: &[u8], at: usize) -> Option<u32> {
-    let read_u16 = slice_at(bytes, at, 4)?.try_into().ok()?;
-    Some(u32::from_le_bytes(read_u16))
+fn read_u32(bytes: &[u8], position: usize) -> Option<u32> {
+    let word = slice_at(bytes, position, 4)?.try_into().ok()?;
+    Some(u32::from_le_bytes(word))
 }
 
-fn length(bytes: &[u8], at: usize) -> Option<usize> {
-    usize::try_from(long(bytes, at)?).ok()
+fn read_usize(bytes: &[u8], position: usize) -> Option<usize> {
+    usize::try_from(read_u32(bytes, position)?).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn archive() -> (Vec<Entry>, Vec<u8>) {
+    fn sample_archive() -> (Vec<Entry>, Vec<u8>) {
         let files = vec![
             ("a.txt".to_owned(), b"hello hello hello".to_vec()),
             ("files/ü.csv".to_owned(), Vec::new()),
@@ -191,7 +200,7 @@ mod tests {
 
     #[test]
     fn archive_round_trips() {
-        let (files, bytes) = archive();
+        let (files, bytes) = sample_archive();
         assert_eq!(read(&bytes), Ok(files));
         assert_eq!(read(b"Scenario()"), Err(ZipError::NotAnArchive));
         assert_eq!(read(b""), Err(ZipError::NotAnArchive));
@@ -199,19 +208,26 @@ mod tests {
 
     #[test]
     fn corruption_never_yields_wrong_contents() {
-        let (files, bytes) = archive();
+        let (files, bytes) = sample_archive();
         for offset in 0..bytes.len() {
-            assert!(read(&bytes[..offset]).is_err(), "cut at {offset}");
+            assert!(
+                read(&bytes[..offset]).is_err(),
+                "an archive truncated at byte {offset} should be rejected"
+            );
             for bit in 0..8 {
-                let mut other = bytes.clone();
-                other[offset] ^= 1 << bit;
-                // File names and timestamps have no checksum.
-                if let Ok(read) = read(&other) {
-                    let contents =
-                        |all: &[Entry]| all.iter().map(|it| it.1.clone()).collect::<Vec<_>>();
-                    let some = contents(&files);
+                let mut corrupted = bytes.clone();
+                corrupted[offset] ^= 1 << bit;
+                // A corrupted archive may still be readable, because file names and timestamps have no checksum.
+                if let Ok(read) = read(&corrupted) {
+                    let contents = |entries: &[Entry]| {
+                        entries
+                            .iter()
+                            .map(|entry| entry.1.clone())
+                            .collect::<Vec<_>>()
+                    };
+                    let expected = contents(&files);
                     assert!(
-                        some.starts_with(&contents(&read)),
+                        expected.starts_with(&contents(&read)),
                         "byte {offset}, bit {bit}"
                     );
                 }
@@ -220,15 +236,15 @@ mod tests {
     }
 
     /// Returns an archive with one entry, and the offset of its central directory.
-    fn single(content: Vec<u8>) -> (Vec<u8>, usize) {
+    fn single_entry_archive(content: Vec<u8>) -> (Vec<u8>, usize) {
         let bytes = write(&[("a".to_owned(), content)]);
-        let directory = length(&bytes, bytes.len() - EOCD_LENGTH + 16).unwrap();
+        let directory = read_usize(&bytes, bytes.len() - EOCD_LENGTH + 16).unwrap();
         (bytes, directory)
     }
 
     #[test]
     fn overlapping_entries_are_rejected() {
-        let (bytes, directory) = single((0..=255).collect());
+        let (bytes, directory) = single_entry_archive((0..=255).collect());
         let (start, end) = bytes.split_at(bytes.len() - EOCD_LENGTH);
         let mut end = end.to_vec();
         end[10] = 100;
@@ -238,7 +254,7 @@ mod tests {
 
     #[test]
     fn the_declared_size_limits_decompression() {
-        let (mut bytes, directory) = single(vec![0; 100_000]);
+        let (mut bytes, directory) = single_entry_archive(vec![0; 100_000]);
         for (size, error) in [(10, ZipError::Corrupted), (u32::MAX, ZipError::TooLarge)] {
             bytes[directory + 24..][..4].copy_from_slice(&size.to_le_bytes());
             assert_eq!(read(&bytes), Err(error));

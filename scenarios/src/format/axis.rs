@@ -9,35 +9,38 @@ use std::collections::BTreeSet;
 use crate::reader::amount::{Amount, Dimension};
 use crate::reader::context::Context;
 use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::expr::{Value, number_text};
-use crate::reader::range::range;
-use crate::reader::raw::{Opened, Origin, Raw};
-use crate::reader::tokens::trimmed;
-use crate::reader::words::{listed, shown};
+use crate::reader::expr::{Value, format_number};
+use crate::reader::message_text::{join_names, sanitize_input};
+use crate::reader::range::parse_range;
+use crate::reader::raw::{Origin, RawRon, ShallowValue};
+use crate::reader::tokens::trimmed_range;
 use sim_core::kernel::random::detmath::{exp, ln};
 
 /// Maximum number of values per axis. A larger axis is probably a typo.
 const VALUES_MAX: usize = 10_000;
 
-const FORMS: &str = "valid axes include `[4, 8, 16..=64]`, `0..=7`, `Lin(from, to, count)`, `Log(from, to, count)` and lists of strings";
+const SYNTAX_NOTE: &str = "valid axes include `[4, 8, 16..=64]`, `0..=7`, `Lin(from, to, count)`, `Log(from, to, count)` and lists of strings";
 
 /// Parses the values of the axis for the parameter `name`. Returns `None` after reporting an error.
-pub(super) fn values(cx: &Context<'_>, raw: Raw<'_>, name: &str) -> Option<Vec<Value>> {
+pub(super) fn parse_values(cx: &Context<'_>, raw: RawRon<'_>, name: &str) -> Option<Vec<Value>> {
     let parser = AxisParser { cx, name };
-    let values = match raw.open() {
-        Opened::Text(_) if raw.origin == Origin::Bare => parser.items(&bare_items(raw))?,
-        Opened::List(items) => parser.items(&items)?,
-        Opened::Tuple(function @ ("Lin" | "Log"), arguments) => {
-            parser.spaced(raw, function, &arguments)?
+    let values = match raw.parse_shallow() {
+        ShallowValue::Text(_) if raw.origin == Origin::Unquoted => {
+            parser.parse_items(&split_unquoted_items(raw))?
         }
-        Opened::Range | Opened::Number | Opened::Bool(_) | Opened::Text(_) => {
-            parser.items(&[raw])?
+        ShallowValue::List(items) => parser.parse_items(&items)?,
+        ShallowValue::Tuple(function @ ("Lin" | "Log"), arguments) => {
+            parser.expand_spaced(raw, function, &arguments)?
         }
+        ShallowValue::Range
+        | ShallowValue::Number
+        | ShallowValue::Bool(_)
+        | ShallowValue::Text(_) => parser.parse_items(&[raw])?,
         other => {
-            let title = format!("invalid axis for `{}`", shown(name));
-            let diagnostic = Diagnostic::error(Code::S140, raw.place, title);
+            let title = format!("invalid axis for `{}`", sanitize_input(name));
+            let diagnostic = Diagnostic::error(Code::S140, raw.span, title);
             let label = format!("found {}", other.describe());
-            cx.report(diagnostic.label(label).note(FORMS));
+            cx.report(diagnostic.label(label).note(SYNTAX_NOTE));
             return None;
         }
     };
@@ -52,9 +55,12 @@ pub(super) fn values(cx: &Context<'_>, raw: Raw<'_>, name: &str) -> Option<Vec<V
     let mut seen = BTreeSet::new();
     for value in &values {
         if !seen.insert(equality_key(value)) {
-            let title = format!("axis `{}` contains the value {value} twice", shown(name));
+            let title = format!(
+                "axis `{}` contains the value {value} twice",
+                sanitize_input(name)
+            );
             cx.report(
-                Diagnostic::error(Code::S106, raw.place, title).label("values must be unique"),
+                Diagnostic::error(Code::S106, raw.span, title).label("values must be unique"),
             );
             return None;
         }
@@ -62,7 +68,7 @@ pub(super) fn values(cx: &Context<'_>, raw: Raw<'_>, name: &str) -> Option<Vec<V
     Some(values)
 }
 
-/// Returns an ordered key that is equal for two values if and only if the values are equal.
+/// Returns a sortable key. Two values have the same key if and only if they are equal.
 fn equality_key(value: &Value) -> (&str, Option<u8>, Option<u64>) {
     // Adding zero turns -0.0 into 0.0.
     let bits = |number: f64| Some((number + 0.0).to_bits());
@@ -74,23 +80,24 @@ fn equality_key(value: &Value) -> (&str, Option<u8>, Option<u64>) {
     }
 }
 
-/// Splits a command-line axis such as `4,8,16..=64`, which needs no brackets or quotes, into items.
-fn bare_items(raw: Raw<'_>) -> Vec<Raw<'_>> {
+/// Splits a command-line axis such as `4,8,16..=64` into items. On the command line, an axis needs no brackets or
+/// quotes.
+fn split_unquoted_items(raw: RawRon<'_>) -> Vec<RawRon<'_>> {
     let mut items = Vec::new();
     let mut start = 0;
     for part in raw.text.split(',') {
-        let range = trimmed(part);
+        let range = trimmed_range(part);
         let (begin, end) = (start + range.start, start + range.end);
         let text = &raw.text[begin..end];
         let is_name = text.starts_with(|c: char| c.is_alphabetic() || c == '_')
             && !matches!(text, "true" | "false");
-        items.push(Raw {
+        items.push(RawRon {
             text,
-            place: raw.inside(begin, end),
-            origin: if is_name || text.is_empty() || Amount::read(text).is_some() {
-                Origin::Bare
+            span: raw.subspan(begin, end),
+            origin: if is_name || text.is_empty() || Amount::parse(text).is_some() {
+                Origin::Unquoted
             } else {
-                Origin::Written
+                Origin::Source
             },
         });
         start += part.len() + 1;
@@ -106,21 +113,21 @@ struct AxisParser<'a> {
 impl AxisParser<'_> {
     fn error<T>(
         &self,
-        raw: Raw<'_>,
+        raw: RawRon<'_>,
         title: &str,
         label: &str,
         help: Option<(String, String)>,
     ) -> Option<T> {
-        let mut diagnostic = Diagnostic::error(Code::S140, raw.place, title).label(label);
+        let mut diagnostic = Diagnostic::error(Code::S140, raw.span, title).label(label);
         if let Some((message, text)) = help {
-            diagnostic = diagnostic.help(message, vec![(raw.place.range(), text)]);
+            diagnostic = diagnostic.help(message, vec![(raw.span.range(), text)]);
         }
-        self.cx.report(diagnostic.note(FORMS));
+        self.cx.report(diagnostic.note(SYNTAX_NOTE));
         None
     }
 
-    /// Returns whether the parameter is numeric, with or without a unit. If it is not, `"1-2"` is a plain string, such
-    /// as a rack name, rather than a range.
+    /// Returns whether the parameter is numeric, with or without a unit. For other parameters, `"1-2"` is a plain
+    /// string, such as a rack name, rather than a range.
     fn is_number(&self) -> bool {
         let params = self.cx.params.borrow();
         let value = params.get(self.name).and_then(|param| param.value.as_ref());
@@ -128,55 +135,57 @@ impl AxisParser<'_> {
     }
 
     /// Parses a number with an optional unit.
-    fn quantity(&self, raw: Raw<'_>, text: &str) -> Option<Quantity> {
-        match Amount::read(text.trim().trim_matches('"')) {
+    fn parse_quantity(&self, raw: RawRon<'_>, text: &str) -> Option<Quantity> {
+        match Amount::parse(text.trim().trim_matches('"')) {
             Some(amount) => Some((amount.value, Some(amount.dimension))),
-            None => Some((self.cx.float(raw, text)?, None)),
+            None => Some((self.cx.parse_float(raw, text)?, None)),
         }
     }
 
-    fn items(&self, items: &[Raw<'_>]) -> Option<Vec<Value>> {
+    fn parse_items(&self, items: &[RawRon<'_>]) -> Option<Vec<Value>> {
         let mut values = Vec::new();
         for raw in items {
-            match raw.open() {
-                Opened::Number if range(raw.text).is_some() => {
-                    self.range(*raw, raw.text, &mut values)?;
+            match raw.parse_shallow() {
+                ShallowValue::Number if parse_range(raw.text).is_some() => {
+                    self.expand_range(*raw, raw.text, &mut values)?;
                 }
-                Opened::Number => values.push(Value::Number(self.cx.float(*raw, raw.text)?)),
-                Opened::Text(text) if self.is_number() && range(&text).is_some() => {
-                    self.range(*raw, &text, &mut values)?;
+                ShallowValue::Number => {
+                    values.push(Value::Number(self.cx.parse_float(*raw, raw.text)?))
                 }
-                Opened::Bool(value) => values.push(Value::Bool(value)),
-                Opened::Text(text) if !text.trim().is_empty() => {
-                    let amount = Amount::read(&text).map(Value::Amount);
+                ShallowValue::Text(text) if self.is_number() && parse_range(&text).is_some() => {
+                    self.expand_range(*raw, &text, &mut values)?;
+                }
+                ShallowValue::Bool(value) => values.push(Value::Bool(value)),
+                ShallowValue::Text(text) if !text.trim().is_empty() => {
+                    let amount = Amount::parse(&text).map(Value::Amount);
                     values.push(amount.unwrap_or(Value::Text(text)));
                 }
-                Opened::Range => self.range(*raw, raw.text, &mut values)?,
+                ShallowValue::Range => self.expand_range(*raw, raw.text, &mut values)?,
                 other => {
-                    let title = format!("invalid value for axis `{}`", shown(self.name));
+                    let title = format!("invalid value for axis `{}`", sanitize_input(self.name));
                     let label = match other {
-                        Opened::Text(_) => "empty string".to_owned(),
+                        ShallowValue::Text(_) => "empty string".to_owned(),
                         other => format!("found {}", other.describe()),
                     };
                     return self.error(*raw, &title, &label, None);
                 }
             }
             if values.len() > VALUES_MAX {
-                return self.too_many(*raw);
+                return self.report_too_many_values(*raw);
             }
         }
         Some(values)
     }
 
-    fn too_many(&self, raw: Raw<'_>) -> Option<Vec<Value>> {
+    fn report_too_many_values(&self, raw: RawRon<'_>) -> Option<Vec<Value>> {
         let title = format!("an axis can have at most {VALUES_MAX} values");
         self.error(raw, &title, "too many values", None)
     }
 
     /// Expands a range by continuing the progression of the preceding values.
-    fn range(&self, raw: Raw<'_>, text: &str, values: &mut Vec<Value>) -> Option<()> {
-        let ((first, unit), (last, unit_of_last)) = self.bounds(raw, text)?;
-        if unit != unit_of_last {
+    fn expand_range(&self, raw: RawRon<'_>, text: &str, values: &mut Vec<Value>) -> Option<()> {
+        let ((first, unit), (last, last_unit)) = self.parse_bounds(raw, text)?;
+        if unit != last_unit {
             let label = "the bounds have different units";
             return self.error(raw, "invalid range", label, None);
         }
@@ -186,15 +195,18 @@ impl AxisParser<'_> {
                 "a range with units must continue a progression, as in `[5ms, 10ms, 20ms..=80ms]`";
             return self.error(raw, title, label, None);
         }
-        let mut before = Vec::new();
+        let mut preceding = Vec::new();
         for value in &*values {
             match value {
-                Value::Number(number) if unit.is_none() => before.push(*number),
+                Value::Number(number) if unit.is_none() => preceding.push(*number),
                 Value::Amount(amount) if unit == Some(amount.dimension) => {
-                    before.push(amount.value)
+                    preceding.push(amount.value)
                 }
                 other => {
-                    let label = format!("cannot continue from `{}`", shown(&other.to_string()));
+                    let label = format!(
+                        "cannot continue from `{}`",
+                        sanitize_input(&other.to_string())
+                    );
                     return self.error(
                         raw,
                         "a range can only follow numbers with the same unit",
@@ -204,7 +216,7 @@ impl AxisParser<'_> {
                 }
             }
         }
-        let step = self.step(raw, &before, first)?;
+        let step = self.infer_step(raw, &preceding, first)?;
         let is_within = |number: f64| {
             if step.is_increasing(first) {
                 number <= last
@@ -216,15 +228,15 @@ impl AxisParser<'_> {
         if !is_within(number) {
             let label = format!(
                 "{} is already beyond {}",
-                number_text(first),
-                number_text(last)
+                format_number(first),
+                format_number(last)
             );
             return self.error(raw, "this range is empty", &label, None);
         }
         while is_within(number) {
-            values.push(value(number, unit));
+            values.push(to_value(number, unit));
             if values.len() > VALUES_MAX {
-                self.too_many(raw);
+                self.report_too_many_values(raw);
                 return None;
             }
             number = step.next(number);
@@ -233,7 +245,7 @@ impl AxisParser<'_> {
     }
 
     /// Parses the first and last value of a range.
-    fn bounds(&self, raw: Raw<'_>, text: &str) -> Option<(Quantity, Quantity)> {
+    fn parse_bounds(&self, raw: RawRon<'_>, text: &str) -> Option<(Quantity, Quantity)> {
         let ends = text.split_once("..");
         let (first, rest) = ends.or_else(|| text.split_once('-'))?;
         let (first, rest) = (first.trim(), rest.trim());
@@ -250,31 +262,31 @@ impl AxisParser<'_> {
                 Some(help),
             );
         }
-        let part = |text: &str| self.quantity(raw, text);
+        let part = |text: &str| self.parse_quantity(raw, text);
         let last = rest.strip_prefix('=').unwrap_or(rest);
         Some((part(first)?, part(last.trim())?))
     }
 
     /// Infers the arithmetic or geometric step from the preceding values.
-    fn step(&self, raw: Raw<'_>, before: &[f64], first: f64) -> Option<Step> {
-        match before {
+    fn infer_step(&self, raw: RawRon<'_>, preceding: &[f64], first: f64) -> Option<Step> {
+        match preceding {
             [] => return Some(Step::Add(1.0)),
-            [one] => {
-                let one = number_text(*one);
+            [only_term] => {
+                let only_term = format_number(*only_term);
                 let title = "a progression requires three terms";
                 let label = format!(
-                    "cannot infer the step from {one} and {}",
-                    number_text(first)
+                    "cannot infer the step from {only_term} and {}",
+                    format_number(first)
                 );
                 return self.error(raw, title, &label, None);
             }
             _ => {}
         }
-        let terms: Vec<f64> = before.iter().copied().chain([first]).collect();
+        let terms: Vec<f64> = preceding.iter().copied().chain([first]).collect();
         let (start, second) = (terms[0], terms[1]);
         let add = Step::Add(second - start);
-        let times = Step::Multiply(second / start);
-        for step in [add, times] {
+        let multiply = Step::Multiply(second / start);
+        for step in [add, multiply] {
             let fits = terms.windows(2).all(|pair| match pair {
                 [a, b] => step.next(*a) == *b,
                 _ => true,
@@ -283,41 +295,48 @@ impl AxisParser<'_> {
                 return Some(step);
             }
         }
-        let texts = terms.iter().map(|term| number_text(*term));
-        let label = format!("{} is neither arithmetic nor geometric", listed(texts));
+        let texts = terms.iter().map(|term| format_number(*term));
+        let label = format!("{} is neither arithmetic nor geometric", join_names(texts));
         let title = "cannot infer the step of this range";
-        let diagnostic = Diagnostic::error(Code::S140, raw.place, title).label(label);
+        let diagnostic = Diagnostic::error(Code::S140, raw.span, title).label(label);
         self.cx.report(
             diagnostic
                 .help("list the values explicitly", Vec::new())
-                .note(FORMS),
+                .note(SYNTAX_NOTE),
         );
         None
     }
 
     /// Expands `Lin(from, to, count)` or `Log(from, to, count)` into evenly spaced values that include both bounds.
-    fn spaced(&self, raw: Raw<'_>, function: &str, arguments: &[Raw<'_>]) -> Option<Vec<Value>> {
+    fn expand_spaced(
+        &self,
+        raw: RawRon<'_>,
+        function: &str,
+        arguments: &[RawRon<'_>],
+    ) -> Option<Vec<Value>> {
         let [from, to, count] = arguments else {
             let label = format!("found {} arguments", arguments.len());
             let title = format!("expected `{function}(from, to, count)`");
             return self.error(raw, &title, &label, None);
         };
-        let number = |raw: &Raw<'_>| match raw.open() {
-            Opened::Number => self.quantity(*raw, raw.text),
-            Opened::Text(text) if Amount::read(&text).is_some() => self.quantity(*raw, &text),
+        let number = |raw: &RawRon<'_>| match raw.parse_shallow() {
+            ShallowValue::Number => self.parse_quantity(*raw, raw.text),
+            ShallowValue::Text(text) if Amount::parse(&text).is_some() => {
+                self.parse_quantity(*raw, &text)
+            }
             other => {
                 let title = format!("`{function}` takes three numbers");
                 let label = format!("found {}", other.describe());
                 self.error(*raw, &title, &label, None)
             }
         };
-        let ((first, unit), (last, unit_of_last)) = (number(from)?, number(to)?);
-        if unit != unit_of_last {
+        let ((first, unit), (last, last_unit)) = (number(from)?, number(to)?);
+        if unit != last_unit {
             let label = "the bounds have different units";
             return self.error(raw, "invalid axis bounds", label, None);
         }
-        let (steps, unit_of_count) = number(count)?;
-        if unit_of_count.is_some() {
+        let (steps, count_unit) = number(count)?;
+        if count_unit.is_some() {
             return self.error(
                 *count,
                 "the count of an axis cannot have a unit",
@@ -337,33 +356,41 @@ impl AxisParser<'_> {
                 None,
             );
         }
-        let is_whole = |raw: &Raw<'_>| !raw.text.contains(['.', 'e', 'E']);
-        let whole = unit.is_some() || function == "Log" && is_whole(from) && is_whole(to);
+        let is_integer = |raw: &RawRon<'_>| !raw.text.contains(['.', 'e', 'E']);
+        let round_to_integer =
+            unit.is_some() || function == "Log" && is_integer(from) && is_integer(to);
         let mut values: Vec<Value> = Vec::new();
-        let mut at = 0.0;
-        while at < steps {
-            let part = at / (steps - 1.0);
+        let mut index = 0.0;
+        while index < steps {
+            let part = index / (steps - 1.0);
             let number = match function {
-                _ if at == 0.0 => first,
-                _ if at == steps - 1.0 => last,
+                _ if index == 0.0 => first,
+                _ if index == steps - 1.0 => last,
                 "Lin" => round_significant(first + (last - first) * part),
                 _ => round_significant(exp(ln(first) + (ln(last) - ln(first)) * part)),
             };
-            let value = value(if whole { number.round() } else { number }, unit);
+            let value = to_value(
+                if round_to_integer {
+                    number.round()
+                } else {
+                    number
+                },
+                unit,
+            );
             // Rounding can map adjacent values to the same integer.
-            if !(whole && values.last() == Some(&value)) {
+            if !(round_to_integer && values.last() == Some(&value)) {
                 values.push(value);
             }
-            at += 1.0;
+            index += 1.0;
         }
         Some(values)
     }
 }
 
-/// A number in the smallest unit of its dimension, and that dimension if it has one.
+/// A number and its dimension, if it has one. The number is in the smallest unit of that dimension.
 type Quantity = (f64, Option<Dimension>);
 
-const fn value(number: f64, unit: Option<Dimension>) -> Value {
+const fn to_value(number: f64, unit: Option<Dimension>) -> Value {
     match unit {
         Some(dimension) => Value::Amount(Amount {
             value: number,
@@ -387,8 +414,8 @@ enum Step {
 impl Step {
     fn next(self, number: f64) -> f64 {
         match self {
-            Step::Add(by) => number + by,
-            Step::Multiply(by) => number * by,
+            Step::Add(operand) => number + operand,
+            Step::Multiply(operand) => number * operand,
         }
     }
 

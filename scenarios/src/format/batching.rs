@@ -4,13 +4,13 @@ use abstractions::link::BatchConfig;
 use sim_core::kernel::time::SimDuration;
 
 use crate::reader::fields::Fields;
-use crate::reader::scalars::{size, time, whole};
+use crate::reader::scalars::{integer, size, time};
 
 /// Parses the conditions that flush a batch.
 pub fn batching(f: &mut Fields<'_>) -> BatchConfig {
-    let most = 1_000_000;
+    let messages_max = 1_000_000;
     let doc = "Send the batch once it has this number of messages";
-    let max_messages = f.field("messages", whole(1..=most).or(most), doc);
+    let max_messages = f.field("messages", integer(1..=messages_max).or(messages_max), doc);
     let doc = "Send the batch once it reaches this size. Default: unlimited.";
     let max_bytes = f.optional("bytes", size(), doc).unwrap_or(u64::MAX);
     let doc = "Maximum time that the first message waits before the batch is sent";

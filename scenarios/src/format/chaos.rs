@@ -2,11 +2,11 @@
 
 use super::faults::{FaultKind, FaultSpec};
 use super::scenario::Scenario;
-use crate::reader::choices::words;
+use crate::reader::choices::options;
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::forms::list;
-use crate::reader::scalars::whole;
+use crate::reader::scalars::integer;
 
 /// The settings for the random faults that a search injects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub struct ChaosSettings {
     /// The enabled fault families. A search skips those that do not apply to the protocol and its links.
     pub families: Vec<FaultFamily>,
     /// The maximum number of faulty nodes. `None` uses the number that the protocol claims to tolerate.
-    pub faulty: Option<u32>,
+    pub max_faulty: Option<u32>,
 }
 
 impl Scenario {
@@ -34,8 +34,8 @@ impl Scenario {
     }
 }
 
-/// A family of related faults. Each run enables some families and disables the rest, which finds more bugs than mixing
-/// all families in every run.
+/// A family of related faults. Each run enables some families and disables the rest, because this approach finds more
+/// bugs than mixing all families in every run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultFamily {
     /// Processes crash, either at a given time or partway through handling an event.
@@ -50,7 +50,7 @@ pub enum FaultFamily {
     Delays,
     /// A few individual messages are delayed, and processes may be given priorities, to change the delivery order. Most
     /// bugs need only a few specific reorderings to appear (Burckhardt et al. 2010).
-    Latecomers,
+    TargetedDelays,
     /// Links fail intermittently, so messages are lost. Some messages are duplicated.
     Losses,
     /// Clocks are skewed, drift and jump.
@@ -59,7 +59,7 @@ pub enum FaultFamily {
     Disks,
     /// Some processes are Byzantine. Applies only if links are authenticated and the protocol tolerates Byzantine
     /// faults.
-    Traitors,
+    Byzantine,
 }
 
 impl FaultFamily {
@@ -70,25 +70,25 @@ impl FaultFamily {
         ("partitions", FaultFamily::Partitions),
         ("pauses", FaultFamily::Pauses),
         ("delays", FaultFamily::Delays),
-        ("latecomers", FaultFamily::Latecomers),
+        ("targeted-delays", FaultFamily::TargetedDelays),
         ("losses", FaultFamily::Losses),
         ("clocks", FaultFamily::Clocks),
         ("disks", FaultFamily::Disks),
-        ("traitors", FaultFamily::Traitors),
+        ("byzantine", FaultFamily::Byzantine),
     ];
 
     /// Returns the family's command-line name.
     #[must_use]
     pub fn name(self) -> &'static str {
-        let found = FaultFamily::ALL.iter().find(|(_, family)| *family == self);
-        found.map_or("", |(name, _)| name)
+        let entry = FaultFamily::ALL.iter().find(|(_, family)| *family == self);
+        entry.map_or("", |(name, _)| name)
     }
 }
 
-words! {
+options! {
     FAMILIES: FaultFamily = {
         noun: "fault family",
-        around: "faults: [Chaos(only: [..])]",
+        example_template: "faults: [Chaos(only: [..])]",
     }
     /// Nodes crash permanently
     "Crashes" => FaultFamily::Crashes,
@@ -101,7 +101,7 @@ words! {
     /// Messages are delayed and reordered
     "Delays" => FaultFamily::Delays,
     /// A few individual messages are delayed
-    "Latecomers" => FaultFamily::Latecomers,
+    "TargetedDelays" => FaultFamily::TargetedDelays,
     /// Messages are lost or duplicated
     "Losses" => FaultFamily::Losses,
     /// Clocks are skewed, drift and jump
@@ -109,7 +109,7 @@ words! {
     /// Disk writes are slow or fail
     "Disks" => FaultFamily::Disks,
     /// Nodes are Byzantine
-    "Traitors" => FaultFamily::Traitors,
+    "Byzantine" => FaultFamily::Byzantine,
 }
 
 pub(super) fn chaos(f: &mut Fields<'_>) -> FaultKind {
@@ -122,14 +122,14 @@ pub(super) fn chaos(f: &mut Fields<'_>) -> FaultKind {
     );
     let doc =
         "Maximum number of faulty nodes. Default: the number that the protocol claims to tolerate.";
-    let faulty = f.optional("faulty", whole(0..=u32::MAX), doc);
-    let mut families = FAMILIES.meant.to_vec();
+    let max_faulty = f.optional("faulty", integer(0..=u32::MAX), doc);
+    let mut families = FAMILIES.values.to_vec();
     families
         .retain(|family| (only.is_empty() || only.contains(family)) && !except.contains(family));
-    if families.is_empty() && !f.describing() {
+    if families.is_empty() && !f.is_describing() {
         let diagnostic = Diagnostic::error(
             Code::S106,
-            f.place_of("except"),
+            f.span_of("except"),
             "this `Chaos` injects no faults",
         );
         f.report(diagnostic.label("all fault families are excluded"));
@@ -137,7 +137,7 @@ pub(super) fn chaos(f: &mut Fields<'_>) -> FaultKind {
     FaultKind::Chaos(ChaosSettings {
         is_explicit: !only.is_empty(),
         families,
-        faulty,
+        max_faulty,
     })
 }
 
@@ -151,7 +151,7 @@ pub(super) fn check_chaos_is_last(f: &Fields<'_>, faults: &[FaultSpec]) {
         let diagnostic = Diagnostic::error(Code::S106, next.span, "`Chaos` must be the last fault");
         let diagnostic = diagnostic
             .label("listed after `Chaos`")
-            .also(chaos.span, "random faults are inserted here");
+            .secondary_label(chaos.span, "random faults are inserted here");
         f.report(diagnostic.help("use a single `Chaos` at the end of the list", Vec::new()));
     }
 }

@@ -3,8 +3,8 @@
 /// A kind of column. One word of a column's name identifies the kind, and another gives the unit.
 pub(super) struct ColumnKind {
     pub(super) names: &'static [&'static str],
-    /// A function that converts a unit word to a multiple of the smallest unit.
-    pub(super) unit: fn(&str) -> Option<f64>,
+    /// A function that returns how many base units (such as nanoseconds or bits) a unit word stands for.
+    pub(super) parse_unit: fn(&str) -> Option<f64>,
     /// The multiplier for a column name without a unit, or `None` if a unit is required.
     pub(super) default_unit: Option<f64>,
     /// An example of a column name that includes a unit.
@@ -15,7 +15,7 @@ pub(super) struct ColumnKind {
 
 pub(super) const TIME: ColumnKind = ColumnKind {
     names: &["time", "timestamp", "t", "elapsed"],
-    unit: nanoseconds,
+    parse_unit: nanoseconds_per_unit,
     default_unit: None,
     example: "time_s",
     expected: "a non-negative duration",
@@ -31,7 +31,7 @@ pub(super) const CAPACITY: ColumnKind = ColumnKind {
         "download",
         "upload",
     ],
-    unit: bits,
+    parse_unit: bits_per_unit,
     default_unit: None,
     example: "bandwidth_mbit",
     expected: "a non-negative number",
@@ -39,7 +39,7 @@ pub(super) const CAPACITY: ColumnKind = ColumnKind {
 
 pub(super) const DELAY: ColumnKind = ColumnKind {
     names: &["delay", "latency", "rtt", "ping"],
-    unit: nanoseconds,
+    parse_unit: nanoseconds_per_unit,
     default_unit: None,
     example: "delay_ms",
     expected: "a non-negative duration",
@@ -47,22 +47,23 @@ pub(super) const DELAY: ColumnKind = ColumnKind {
 
 pub(super) const LOSS: ColumnKind = ColumnKind {
     names: &["loss"],
-    unit: percent,
+    parse_unit: percent_multiplier,
     default_unit: Some(1.0),
     example: "loss_percent",
     expected: "a fraction or percentage",
 };
 
-/// Returns the kind of the column with this name. For example, `loss_rate` is a loss and `ping_time` is a delay.
+/// Returns the kind of the column called `name`. For example, `loss_rate` is a loss column and `ping_time` is a delay
+/// column.
 pub(super) fn column_kind(name: &str) -> Option<ColumnKind> {
     let is_match = |kind: &ColumnKind| {
-        let mut words = words(name);
+        let mut words = split_words(name);
         words.any(|word| kind.names.contains(&word.to_lowercase().as_str()))
     };
     [LOSS, DELAY, CAPACITY, TIME].into_iter().find(is_match)
 }
 
-fn nanoseconds(word: &str) -> Option<f64> {
+fn nanoseconds_per_unit(word: &str) -> Option<f64> {
     Some(match word.to_lowercase().as_str() {
         "ns" => 1.0,
         "us" => 1e3,
@@ -74,7 +75,7 @@ fn nanoseconds(word: &str) -> Option<f64> {
 
 /// Returns the number of bits in a unit such as `Mbit`, `mbps` or `MB`. The case of the `b` distinguishes bits from
 /// bytes. Ambiguous spellings such as `MBPS` yield `None`.
-fn bits(word: &str) -> Option<f64> {
+fn bits_per_unit(word: &str) -> Option<f64> {
     let prefixes = [
         ("k", 1e3),
         ("K", 1e3),
@@ -96,13 +97,13 @@ fn bits(word: &str) -> Option<f64> {
     Some(bits * size)
 }
 
-fn percent(word: &str) -> Option<f64> {
+fn percent_multiplier(word: &str) -> Option<f64> {
     let is_percent = ["percent", "pct", "%"].contains(&word.to_lowercase().as_str());
     is_percent.then_some(0.01)
 }
 
 /// Splits a column name such as `delay_ms`, `Delay (ms)` or `loss%` into words.
-pub(super) fn words(name: &str) -> impl Iterator<Item = &str> {
+pub(super) fn split_words(name: &str) -> impl Iterator<Item = &str> {
     let parts = name.split_inclusive('%').flat_map(|part| {
         let (word, sign) = part.split_at(part.strip_suffix('%').unwrap_or(part).len());
         [word, sign]
@@ -125,7 +126,11 @@ mod tests {
             ("Download time", Some("bandwidth_mbit")),
             ("cell", None),
         ] {
-            assert_eq!(column_kind(name).map(|it| it.example), example, "{name}");
+            assert_eq!(
+                column_kind(name).map(|kind| kind.example),
+                example,
+                "{name}"
+            );
         }
     }
 
@@ -144,7 +149,7 @@ mod tests {
             (&["MBPS", "mb", "s", "rate"], None),
         ] {
             for name in names {
-                assert_eq!(bits(name), expected, "{name}");
+                assert_eq!(bits_per_unit(name), expected, "{name}");
             }
         }
     }

@@ -1,28 +1,28 @@
 //! Declares the top-level scenario fields. Read from top to bottom, this file is the reference for the format.
 
 use super::declare_churn::check_activation_limit;
-use super::declare_faults::faults;
-use super::declare_links::links;
-use super::declare_network::{network, timing};
-use super::declare_sweep::sweep;
-use super::declare_topology::{graph_node_count, overlay, routing, topology};
-use super::declare_workload::{operation, warn_if_after_stop, workload};
+use super::declare_faults::parse_faults;
+use super::declare_links::parse_links;
+use super::declare_network::{parse_network, parse_timing};
+use super::declare_sweep::parse_sweep;
+use super::declare_topology::{build_overlay, graph_node_count, parse_routing, parse_topology};
+use super::declare_workload::{parse_operation, parse_workload, warn_if_after_stop};
 use super::entry::{ProtocolWithEntry, RegistryEntry};
 use super::expect::{self, Assertion, AssertionKind, AssertionVocabulary};
 use super::scenario::{FieldSpans, Scenario, StopConditions, StopWhen, TraceLevel};
-use crate::reader::choices::words;
-use crate::reader::context::Total;
+use crate::reader::choices::options;
+use crate::reader::context::ClusterSize;
 use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::{Fields, Notation};
-use crate::reader::forms::{Built, Form, Leaf, list, structure};
-use crate::reader::params::params;
-use crate::reader::raw::{Opened, Raw};
+use crate::reader::fields::{FieldType, Fields};
+use crate::reader::forms::{Constructor, Form, Leaf, list, structure};
+use crate::reader::message_text::sanitize_input;
+use crate::reader::params::parse_params;
+use crate::reader::raw::{RawRon, ShallowValue};
 use crate::reader::resolved::RonValue;
-use crate::reader::scalars::{plain, quoted, size, text, time, whole};
+use crate::reader::scalars::{integer, size, text, time, to_quoted_ron, to_unquoted_ron};
 use crate::reader::source_span::SourceSpan;
-use crate::reader::units::{bytes_text, rounded_bytes};
+use crate::reader::units::{format_size, format_size_rounded};
 use crate::reader::vocabulary::{NOTHING, Vocabulary};
-use crate::reader::words::shown;
 use crate::run_directory::is_portable_file_name;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::BYTES_PER_NODE;
@@ -30,84 +30,88 @@ use sim_core::sim::BYTES_PER_NODE;
 /// Maximum number of nodes in a cluster.
 pub const NODES_MAX: u64 = 10_000_000;
 
-/// Parses all fields. `expects` holds additional assertions from the command line. Returns `None` after reporting an
-/// error if no scenario can be built.
-pub(super) fn scenario(
+/// Parses all fields. `extra_assertions` holds the assertions from the command line. If no scenario can be built,
+/// reports an error and returns `None`.
+pub(super) fn parse_scenario(
     f: &mut Fields<'_>,
     variant: Option<&str>,
-    expects: &[Raw<'_>],
+    extra_assertions: &[RawRon<'_>],
     registry: &[&dyn RegistryEntry],
 ) -> Option<Scenario> {
-    let name = name(f, variant);
-    let about = text().or(String::new());
-    let about = f.field("about", about, "One-sentence description of the scenario");
-    let params = params(f);
+    let name = parse_name(f, variant);
+    let description = text().or(String::new());
+    let description = f.field(
+        "about",
+        description,
+        "One-sentence description of the scenario",
+    );
+    let params = parse_params(f);
     let seed = f.field(
         "seed",
-        whole(0..=u64::MAX).or(0),
+        integer(0..=u64::MAX).or(0),
         "Seed for all random choices",
     );
     // `nodes` is optional if the topology comes from a graph file.
-    let written = (f.has("nodes") || f.describing()).then(|| nodes(f));
-    let topology = topology(f);
-    let nodes = written
+    let explicit_nodes = (f.has("nodes") || f.is_describing()).then(|| parse_node_count(f));
+    let topology = parse_topology(f);
+    let nodes = explicit_nodes
         .or_else(|| graph_node_count(f, &topology))
-        .unwrap_or_else(|| nodes(f));
-    let (overlay, edge_delays) = overlay(f, &topology, nodes, seed);
-    let routing = routing(f);
+        .unwrap_or_else(|| parse_node_count(f));
+    let (overlay, edge_delays) = build_overlay(f, &topology, nodes, seed);
+    let routing = parse_routing(f);
     let mut spans = FieldSpans::default();
     let network = structure(|f| {
-        (spans.loss, spans.duplicate) = (f.written_at("loss"), f.written_at("duplicate"));
-        spans.corrupt = f.written_at("corrupt");
-        network(f)
+        (spans.loss, spans.duplicate) = (f.span_if_present("loss"), f.span_if_present("duplicate"));
+        spans.corrupt = f.span_if_present("corrupt");
+        parse_network(f)
     });
     let network = f.field(
         "network",
         network,
         "Network model: latency, loss, duplication and bandwidth",
     );
-    let timing = timing(f);
-    spans.protocol = f.written_at("protocol");
-    let protocol = protocol(f, registry);
+    let timing = parse_timing(f);
+    spans.protocol = f.span_if_present("protocol");
+    let protocol = parse_protocol(f, registry);
     let protocol_text = f
-        .recorded("protocol")
-        .map(RonValue::line)
+        .resolved_value("protocol")
+        .map(RonValue::to_line)
         .unwrap_or_default();
     let protocol_brief = f
-        .recorded("protocol")
-        .map(RonValue::brief)
+        .resolved_value("protocol")
+        .map(RonValue::to_brief_line)
         .unwrap_or_default();
-    let links = links(f, protocol.as_ref(), &network, &spans);
+    let links = parse_links(f, protocol.as_ref(), &network, &spans);
     let (registry_entry, mut protocol) = match protocol {
         Some((entry, protocol)) => (Some(entry), Some(protocol)),
         None => (None, None),
     };
-    let workload = workload(f, protocol.as_mut());
-    let faults = faults(f, protocol.as_deref());
+    let workload = parse_workload(f, protocol.as_mut());
+    let faults = parse_faults(f, protocol.as_deref());
     let vocabulary = registry_entry
         .zip(protocol.as_ref())
         .map(|(entry, protocol)| AssertionVocabulary::new(entry.info().name, &**protocol));
-    let expect = assertions(f, expects, vocabulary.as_ref());
+    let expect = parse_assertions(f, extra_assertions, vocabulary.as_ref());
     let doc = "Exact list of the properties that are expected to be violated";
-    let violations = f.field("expect_violation", list(text().placed()), doc);
+    let violations = f.field("expect_violation", list(text().spanned()), doc);
     for (span, property) in &violations {
         if let Some(vocabulary) = &vocabulary {
             vocabulary.check_property(f.cx, *span, property);
         }
     }
     warn_unchecked_violations(f, &violations, &expect);
-    let stop_span = f.place_of("stop");
+    let stop_span = f.span_of("stop");
     let doc = "Stop conditions. The run ends as soon as one is met.";
-    let stop = f.field("stop", structure(stop), doc);
-    let traces = TRACES.choice().or(TraceLevel::Messages);
+    let stop = f.field("stop", structure(parse_stop_conditions), doc);
+    let traces = TRACE_LEVELS.choice().or(TraceLevel::Messages);
     let trace = f.field("trace", traces, "Level of detail of the trace");
-    let sweep = sweep(f, vocabulary.as_ref());
-    let notation = Notation::required("map of named overrides").or("{}");
+    let sweep = parse_sweep(f, vocabulary.as_ref());
+    let notation = FieldType::required("map of named overrides").or("{}");
     let doc = "Named variants of this scenario, each with the fields that it overrides";
     f.take("variants", notation, doc);
-    let read = Scenario {
+    let parsed = Scenario {
         name,
-        about,
+        description,
         seed,
         params,
         nodes,
@@ -136,40 +140,48 @@ pub(super) fn scenario(
         spans,
         tree: RonValue::List(Vec::new()),
     };
-    warn_if_after_stop(f, &read, stop_span);
-    check_memory_limit(f, &read, stop_span);
-    check_activation_limit(f, &read);
-    Some(read)
+    warn_if_after_stop(f, &parsed, stop_span);
+    check_memory_limit(f, &parsed, stop_span);
+    check_activation_limit(f, &parsed);
+    Some(parsed)
 }
 
-/// Rejects a cluster that exceeds the memory limit even without any protocol state.
-fn check_memory_limit(f: &mut Fields<'_>, read: &Scenario, stop: SourceSpan) {
-    let required = u64::from(read.nodes) * BYTES_PER_NODE + read.overlay.memory_bytes();
-    let limit = read.stop.memory;
+/// Rejects a cluster that would exceed the memory limit even if its nodes had no protocol state.
+fn check_memory_limit(f: &mut Fields<'_>, parsed: &Scenario, stop: SourceSpan) {
+    let required = u64::from(parsed.nodes) * BYTES_PER_NODE + parsed.overlay.memory_bytes();
+    let limit = parsed.stop.memory;
     if required > limit {
         let title = format!(
             "{} nodes exceed the memory limit of {}",
-            read.nodes,
-            bytes_text(limit)
+            parsed.nodes,
+            format_size(limit)
         );
-        let label = format!("`stop.memory` must be at least {}", rounded_bytes(required));
+        let label = format!(
+            "`stop.memory` must be at least {}",
+            format_size_rounded(required)
+        );
         f.report_with_cluster_size(Diagnostic::error(Code::S105, stop, title).label(label));
     }
 }
 
-fn name(f: &mut Fields<'_>, variant: Option<&str>) -> String {
+fn parse_name(f: &mut Fields<'_>, variant: Option<&str>) -> String {
     let variant = variant.map(|name| format!("/{name}")).unwrap_or_default();
-    let name = Leaf::new("text", "unnamed".to_owned(), quoted, move |at, raw| {
-        let name = at.text(raw)?;
-        if is_valid_scenario_name(&name) {
-            return Some(name + &variant);
-        }
-        let title = format!("invalid scenario name `{}`", shown(&name));
-        let diagnostic = Diagnostic::error(Code::S105, raw.place, title);
-        let label = reserved_name_label(&name).unwrap_or("not a valid directory name");
-        at.f.cx.report(diagnostic.label(label).note(at.doc));
-        None
-    });
+    let name = Leaf::new(
+        "string",
+        "unnamed".to_owned(),
+        to_quoted_ron,
+        move |at, raw| {
+            let name = at.read_string(raw)?;
+            if is_valid_scenario_name(&name) {
+                return Some(name + &variant);
+            }
+            let title = format!("invalid scenario name `{}`", sanitize_input(&name));
+            let diagnostic = Diagnostic::error(Code::S105, raw.span, title);
+            let label = reserved_name_label(&name).unwrap_or("not a valid directory name");
+            at.parent.cx.report(diagnostic.label(label).note(at.doc));
+            None
+        },
+    );
     let doc = "Scenario name, also used as a directory name. May contain letters, digits, `-`, `_` and `.`.";
     f.field("name", name, doc)
 }
@@ -184,35 +196,36 @@ pub(super) fn is_valid_scenario_name(name: &str) -> bool {
 
 /// Returns an error label if `name` is well formed but Windows does not allow it as a directory.
 pub(super) fn reserved_name_label(name: &str) -> Option<&'static str> {
-    let is_reserved = |part| has_valid_characters(part) && !is_portable_file_name(part);
+    let is_reserved =
+        |component| has_valid_characters(component) && !is_portable_file_name(component);
     name.split('/')
         .any(is_reserved)
         .then_some("Windows does not allow this directory name; choose another")
 }
 
-pub(super) fn is_valid_directory_name(part: &str) -> bool {
-    has_valid_characters(part) && is_portable_file_name(part)
+pub(super) fn is_valid_directory_name(component: &str) -> bool {
+    has_valid_characters(component) && is_portable_file_name(component)
 }
 
-fn has_valid_characters(part: &str) -> bool {
-    part.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && part
+fn has_valid_characters(component: &str) -> bool {
+    component.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && component
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
 }
 
-fn nodes(f: &mut Fields<'_>) -> u32 {
-    let span = f.place_of("nodes");
+fn parse_node_count(f: &mut Fields<'_>) -> u32 {
+    let span = f.span_of("nodes");
     let kind = format!("integer, 1 to {NODES_MAX}");
-    let nodes = Leaf::new(kind, 1, plain, move |at, raw| {
-        let number = u32::try_from(at.whole(raw, &(1..=NODES_MAX))?).ok()?;
-        let expression = match raw.open() {
-            Opened::Text(text) => text,
+    let nodes = Leaf::new(kind, 1, to_unquoted_ron, move |at, raw| {
+        let number = u32::try_from(at.read_integer(raw, &(1..=NODES_MAX))?).ok()?;
+        let expression = match raw.parse_shallow() {
+            ShallowValue::Text(text) => text,
             _ => String::new(),
         };
-        *at.f.cx.total.borrow_mut() = Some(Total {
-            number,
-            place: span,
+        *at.parent.cx.cluster_size.borrow_mut() = Some(ClusterSize {
+            nodes: number,
+            span,
             expression,
         });
         Some(number)
@@ -223,41 +236,43 @@ fn nodes(f: &mut Fields<'_>) -> u32 {
 
 /// The vocabulary for `protocol`. The names come from the registry.
 static PROTOCOLS: Vocabulary = Vocabulary {
-    told_by: "list protocols",
+    list_command: "list protocols",
     ..NOTHING
 };
 
-fn protocol<'e>(
+fn parse_protocol<'e>(
     f: &mut Fields<'_>,
     registry: &[&'e dyn RegistryEntry],
 ) -> Option<ProtocolWithEntry<'e>> {
     let names = registry.iter().map(|entry| entry.info().name).collect();
-    let protocol = Built::new(names, Some(&PROTOCOLS), |f| {
-        let mut known = registry.iter();
-        let entry = *known.find(|entry| entry.info().name == f.name())?;
+    let protocol = Constructor::new(names, Some(&PROTOCOLS), |f| {
+        let mut entries = registry.iter();
+        let entry = *entries.find(|entry| entry.info().name == f.name())?;
         let mut protocol = entry.read(f);
-        if f.describing() {
-            operation(f, &mut protocol);
+        if f.is_describing() {
+            parse_operation(f, &mut protocol);
         }
         Some((entry, protocol))
     });
     let doc = "Protocol that the nodes run, with its parameters";
-    f.field("protocol", protocol.checked(), doc).flatten()
+    f.field("protocol", protocol.none_if_invalid(), doc)
+        .flatten()
 }
 
-fn assertions(
+fn parse_assertions(
     f: &mut Fields<'_>,
-    extra: &[Raw<'_>],
+    extra: &[RawRon<'_>],
     vocabulary: Option<&AssertionVocabulary>,
 ) -> Vec<Assertion> {
-    let mut texts = f.raw_texts("expect", "Assertions to check");
+    let mut texts = f.raw_strings("expect", "Assertions to check");
     texts.extend(extra.iter().map(|raw| (*raw, raw.text.to_owned())));
     f.record(
         "expect",
         RonValue::List(texts.iter().map(|(_, text)| RonValue::text(text)).collect()),
     );
-    let read = |(raw, text): (Raw<'_>, String)| expect::read(f.cx, raw, &text, vocabulary?);
-    texts.into_iter().filter_map(read).collect()
+    let parsed =
+        |(raw, text): (RawRon<'_>, String)| expect::parse_assertion(f.cx, raw, &text, vocabulary?);
+    texts.into_iter().filter_map(parsed).collect()
 }
 
 /// Warns about each expected violation that no enabled assertion checks.
@@ -266,8 +281,9 @@ fn warn_unchecked_violations(
     violations: &[(SourceSpan, String)],
     expect: &[Assertion],
 ) {
-    // An assertion that failed to parse may have named the property.
-    if f.cx.count() > 0 {
+    // Skip the warning if there are earlier diagnostics, because an assertion that failed to parse may have named the
+    // property.
+    if f.cx.diagnostic_count() > 0 {
         return;
     }
     for (span, name) in violations {
@@ -284,7 +300,7 @@ fn warn_unchecked_violations(
         {
             let title = format!(
                 "`{}` is expected to be violated, but no assertion checks it",
-                shown(name)
+                sanitize_input(name)
             );
             let diagnostic = Diagnostic::warning(Code::W202, *span, title).label("not in `expect`");
             f.report(diagnostic);
@@ -292,11 +308,11 @@ fn warn_unchecked_violations(
     }
 }
 
-fn stop(f: &mut Fields<'_>) -> StopConditions {
+fn parse_stop_conditions(f: &mut Fields<'_>) -> StopConditions {
     let at = time().or(SimDuration::from_secs(60));
-    let when = CONDITIONS.choice().or(StopWhen::Quiescent);
+    let when = STOP_CONDITIONS.choice().or(StopWhen::Quiescent);
     let doc = "Condition for stopping early. A run is quiescent when no messages, timers or scheduled events are pending.";
-    let events = whole(1..=u64::MAX).or(10_000_000);
+    let events = integer(1..=u64::MAX).or(10_000_000);
     StopConditions {
         at: f.field("at", at, "Maximum simulated time"),
         when: f.field("when", when, doc),
@@ -305,10 +321,10 @@ fn stop(f: &mut Fields<'_>) -> StopConditions {
     }
 }
 
-words! {
-    CONDITIONS: StopWhen = {
+options! {
+    STOP_CONDITIONS: StopWhen = {
         noun: "condition",
-        around: "stop: (when: ..)",
+        example_template: "stop: (when: ..)",
     }
     /// Stop as soon as no events are pending
     "Quiescent" => StopWhen::Quiescent,
@@ -316,9 +332,9 @@ words! {
     "Never" => StopWhen::Never,
 }
 
-words! {
-    TRACES: TraceLevel = {
-        around: "trace: ..",
+options! {
+    TRACE_LEVELS: TraceLevel = {
+        example_template: "trace: ..",
     }
     /// Record nothing
     "Off" => TraceLevel::Off,
@@ -326,6 +342,6 @@ words! {
     "Summary" => TraceLevel::Summary,
     /// Record requests, messages, deliveries, faults and marks
     "Messages" => TraceLevel::Messages,
-    /// Also record timers and storage, with no event limit in simulated runs (2 million with `--twice`)
+    /// Also record timers and storage, with no event limit in simulated runs (2 million with `--check-determinism`)
     "Full" => TraceLevel::Full,
 }

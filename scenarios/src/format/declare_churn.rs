@@ -14,34 +14,38 @@ use sim_core::kernel::time::SimDuration;
 /// Maximum number of activations of repeating faults per run. All of them are scheduled before the run starts.
 const ACTIVATIONS_MAX: u64 = 1_000_000;
 
-/// Number of samples used to estimate the mean churn cycle.
+/// Number of samples used to estimate the mean length of a churn cycle (one session plus one downtime).
 const SAMPLES: u64 = 4_096;
 
-pub(super) fn churn(f: &mut Fields<'_>) -> FaultKind {
+pub(super) fn parse_churn(f: &mut Fields<'_>) -> FaultKind {
     let doc = "Nodes that leave and rejoin. All of them are members initially.";
     let node = f.field("node", nodes(), doc);
-    let stays = f.field(
-        "stays",
+    let session_length = f.field(
+        "session_length",
         delay_distribution(),
         "Distribution of session lengths",
     );
-    let away = f.field("away", delay_distribution(), "Distribution of downtimes");
+    let downtime = f.field(
+        "downtime",
+        delay_distribution(),
+        "Distribution of downtimes",
+    );
     let doc = "Probability that a node crashes instead of leaving gracefully, so that its peers must detect the failure";
-    let crashes = f.field("crashes", probability().or(Probability::NEVER), doc);
+    let crash_probability = f.field("crashes", probability().or(Probability::NEVER), doc);
     let doc = "Start time of the churn";
     let from = f.field("from", time().or(SimDuration::ZERO), doc);
     let doc = "Time after which no node leaves. Absent nodes still rejoin.";
     let until = f.optional("until", time(), doc);
-    if until.is_some_and(|until| until <= from) && !f.describing() {
+    if until.is_some_and(|until| until <= from) && !f.is_describing() {
         let title = "this churn ends before it starts";
-        let diagnostic = Diagnostic::error(Code::S105, f.place_of("until"), title);
+        let diagnostic = Diagnostic::error(Code::S105, f.span_of("until"), title);
         f.report(diagnostic.label(format!("the churn starts at {from}")));
     }
     FaultKind::Churn {
         node,
-        stays,
-        away,
-        crashes,
+        session_length,
+        downtime,
+        crash_probability,
         from,
         until,
     }
@@ -71,8 +75,8 @@ fn estimate_activations(fault: &FaultSpec, scenario: &Scenario) -> u64 {
     let (begin, end, period) = match (&fault.kind, fault.every, &fault.trigger) {
         (
             FaultKind::Churn {
-                stays,
-                away,
+                session_length,
+                downtime,
                 from,
                 until,
                 ..
@@ -81,7 +85,7 @@ fn estimate_activations(fault: &FaultSpec, scenario: &Scenario) -> u64 {
         ) => {
             let end = until.unwrap_or(stop).min(stop);
             let horizon = end.as_nanos().saturating_sub(from.as_nanos());
-            (*from, end, mean_cycle(stays, away, horizon))
+            (*from, end, mean_cycle(session_length, downtime, horizon))
         }
         (_, Some(every), Some(TriggerSpec::At(at))) => (*at, stop, every.as_nanos()),
         _ => return 0,
@@ -96,17 +100,19 @@ fn estimate_activations(fault: &FaultSpec, scenario: &Scenario) -> u64 {
 
 /// Returns the mean time between two departures of a node, with each sample truncated at `horizon` nanoseconds.
 ///
-/// For any distributions, the expected number of departures within `horizon` is between `horizon / mean` and twice that
-/// value (Erickson 1973).
-fn mean_cycle(stays: &Delay, away: &Delay, horizon: u64) -> u64 {
-    let (Ok(stays), Ok(away)) = (stays.sampler(), away.sampler()) else {
+/// For any pair of distributions, the expected number of departures within `horizon` is between `horizon / mean` and
+/// twice that value (Erickson 1973).
+fn mean_cycle(session_length: &Delay, downtime: &Delay, horizon: u64) -> u64 {
+    let (Ok(session_length), Ok(downtime)) = (session_length.sampler(), downtime.sampler()) else {
         return horizon; // The invalid distribution has already been reported.
     };
     let key = DrawKey::new(0, Purpose::Fault);
     let sum: u128 = (0..SAMPLES)
         .map(|time| {
             let draws = key.at(time, 0);
-            let cycle = stays.sample(draws, 0).saturating_add(away.sample(draws, 1));
+            let cycle = session_length
+                .sample(draws, 0)
+                .saturating_add(downtime.sample(draws, 1));
             u128::from(cycle.as_nanos().min(horizon))
         })
         .sum();

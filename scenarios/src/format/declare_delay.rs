@@ -1,19 +1,19 @@
 //! Declares the delay distributions, which several fields share.
 
-use crate::reader::choices::{Reader, words};
+use crate::reader::choices::{OptionParser, options};
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
-use crate::reader::forms::{Built, list};
+use crate::reader::forms::{Constructor, list};
 use crate::reader::scalars::{number, time};
 use sim_core::kernel::random::{Delay, DelayError};
 use sim_core::kernel::time::SimDuration;
 
-words! {
-    pub(super) DISTRIBUTIONS: Reader<Delay> = {
+options! {
+    pub(super) DISTRIBUTIONS: OptionParser<Delay> = {
         noun: "delay distribution",
-        told_by: "list delays",
-        around: "network: (latency: ..)",
-        plain: "Fixed",
+        list_command: "list delays",
+        example_template: "network: (latency: ..)",
+        string_shorthand: "Fixed",
     }
     /// Constant delay
     "Fixed(\"10ms\")" => |f| {
@@ -31,28 +31,28 @@ words! {
     /// Exponential distribution: mostly short delays, occasionally long ones
     "Exponential(mean: \"10ms\", max: \"1s\")" => |f| Delay::Exponential {
         mean: f.field("mean", time(), "Mean before clamping"),
-        min: min(f),
-        max: max(f),
+        min: parse_min(f),
+        max: parse_max(f),
     },
     /// Normal (Gaussian) distribution
     "Normal(mean: \"50ms\", sd: \"10ms\")" => |f| Delay::Normal {
         mean: f.field("mean", time(), "Mean before clamping"),
         sd: f.field("sd", time(), "Standard deviation"),
-        min: min(f),
-        max: max(f),
+        min: parse_min(f),
+        max: parse_max(f),
     },
     /// Log-normal distribution, with the long tail that is typical of real networks
     "LogNormal(median: \"20ms\", p99: \"120ms\")" => |f| Delay::LogNormal {
         median: f.field("median", time(), "Median delay"),
         p99: f.field("p99", time(), "99th percentile of the delay"),
-        min: min(f),
-        max: max(f),
+        min: parse_min(f),
+        max: parse_max(f),
     },
     /// Pareto distribution, with a heavy tail in which extreme values dominate
     "Pareto(scale: \"5ms\", shape: 1.5, max: \"10s\")" => |f| Delay::Pareto {
         scale: f.field("scale", time(), "Minimum delay"),
         shape_ppm: to_ppm(f.field("shape", number(0.000_001..=1000.0), "Tail index. Larger values give a lighter tail.")),
-        max: max(f),
+        max: parse_max(f),
     },
     /// Uniform choice from a list of measured delays
     "Empirical([\"1ms\", \"1ms\", \"2ms\", \"40ms\"])" => |f| {
@@ -62,7 +62,7 @@ words! {
     },
 }
 
-fn min(f: &mut Fields<'_>) -> SimDuration {
+fn parse_min(f: &mut Fields<'_>) -> SimDuration {
     f.field(
         "min",
         time().or(SimDuration::ZERO),
@@ -70,7 +70,7 @@ fn min(f: &mut Fields<'_>) -> SimDuration {
     )
 }
 
-fn max(f: &mut Fields<'_>) -> Option<SimDuration> {
+fn parse_max(f: &mut Fields<'_>) -> Option<SimDuration> {
     f.optional(
         "max",
         time(),
@@ -80,16 +80,16 @@ fn max(f: &mut Fields<'_>) -> Option<SimDuration> {
 
 /// Returns a parser for a delay distribution, such as `Uniform("1ms", "5ms")`.
 #[must_use]
-pub fn delay_distribution() -> Built<fn(&mut Fields<'_>) -> Delay> {
-    DISTRIBUTIONS.built(delay)
+pub fn delay_distribution() -> Constructor<fn(&mut Fields<'_>) -> Delay> {
+    DISTRIBUTIONS.form_with(parse_delay)
 }
 
-fn delay(f: &mut Fields<'_>) -> Delay {
-    let errors_before = f.cx.count();
-    let delay = DISTRIBUTIONS.meant(f.name())(f);
+fn parse_delay(f: &mut Fields<'_>) -> Delay {
+    let errors_before = f.cx.diagnostic_count();
+    let delay = DISTRIBUTIONS.value_of(f.name())(f);
     // Skip validation after an error, because missing fields are read as zero.
-    if !f.describing()
-        && f.cx.count() == errors_before
+    if !f.is_describing()
+        && f.cx.diagnostic_count() == errors_before
         && let Err(error) = delay.sampler()
     {
         let field = match error {
@@ -98,8 +98,8 @@ fn delay(f: &mut Fields<'_>) -> Delay {
             | DelayError::Empty { field } => field,
         };
         let span = match f.has(field) {
-            true => f.place_of(field),
-            false => f.place(),
+            true => f.span_of(field),
+            false => f.span(),
         };
         let diagnostic = Diagnostic::error(Code::S105, span, "invalid delay distribution");
         f.report(diagnostic.label(error.to_string()));

@@ -1,11 +1,12 @@
-//! Declares `faults`: the fields of each kind of fault, followed by its trigger and its end.
+//! Declares the `faults` field. Each kind of fault has its own fields, followed by the shared fields that define when
+//! it starts and ends.
 
 use super::chaos::{chaos, check_chaos_is_last};
-use super::declare_byzantine::{BEHAVIORS_MAX, byzantine};
-use super::declare_churn::churn;
+use super::declare_byzantine::{BEHAVIORS_MAX, parse_byzantine};
+use super::declare_churn::parse_churn;
 use super::declare_delay::delay_distribution;
-use super::declare_partitions::{flap, groups, require_nodes};
-use super::declare_trigger::{check_mark_exists, end, repeat_period, trigger};
+use super::declare_partitions::{parse_flap, parse_groups, require_nodes};
+use super::declare_trigger::{check_mark_exists, parse_end, parse_repeat_period, parse_trigger};
 use super::entry::ConfiguredProtocol;
 use super::faults::FaultEnd::{self, Never, Optional, Required};
 use super::faults::FaultStart::{self, AtStart, AtTime, OnTrigger, OptionalTrigger, Simultaneous};
@@ -13,12 +14,14 @@ use super::faults::{
     BehaviorSpec, DiskAfterCrash, Drift, FaultInfo, FaultKind, FaultSpec, ResumeOrder, Skew,
 };
 use super::nodes::{NodeSet, fault_targets, node, nodes};
-use crate::reader::choices::{Reader, words};
+use crate::reader::choices::{OptionParser, options};
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::forms::list;
 use crate::reader::resolved::RonValue;
-use crate::reader::scalars::{number, probability, signed, signed_time, size, time, whole};
+use crate::reader::scalars::{
+    integer, number, probability, signed_integer, signed_time, size, time,
+};
 use sim_core::kernel::random::Probability;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::FaultDuration;
@@ -27,24 +30,28 @@ use sim_core::sim::FaultDuration;
 #[derive(Debug)]
 pub(super) struct FaultDeclaration {
     info: FaultInfo,
-    read: Reader<FaultKind>,
+    read: OptionParser<FaultKind>,
 }
 
-const fn kind(start: FaultStart, end: FaultEnd, read: Reader<FaultKind>) -> FaultDeclaration {
+const fn declare_fault(
+    start: FaultStart,
+    end: FaultEnd,
+    read: OptionParser<FaultKind>,
+) -> FaultDeclaration {
     let info = FaultInfo { start, end };
     FaultDeclaration { info, read }
 }
 
 /// Declares a fault with an optional trigger and an optional end. By default, it lasts for the whole run.
-const fn ongoing(read: Reader<FaultKind>) -> FaultDeclaration {
-    kind(OptionalTrigger, Optional("until"), read)
+const fn ongoing_fault(read: OptionParser<FaultKind>) -> FaultDeclaration {
+    declare_fault(OptionalTrigger, Optional("until"), read)
 }
 
-const fn partition(read: Reader<FaultKind>) -> FaultDeclaration {
-    kind(Simultaneous, Optional("heal"), read)
+const fn partition_fault(read: OptionParser<FaultKind>) -> FaultDeclaration {
+    declare_fault(Simultaneous, Optional("heal"), read)
 }
 
-fn one_way(f: &mut Fields<'_>) -> FaultKind {
+fn parse_one_way(f: &mut Fields<'_>) -> FaultKind {
     let from = f.field(
         "from",
         fault_targets(),
@@ -57,121 +64,121 @@ fn one_way(f: &mut Fields<'_>) -> FaultKind {
     );
     if let (NodeSet::Marked(_), NodeSet::Marked(_)) = (&from, &to) {
         let title = "only one of `from` and `to` can use `Marked`";
-        let diagnostic = Diagnostic::error(Code::S103, f.place_of("to"), title);
+        let diagnostic = Diagnostic::error(Code::S103, f.span_of("to"), title);
         f.report(diagnostic.label("specify these nodes by ID"));
     }
-    let flap = flap(f);
+    let flap = parse_flap(f);
     FaultKind::OneWay { from, to, flap }
 }
 
-words! {
+options! {
     FAULTS: FaultDeclaration = {
         noun: "fault",
-        told_by: "list faults",
-        around: "faults: [..]",
+        list_command: "list faults",
+        example_template: "faults: [..]",
     }
     /// A node crashes, either permanently or until it restarts from its disk
     "Crash(node: 0, at: \"5ms\", for: \"1s\")"
-        => kind(OnTrigger, Optional("restart"), |f| FaultKind::Crash {
-        node: targets(f, "Nodes to crash"),
+        => declare_fault(OnTrigger, Optional("restart"), |f| FaultKind::Crash {
+        node: parse_targets(f, "Nodes to crash"),
         disk: DiskAfterCrash::Durable,
     }),
     /// A node leaves the group, and notifies its peers if the protocol supports that
-    "Leave(node: 3, at: \"5s\")" => kind(OnTrigger, Never, |f| FaultKind::Leave {
-        node: targets(f, "Nodes that leave the group"),
+    "Leave(node: 3, at: \"5s\")" => declare_fault(OnTrigger, Never, |f| FaultKind::Leave {
+        node: parse_targets(f, "Nodes that leave the group"),
     }),
     /// A node joins the group for the first time, or rejoins after leaving
-    "Join(node: 3, at: \"10s\")" => kind(AtTime, Never, |f| FaultKind::Join {
+    "Join(node: 3, at: \"10s\")" => declare_fault(AtTime, Never, |f| FaultKind::Join {
         node: f.field("node", nodes(), "Nodes that join the group"),
     }),
     /// Nodes leave and rejoin at random times
-    "Churn(node: 4..=7, stays: Exponential(mean: \"30s\"), away: Exponential(mean: \"10s\"), until: \"5min\")"
-        => kind(AtStart, Never, churn),
+    "Churn(node: 4..=7, session_length: Exponential(mean: \"30s\"), downtime: Exponential(mean: \"10s\"), until: \"5min\")"
+        => declare_fault(AtStart, Never, parse_churn),
     /// A node stops processing events temporarily, and incoming events are queued
     "Pause(node: 1, at: \"2ms\", for: \"500ms\")"
-        => kind(OnTrigger, Required("until"), |f| FaultKind::Pause {
-        node: targets(f, "Nodes to pause. Their incoming events are queued."),
-        wakes: f.field("wakes", RESUME_ORDERS.choice().or(ResumeOrder::InOrder), "Order in which queued events are processed after the pause"),
+        => declare_fault(OnTrigger, Required("until"), |f| FaultKind::Pause {
+        node: parse_targets(f, "Nodes to pause. Their incoming events are queued."),
+        resume_order: f.field("resume_order", RESUME_ORDERS.choice().or(ResumeOrder::InOrder), "Order in which queued events are processed after the pause"),
     }),
     /// A node takes time to process each event
-    "Slow(node: 1, processing: Exponential(mean: \"20ms\"))" => ongoing(|f| FaultKind::Slow {
-        node: targets(f, "Nodes to slow down"),
+    "Slow(node: 1, processing: Exponential(mean: \"20ms\"))" => ongoing_fault(|f| FaultKind::Slow {
+        node: parse_targets(f, "Nodes to slow down"),
         processing: f.field("processing", delay_distribution(), "Processing time per event"),
     }),
     /// A node's service times increase by a factor
-    "BrownOut(node: 0, factor: 4, at: \"2s\", for: \"5s\")" => ongoing(|f| {
+    "BrownOut(node: 0, factor: 4, at: \"2s\", for: \"5s\")" => ongoing_fault(|f| {
         let doc = "Multiplier for service times, such as the time to handle a call";
         let factor = f.field("factor", number(1.0..=1000.0), doc);
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the factor is between 1 and 1000")]
         let permille = (factor * 1_000.0).round() as u32;
-        FaultKind::BrownOut { node: targets(f, "Nodes whose service times increase"), permille }
+        FaultKind::BrownOut { node: parse_targets(f, "Nodes whose service times increase"), factor_permille: permille }
     }),
     /// A node drops messages that it sends or receives
-    "Omission(node: 2, send: 0.3, receive: 0.1, until: \"5s\")" => ongoing(omission),
+    "Omission(node: 2, send: 0.3, receive: 0.1, until: \"5s\")" => ongoing_fault(parse_omission),
     /// An adversary controls a node
-    "Byzantine(node: 7, behaviour: [Silent(to: [0, 1]), Replay()], at: \"1ms\")"
-        => kind(OptionalTrigger, Never, byzantine),
+    "Byzantine(node: 7, behavior: [Silent(to: [0, 1]), Replay()], at: \"1ms\")"
+        => declare_fault(OptionalTrigger, Never, parse_byzantine),
     /// Every disk write takes time
-    "SlowDisk(node: All, latency: Uniform(\"1ms\", \"20ms\"))" => ongoing(|f| FaultKind::SlowDisk {
-        node: targets(f, "Nodes with slow disks"),
+    "SlowDisk(node: All, latency: Uniform(\"1ms\", \"20ms\"))" => ongoing_fault(|f| FaultKind::SlowDisk {
+        node: parse_targets(f, "Nodes with slow disks"),
         latency: f.field("latency", delay_distribution(), "Latency of one write"),
     }),
     /// A disk acknowledges writes before they are durable, so a crash loses the most recent writes
     "LostWrites(node: 0, count: 2), Crash(node: 0, at: \"5ms\", for: \"1s\")"
-        => ongoing(|f| FaultKind::LostWrites {
-        node: targets(f, "Nodes whose disks lose acknowledged writes"),
-        count: f.field("count", whole(1..=u64::MAX), "Number of most recent writes that a crash loses"),
+        => ongoing_fault(|f| FaultKind::LostWrites {
+        node: parse_targets(f, "Nodes whose disks lose acknowledged writes"),
+        count: f.field("count", integer(1..=u64::MAX), "Number of most recent writes that a crash loses"),
     }),
     /// The last write before a crash is torn
     "TornWrite(node: 0), Crash(node: 0, at: \"5ms\", for: \"1s\")"
-        => ongoing(|f| FaultKind::TornWrite {
-        node: targets(f, "Nodes whose last write before a crash is torn"),
+        => ongoing_fault(|f| FaultKind::TornWrite {
+        node: parse_targets(f, "Nodes whose last write before a crash is torn"),
     }),
     /// A disk has limited capacity, and a failed write stops the process
-    "FullDisk(node: 0, capacity: \"4KiB\")" => ongoing(|f| FaultKind::FullDisk {
-        node: targets(f, "Nodes with limited disk space. A failed write stops the process."),
+    "FullDisk(node: 0, capacity: \"4KiB\")" => ongoing_fault(|f| FaultKind::FullDisk {
+        node: parse_targets(f, "Nodes with limited disk space. A failed write stops the process."),
         capacity: f.field("capacity", size(), "Disk capacity"),
     }),
     /// Disk writes fail at random, and a failed write stops the process
-    "FailingDisk(node: 0, p: 0.01)" => ongoing(failing_disk),
+    "FailingDisk(node: 0, p: 0.01)" => ongoing_fault(parse_failing_disk),
     /// A wall clock has a constant offset
-    "Skew(node: All, within: \"50ms\")" => kind(AtStart, Never, skew),
+    "Skew(node: All, within: \"50ms\")" => declare_fault(AtStart, Never, parse_skew),
     /// A clock runs too fast or too slow
-    "Drift(node: 0, ppm: -200)" => ongoing(drift),
+    "Drift(node: 0, ppm: -200)" => ongoing_fault(parse_drift),
     /// A wall clock jumps forward or backward
-    "Step(node: 0, by: \"-500ms\", at: \"1s\")" => kind(OnTrigger, Never, step),
+    "Step(node: 0, by: \"-500ms\", at: \"1s\")" => declare_fault(OnTrigger, Never, parse_clock_step),
     /// Nodes in different groups cannot communicate
     "Partition(groups: [0..=3, 4..=7], at: \"1s\", heal: \"3s\")"
-        => partition(|f| FaultKind::Partition {
-        groups: groups(f),
-        flap: flap(f),
+        => partition_fault(|f| FaultKind::Partition {
+        groups: parse_groups(f),
+        flap: parse_flap(f),
     }),
     /// Messages are blocked in one direction only (asymmetric partition)
-    "OneWay(from: 0, to: [1, 2], at: \"0s\", for: \"2s\")" => partition(one_way),
+    "OneWay(from: 0, to: [1, 2], at: \"0s\", for: \"2s\")" => partition_fault(parse_one_way),
     /// Two halves of the cluster can reach one bridge node, but not each other
-    "Bridge(node: 4, at: \"1s\", heal: \"3s\")" => partition(|f| {
+    "Bridge(node: 4, at: \"1s\", heal: \"3s\")" => partition_fault(|f| {
         let node = f.field("node", node(), "Node that both halves can reach").0;
         require_nodes(f, 3);
-        FaultKind::Bridge { node, flap: flap(f) }
+        FaultKind::Bridge { node, flap: parse_flap(f) }
     }),
     /// Every node can reach a majority, but no two nodes reach the same majority
-    "MajorityRing(at: \"1s\", heal: \"3s\")" => partition(|f| {
+    "MajorityRing(at: \"1s\", heal: \"3s\")" => partition_fault(|f| {
         require_nodes(f, 4);
-        FaultKind::MajorityRing { flap: flap(f) }
+        FaultKind::MajorityRing { flap: parse_flap(f) }
     }),
     /// A node is disconnected from all other nodes
     "Isolate(node: 2, at: \"0s\", heal: \"4s\", flap: (down: \"300ms\", up: \"200ms\"))"
-        => partition(|f| FaultKind::Isolate {
-        node: targets(f, "Nodes to isolate"),
-        flap: flap(f),
+        => partition_fault(|f| FaultKind::Isolate {
+        node: parse_targets(f, "Nodes to isolate"),
+        flap: parse_flap(f),
     }),
     /// `stormglass check` injects different random faults in each run
-    "Chaos(except: [Clocks])" => kind(AtStart, Never, chaos),
+    "Chaos(except: [Clocks])" => declare_fault(AtStart, Never, chaos),
 }
 
-words! {
+options! {
     RESUME_ORDERS: ResumeOrder = {
-        around: "faults: [Pause(node: 1, at: \"1s\", for: \"1s\", wakes: ..)]",
+        example_template: "faults: [Pause(node: 1, at: \"1s\", for: \"1s\", resume_order: ..)]",
     }
     /// Process events in arrival order
     "InOrder" => ResumeOrder::InOrder,
@@ -179,9 +186,9 @@ words! {
     "TimersFirst" => ResumeOrder::TimersFirst,
 }
 
-words! {
+options! {
     DISKS: DiskAfterCrash = {
-        around: "faults: [Crash(node: 0, at: \"1s\", restart: \"2s\", disk: ..)]",
+        example_template: "faults: [Crash(node: 0, at: \"1s\", restart: \"2s\", disk: ..)]",
     }
     /// The disk keeps its contents
     "Durable" => DiskAfterCrash::Durable,
@@ -189,7 +196,7 @@ words! {
     "Lost" => DiskAfterCrash::Lost,
 }
 
-fn targets(f: &mut Fields<'_>, doc: &'static str) -> NodeSet {
+fn parse_targets(f: &mut Fields<'_>, doc: &'static str) -> NodeSet {
     f.field("node", fault_targets(), doc)
 }
 
@@ -197,20 +204,20 @@ fn targets(f: &mut Fields<'_>, doc: &'static str) -> NodeSet {
 pub fn fault_kinds() -> impl Iterator<Item = (&'static str, FaultInfo)> {
     FAULTS
         .names()
-        .zip(FAULTS.meant.iter().map(|kind| kind.info))
+        .zip(FAULTS.values.iter().map(|kind| kind.info))
 }
 
 /// Parses the `faults` list.
-pub(super) fn faults(
+pub(super) fn parse_faults(
     f: &mut Fields<'_>,
     protocol: Option<&dyn ConfiguredProtocol>,
 ) -> Vec<FaultSpec> {
     let marks = protocol.map(|protocol| protocol.marks());
-    let kinds = FAULTS.built(|f| fault(f, marks.as_deref()));
+    let kinds = FAULTS.form_with(|f| parse_fault(f, marks.as_deref()));
     let doc = "Faults to inject. Each has the ID `faults[i]`.";
     let mut faults = f.field("faults", list(kinds), doc);
     let texts = f.item_lines("faults");
-    let entries = f.numbers("faults").zip(texts);
+    let entries = f.retained_indices("faults").zip(texts);
     for (fault, (index, text)) in faults.iter_mut().zip(entries) {
         (fault.index, fault.text) = (index, text);
     }
@@ -219,7 +226,8 @@ pub(super) fn faults(
     faults
 }
 
-/// Maximum number of copies of one message. The factors of several `Flood` behaviors multiply.
+/// Maximum number of copies of one message. With several `Flood` behaviors, the total is the product of their `copies`
+/// values.
 const COPIES_MAX: u64 = 10_000;
 
 /// Checks the limits on `Flood` copies and on the number of behaviors. The behavior limit covers all faults, because a
@@ -230,8 +238,8 @@ fn check_behavior_limits(f: &mut Fields<'_>, faults: &[FaultSpec]) {
         if let FaultKind::Byzantine { behaviors, .. } = &fault.kind {
             behavior_count += behaviors.len();
             for behavior in behaviors {
-                if let BehaviorSpec::Flood { copies: times, .. } = behavior {
-                    copies = copies.saturating_mul(*times);
+                if let BehaviorSpec::Flood { copies: factor, .. } = behavior {
+                    copies = copies.saturating_mul(*factor);
                 }
             }
             if copies > COPIES_MAX {
@@ -252,8 +260,8 @@ fn check_behavior_limits(f: &mut Fields<'_>, faults: &[FaultSpec]) {
     }
 }
 
-fn fault(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> FaultSpec {
-    let FaultDeclaration { info, read } = FAULTS.meant(f.name());
+fn parse_fault(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> FaultSpec {
+    let FaultDeclaration { info, read } = FAULTS.value_of(f.name());
     let mut kind = read(f);
     let mut info = *info;
     if let Some(mark) = kind.target_mark() {
@@ -261,11 +269,11 @@ fn fault(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> FaultSpec {
         info.start = Simultaneous;
         check_mark_exists(f, mark, marks);
     }
-    let trigger = trigger(f, &info, marks);
-    let (end, repeat_until) = end(f, &info, trigger.as_ref());
-    let every = repeat_period(f, &info, trigger.as_ref(), end);
+    let trigger = parse_trigger(f, &info, marks);
+    let (end, repeat_until) = parse_end(f, &info, trigger.as_ref());
+    let every = parse_repeat_period(f, &info, trigger.as_ref(), end);
     if let FaultKind::Crash { disk, .. } = &mut kind {
-        *disk = disk_after_crash(f, end);
+        *disk = parse_disk_after_crash(f, end);
     }
     FaultSpec {
         index: 0,
@@ -275,68 +283,68 @@ fn fault(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> FaultSpec {
         trigger,
         end,
         text: String::new(),
-        span: f.place(),
+        span: f.span(),
     }
 }
 
 /// Parses the `disk` field of a crash. The field is valid only if the node restarts.
-fn disk_after_crash(f: &mut Fields<'_>, end: FaultDuration) -> DiskAfterCrash {
+fn parse_disk_after_crash(f: &mut Fields<'_>, end: FaultDuration) -> DiskAfterCrash {
     let doc = "State of the disk after the crash. Default: `Durable`.";
-    let disks = DISKS.built(|f| *DISKS.meant(f.name()));
-    let written = f.optional("disk", disks, doc);
-    let ends = f.has("restart") || f.has("for");
-    if written.is_some() && !ends {
+    let disks = DISKS.form_with(|f| *DISKS.value_of(f.name()));
+    let explicit_disk = f.optional("disk", disks, doc);
+    let restarts = f.has("restart") || f.has("for");
+    if explicit_disk.is_some() && !restarts {
         let title = "`disk` has no effect because this node never restarts";
-        let diagnostic = Diagnostic::error(Code::S103, f.place_of("disk"), title);
+        let diagnostic = Diagnostic::error(Code::S103, f.span_of("disk"), title);
         let help = "add `for: \"1s\"` to restart the node 1s after the crash";
         f.report(diagnostic.label("unused field").help(help, Vec::new()));
     }
-    if end != FaultDuration::Forever && written.is_none() {
+    if end != FaultDuration::Forever && explicit_disk.is_none() {
         let durable = RonValue::Leaf("Durable".to_owned());
         f.record("disk", RonValue::Default(Box::new(durable)));
     }
-    written.unwrap_or(DiskAfterCrash::Durable)
+    explicit_disk.unwrap_or(DiskAfterCrash::Durable)
 }
 
-fn failing_disk(f: &mut Fields<'_>) -> FaultKind {
-    let node = targets(
+fn parse_failing_disk(f: &mut Fields<'_>) -> FaultKind {
+    let node = parse_targets(
         f,
         "Nodes with failing disks. A failed write stops the process.",
     );
-    let errors_before = f.cx.count();
+    let errors_before = f.cx.diagnostic_count();
     let p = f.field("p", probability(), "Probability that a write fails");
-    if p.is_never() && f.has("p") && f.cx.count() == errors_before {
-        f.zero("p", "this disk never fails");
+    if p.is_never() && f.has("p") && f.cx.diagnostic_count() == errors_before {
+        f.report_zero("p", "this disk never fails");
     }
     FaultKind::FailingDisk { node, p }
 }
 
-fn step(f: &mut Fields<'_>) -> FaultKind {
-    let node = targets(f, "Nodes whose wall clocks jump");
-    let errors_before = f.cx.count();
+fn parse_clock_step(f: &mut Fields<'_>) -> FaultKind {
+    let node = parse_targets(f, "Nodes whose wall clocks jump");
+    let errors_before = f.cx.diagnostic_count();
     let by = f.field(
         "by",
         signed_time(),
         "Size of the jump. Positive values move the clock forward.",
     );
-    if by.as_nanos() == 0 && f.has("by") && f.cx.count() == errors_before {
+    if by.as_nanos() == 0 && f.has("by") && f.cx.diagnostic_count() == errors_before {
         report_zero(f, "by");
     }
     FaultKind::Step { node, by }
 }
 
-fn omission(f: &mut Fields<'_>) -> FaultKind {
-    let node = targets(f, "Nodes that drop messages");
-    let errors_before = f.cx.count();
-    let chance = || probability().or(Probability::NEVER);
+fn parse_omission(f: &mut Fields<'_>) -> FaultKind {
+    let node = parse_targets(f, "Nodes that drop messages");
+    let errors_before = f.cx.diagnostic_count();
+    let probability_form = || probability().or(Probability::NEVER);
     let doc = "Probability of dropping an outgoing message";
-    let send = f.field("send", chance(), doc);
+    let send = f.field("send", probability_form(), doc);
     let doc = "Probability of dropping an incoming message";
-    let receive = f.field("receive", chance(), doc);
-    if send.is_never() && receive.is_never() && f.cx.count() == errors_before {
+    let receive = f.field("receive", probability_form(), doc);
+    if send.is_never() && receive.is_never() && f.cx.diagnostic_count() == errors_before {
         let title = "this `Omission` never drops a message";
         let diagnostic =
-            Diagnostic::error(Code::S103, f.place(), title).label("both probabilities are zero");
+            Diagnostic::error(Code::S103, f.span(), title).label("both probabilities are zero");
         let help = "set `send` or `receive` to a probability greater than zero";
         f.report(diagnostic.help(help, Vec::new()));
     }
@@ -347,16 +355,16 @@ fn omission(f: &mut Fields<'_>) -> FaultKind {
     }
 }
 
-fn skew(f: &mut Fields<'_>) -> FaultKind {
+fn parse_skew(f: &mut Fields<'_>) -> FaultKind {
     let node = f.field("node", nodes(), "Nodes with skewed wall clocks");
-    let errors_before = f.cx.count();
+    let errors_before = f.cx.diagnostic_count();
     let doc = "Clock offset. Positive values set the clock ahead.";
     let by = f.optional("by", signed_time(), doc);
     let doc = "Maximum offset in either direction. Each node gets a random offset.";
     let within = f.optional("within", time(), doc);
     if require_exactly_one(f, errors_before, "by") {
         if within == Some(SimDuration::ZERO) {
-            f.zero("within", "a skew of zero has no effect");
+            f.report_zero("within", "a skew of zero has no effect");
         } else if by.is_some_and(|by| by.as_nanos() == 0) {
             report_zero(f, "by");
         }
@@ -368,16 +376,16 @@ fn skew(f: &mut Fields<'_>) -> FaultKind {
     FaultKind::Skew { node, offset }
 }
 
-fn drift(f: &mut Fields<'_>) -> FaultKind {
+fn parse_drift(f: &mut Fields<'_>) -> FaultKind {
     const FULL_SPEED: i32 = 1_000_000;
-    let node = targets(f, "Nodes whose clocks drift");
-    let errors_before = f.cx.count();
+    let node = parse_targets(f, "Nodes whose clocks drift");
+    let errors_before = f.cx.diagnostic_count();
     let doc = "Drift rate in parts per million. At 100, a clock gains 100us per second.";
-    let rates = signed(1 - FULL_SPEED..=FULL_SPEED);
+    let rates = signed_integer(1 - FULL_SPEED..=FULL_SPEED);
     let ppm = f.optional("ppm", rates, doc);
     let doc =
         "Maximum drift in either direction, in parts per million. Each node gets a random rate.";
-    let within = f.optional("within", whole(1..=FULL_SPEED as u32 - 1), doc);
+    let within = f.optional("within", integer(1..=FULL_SPEED as u32 - 1), doc);
     if require_exactly_one(f, errors_before, "ppm") && ppm == Some(0) {
         report_zero(f, "ppm");
     }
@@ -388,16 +396,16 @@ fn drift(f: &mut Fields<'_>) -> FaultKind {
     FaultKind::Drift { node, rate }
 }
 
-/// Checks that exactly one of the fields `first` and `within` is present. Returns true if so and no earlier field had
-/// an error.
+/// Checks that exactly one of two fields is present: the field named by `first`, or `within`. Returns `true` if the
+/// check passes and no earlier field had an error.
 fn require_exactly_one(f: &mut Fields<'_>, errors_before: usize, first: &'static str) -> bool {
-    if f.describing() || f.cx.count() != errors_before {
+    if f.is_describing() || f.cx.diagnostic_count() != errors_before {
         return false;
     }
     let title = format!("`{}` requires either `{first}` or `within`", f.name());
     let (span, code) = match (f.has(first), f.has("within")) {
-        (true, true) => (f.place_of("within"), Code::S106),
-        (false, false) => (f.place_of(first), Code::S103),
+        (true, true) => (f.span_of("within"), Code::S106),
+        (false, false) => (f.span_of(first), Code::S103),
         _ => return true,
     };
     f.report(Diagnostic::error(code, span, title).label("specify exactly one"));
@@ -406,6 +414,6 @@ fn require_exactly_one(f: &mut Fields<'_>, errors_before: usize, first: &'static
 
 fn report_zero(f: &mut Fields<'_>, name: &str) {
     let title = format!("`{name}` must not be zero");
-    let diagnostic = Diagnostic::error(Code::S105, f.place_of(name), title);
+    let diagnostic = Diagnostic::error(Code::S105, f.span_of(name), title);
     f.report(diagnostic.label("this fault would have no effect"));
 }

@@ -6,19 +6,19 @@ use super::links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings
 use super::network::NetworkSpec;
 use super::recorded::NetworkRecording;
 use super::scenario::FieldSpans;
-use crate::reader::choices::{Reader, words};
+use crate::reader::choices::{OptionParser, options};
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
-use crate::reader::forms::{Built, Form, structure};
-use crate::reader::scalars::{flag, time, time_above_zero, whole};
+use crate::reader::forms::{Constructor, Form, structure};
+use crate::reader::scalars::{flag, integer, positive_time, time};
 use crate::reader::source_span::SourceSpan;
 use sim_core::kernel::time::SimDuration;
 
-words! {
-    LAYERS: Reader<LinkLayerSpec> = {
+options! {
+    LAYERS: OptionParser<LinkLayerSpec> = {
         noun: "link type",
-        told_by: "list links",
-        around: "links: ..",
+        list_command: "list links",
+        example_template: "links: ..",
     }
     /// The raw network, which may lose, duplicate and reorder messages
     "FairLoss" => |f| {
@@ -28,7 +28,7 @@ words! {
     },
     /// Retransmits every message periodically
     "Stubborn(every: \"100ms\")" => |f| {
-        let every = time_above_zero().or(SimDuration::from_millis(100));
+        let every = positive_time().or(SimDuration::from_millis(100));
         let doc = "Stop retransmitting a message once it is acknowledged";
         LinkLayerSpec::Stubborn {
             every: f.field("every", every, "Retransmission interval"),
@@ -36,20 +36,20 @@ words! {
         }
     },
     /// Delivers each message exactly once, using acknowledgments and retransmission
-    "Reliable" => |f| LinkLayerSpec::Reliable(retries(f)),
+    "Reliable" => |f| LinkLayerSpec::Reliable(parse_retransmit_settings(f)),
     /// Reliable even if the receiver crashes and recovers, because delivered messages are persisted
-    "Logged" => |f| LinkLayerSpec::Logged(retries(f)),
+    "Logged" => |f| LinkLayerSpec::Logged(parse_retransmit_settings(f)),
     /// Reliable, with delivery in send order
-    "Fifo(rto: \"50ms\")" => |f| LinkLayerSpec::Fifo(retries(f)),
+    "Fifo(rto: \"50ms\")" => |f| LinkLayerSpec::Fifo(parse_retransmit_settings(f)),
     /// Reliable, and the sender cannot be forged
-    "Authenticated(attempts: 20)" => |f| LinkLayerSpec::Authenticated(retries(f)),
+    "Authenticated(attempts: 20)" => |f| LinkLayerSpec::Authenticated(parse_retransmit_settings(f)),
 }
 
-words! {
+options! {
     /// The options for `links` in addition to the link layers in `LAYERS`.
-    LINKS: Reader<LinkSpec> = {
-        around: "links: ..",
-        like: Some(&LAYERS.vocabulary),
+    LINKS: OptionParser<LinkSpec> = {
+        example_template: "links: ..",
+        parent: Some(&LAYERS.vocabulary),
     }
     /// Textbook links, whose guarantee is assumed to hold at no message cost
     "Assumed(Reliable)" => |f| {
@@ -64,9 +64,9 @@ words! {
     },
 }
 
-words! {
+options! {
     GUARANTEES: AssumedGuarantee = {
-        around: "links: Assumed(..)",
+        example_template: "links: Assumed(..)",
     }
     /// Messages are neither lost nor duplicated
     "Reliable" => AssumedGuarantee::Reliable,
@@ -77,37 +77,37 @@ words! {
 }
 
 /// Parses `links` and checks that they meet the protocol's requirements.
-pub(super) fn links(
+pub(super) fn parse_links(
     f: &mut Fields<'_>,
     protocol: Option<&ProtocolWithEntry<'_>>,
     network: &NetworkSpec,
     spans: &FieldSpans,
 ) -> LinkSpec {
     let required = protocol.map_or(LinkGuarantee::FairLoss, |(entry, _)| entry.required_links());
-    let default = if f.describing() {
+    let default = if f.is_describing() {
         "the link type that the protocol requires"
     } else {
         required.name()
     };
-    let span = f.place_of("links");
+    let span = f.span_of("links");
     let doc = "Link layer between the protocol and the network";
     let names = LAYERS.names().chain(LINKS.names()).collect();
-    let form = Built::new(names, Some(&LINKS.vocabulary), |f| {
+    let form = Constructor::new(names, Some(&LINKS.vocabulary), |f| {
         match LAYERS.names().any(|name| name == f.name()) {
-            true => LinkSpec::Built(LAYERS.meant(f.name())(f)),
-            false => LINKS.meant(f.name())(f),
+            true => LinkSpec::Simulated(LAYERS.value_of(f.name())(f)),
+            false => LINKS.value_of(f.name())(f),
         }
     });
-    let read = f.field("links", form.or(default).checked(), doc);
-    let links = read.unwrap_or(LinkSpec::Built(LinkLayerSpec::FairLoss));
-    if read.is_some() && !matches!(links, LinkSpec::Weaker(_)) {
+    let parsed = f.field("links", form.or(default).none_if_invalid(), doc);
+    let links = parsed.unwrap_or(LinkSpec::Simulated(LinkLayerSpec::FairLoss));
+    if parsed.is_some() && !matches!(links, LinkSpec::Weaker(_)) {
         let name = protocol.map_or("", |(entry, _)| entry.info().name);
         if !links.guarantee().implies(required) {
             report_weak_links(f, span, name, required, links);
         }
     }
-    if let (LinkSpec::Weaker(layer), false) = (links, f.describing())
-        && read.is_some()
+    if let (LinkSpec::Weaker(layer), false) = (links, f.is_describing())
+        && parsed.is_some()
         && layer.guarantee().implies(required)
     {
         let title = format!(
@@ -118,23 +118,23 @@ pub(super) fn links(
             Diagnostic::error(Code::S121, span, title).label("these links are sufficient");
         f.report(diagnostic.help(format!("write `links: {layer}`"), Vec::new()));
     }
-    if links.is_assumed() && !f.describing() {
+    if links.is_assumed() && !f.is_describing() {
         check_assumed_links(f, span, links, network, spans);
     }
     links
 }
 
-fn retries(f: &mut Fields<'_>) -> RetransmitSettings {
+fn parse_retransmit_settings(f: &mut Fields<'_>) -> RetransmitSettings {
     let doc = "Retransmission timeout. By default, it adapts to the measured round-trip time.";
     let rto = f.optional("rto", time(), doc);
     if rto == Some(SimDuration::ZERO) {
-        f.zero(
+        f.report_zero(
             "rto",
             "the link would retransmit forever without time advancing",
         );
     }
     let doc = "Maximum number of transmissions per message. Default: unlimited.";
-    let attempts = f.optional("attempts", whole(1..=u32::MAX), doc);
+    let attempts = f.optional("attempts", integer(1..=u32::MAX), doc);
     let doc = "Limit messages in flight with a TCP-style congestion window. Otherwise, the limit is 1024.";
     let congestion = f.optional("congestion", flag(), doc) == Some(true);
     RetransmitSettings {
@@ -162,21 +162,23 @@ fn report_weak_links(
         _ if required == LinkGuarantee::Authenticated => "these links allow forged senders",
         _ => "these links stop retransmitting after delivery",
     };
-    let needed = required.name();
-    let title = format!("`{name}` requires {needed} links, but {reason}");
+    let required_name = required.name();
+    let title = format!("`{name}` requires {required_name} links, but {reason}");
     let diagnostic = Diagnostic::error(Code::S121, span, title).label("too weak");
-    let assumed = GUARANTEES.names().any(|known| known == needed);
+    let can_be_assumed = GUARANTEES
+        .names()
+        .any(|guarantee| guarantee == required_name);
     let weaker = match links {
-        LinkSpec::Built(layer) => layer.to_string(),
+        LinkSpec::Simulated(layer) => layer.to_string(),
         _ => links.guarantee().name().to_owned(),
     };
-    let help = if assumed {
+    let help = if can_be_assumed {
         format!(
-            "use `{needed}` to simulate such links, `Assumed({needed})` to assume them, or `Weaker({weaker})` to allow weaker links"
+            "use `{required_name}` to simulate such links, `Assumed({required_name})` to assume them, or `Weaker({weaker})` to allow weaker links"
         )
     } else {
         format!(
-            "use `{needed}` to simulate such links, or `Weaker({weaker})` to allow weaker links"
+            "use `{required_name}` to simulate such links, or `Weaker({weaker})` to allow weaker links"
         )
     };
     f.report(diagnostic.help(help, Vec::new()));
@@ -190,27 +192,29 @@ fn check_assumed_links(
     network: &NetworkSpec,
     spans: &FieldSpans,
 ) {
-    let built = links.guarantee().name();
+    let guarantee_name = links.guarantee().name();
     let mut conflicts = Vec::new();
     let default_channel = &network.default_channel;
     conflicts.extend(
         (!default_channel.loss.is_never())
             .then(|| ("loss", default_channel.loss.to_string(), spans.loss)),
     );
-    for (field, p, at) in [
+    for (field, p, field_span) in [
         ("duplicate", default_channel.duplicate, spans.duplicate),
         ("corrupt", default_channel.corrupt, spans.corrupt),
     ] {
-        conflicts.extend((!p.is_never()).then(|| (field, p.to_string(), at)));
+        conflicts.extend((!p.is_never()).then(|| (field, p.to_string(), field_span)));
     }
-    let loses = |recorded: &Option<NetworkRecording>| {
-        recorded.as_ref().is_some_and(|it| it.conditions.is_lossy())
+    let is_lossy = |recorded: &Option<NetworkRecording>| {
+        recorded
+            .as_ref()
+            .is_some_and(|recording| recording.conditions.is_lossy())
     };
     let mut recorded = Vec::new();
-    recorded.extend(loses(&default_channel.recorded).then_some(span));
-    for entry in &network.between {
+    recorded.extend(is_lossy(&default_channel.recording).then_some(span));
+    for entry in &network.overrides {
         let changes = &entry.changes;
-        recorded.extend(loses(&changes.recorded).then_some(entry.span));
+        recorded.extend(is_lossy(&changes.recording).then_some(entry.span));
         if let Some(loss) = changes.loss.filter(|loss| !loss.is_never()) {
             conflicts.push(("loss", loss.to_string(), Some(entry.span)));
         }
@@ -224,7 +228,7 @@ fn check_assumed_links(
         }
     }
     let alternatives = format!(
-        "write `links: {built}` to simulate the link layer, or `links: Weaker(FairLoss)` to see which properties fail"
+        "write `links: {guarantee_name}` to simulate the link layer, or `links: Weaker(FairLoss)` to see which properties fail"
     );
     for span in recorded {
         let title = format!("{links} is incompatible with a recording that contains message loss");
@@ -235,12 +239,12 @@ fn check_assumed_links(
                 .help(&alternatives, Vec::new()),
         );
     }
-    for (field, value, at) in conflicts {
+    for (field, value, field_span) in conflicts {
         let title = format!("{links} is incompatible with `{field}: {value}`");
         let mut diagnostic =
             Diagnostic::error(Code::S121, span, title).label("this assumes a perfect network");
-        if let Some(at) = at {
-            diagnostic = diagnostic.also(at, format!("{field} is {value}"));
+        if let Some(field_span) = field_span {
+            diagnostic = diagnostic.secondary_label(field_span, format!("{field} is {value}"));
         }
         let help = format!("remove `{field}`, or {alternatives}");
         f.report(diagnostic.help(help, Vec::new()));

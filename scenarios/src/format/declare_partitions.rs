@@ -7,56 +7,56 @@ use super::nodes::{NodeSet, nodes};
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::forms::{Form, list, structure};
-use crate::reader::scalars::time_above_zero;
+use crate::reader::scalars::positive_time;
 
 /// Parses the groups of a partition, and checks that the groups with fixed members are disjoint.
-pub(super) fn groups(f: &mut Fields<'_>) -> Vec<NodeSet> {
-    let errors_before = f.cx.count();
+pub(super) fn parse_groups(f: &mut Fields<'_>) -> Vec<NodeSet> {
+    let errors_before = f.cx.diagnostic_count();
     let doc = "Node sets that cannot communicate with each other. Nodes that are in no group are unaffected.";
-    let groups = f.field("groups", list(nodes().placed()).required(), doc);
-    if f.describing() || f.cx.count() != errors_before {
+    let groups = f.field("groups", list(nodes().spanned()).required(), doc);
+    if f.is_describing() || f.cx.diagnostic_count() != errors_before {
         return Vec::new();
     }
     if groups.len() < 2 {
         let title = "`Partition` requires at least two groups";
-        let diagnostic = Diagnostic::error(Code::S103, f.place_of("groups"), title);
+        let diagnostic = Diagnostic::error(Code::S103, f.span_of("groups"), title);
         let help = "list both sides, as in `groups: [[0, 1], [2, 3, 4]]`";
         f.report(diagnostic.label("too few groups").help(help, Vec::new()));
     }
     let nodes = f.cluster_size();
     // Disjoint ranges of the earlier groups, keyed by their last node.
-    let mut taken = BTreeMap::new();
+    let mut earlier_ranges = BTreeMap::new();
     for (span, group) in &groups {
-        let mut shared = None;
+        let mut overlap = None;
         for (first, last) in group.static_ranges(nodes).unwrap_or_default() {
-            match taken.range(first..).next() {
-                Some((_, &(start, at))) if start <= last => {
-                    shared = shared.or(Some((at, first.max(start))));
+            match earlier_ranges.range(first..).next() {
+                Some((_, &(start, other_span))) if start <= last => {
+                    overlap = overlap.or(Some((other_span, first.max(start))));
                 }
                 _ => {
-                    taken.insert(last, (first, span));
+                    earlier_ranges.insert(last, (first, span));
                 }
             }
         }
-        if let Some((at, node)) = shared {
+        if let Some((other_span, node)) = overlap {
             let title = format!("node {node} is in two groups");
             let diagnostic = Diagnostic::error(Code::S106, *span, title).label("here");
-            f.report(diagnostic.also(*at, "and here"));
+            f.report(diagnostic.secondary_label(*other_span, "and here"));
         }
     }
     groups.into_iter().map(|(_, group)| group).collect()
 }
 
-pub(super) fn flap(f: &mut Fields<'_>) -> Option<Flap> {
+pub(super) fn parse_flap(f: &mut Fields<'_>) -> Option<Flap> {
     let flap = structure(|f| Flap {
         down: f.field(
             "down",
-            time_above_zero(),
+            positive_time(),
             "Time for which the links are down in each cycle",
         ),
         up: f.field(
             "up",
-            time_above_zero(),
+            positive_time(),
             "Time for which the links are up in each cycle",
         ),
     });
@@ -69,9 +69,9 @@ pub(super) fn flap(f: &mut Fields<'_>) -> Option<Flap> {
 
 pub(super) fn require_nodes(f: &mut Fields<'_>, minimum: u32) {
     let nodes = f.cluster_size();
-    if nodes < minimum && !f.describing() {
+    if nodes < minimum && !f.is_describing() {
         let title = format!("`{}` requires at least {minimum} nodes", f.name());
-        let diagnostic = Diagnostic::error(Code::S105, f.place(), title);
+        let diagnostic = Diagnostic::error(Code::S105, f.span(), title);
         f.report_with_cluster_size(diagnostic.label(format!("the cluster has {nodes}")));
     }
 }

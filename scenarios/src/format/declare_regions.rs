@@ -4,54 +4,52 @@
 use std::collections::BTreeMap;
 
 use super::network::Regions;
+use crate::overlay::duration_from_nanos;
 use crate::overlay::file::row;
-use crate::overlay::nanoseconds;
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::file::file;
 use crate::reader::forms::{Form, list};
-use crate::reader::scalars::{flag, text, time_above_zero};
-use crate::reader::words::shown;
+use crate::reader::message_text::sanitize_input;
+use crate::reader::scalars::{flag, positive_time, text};
 use sim_core::kernel::time::SimDuration;
 
 /// Parses the regions and the placement of nodes in them. Returns `None` after reporting an error.
-pub(super) fn regions(f: &mut Fields<'_>) -> Option<Regions> {
+pub(super) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
     let doc = "CSV file with the latencies between regions, relative to the scenario file. Without a header, regions are \
         named after the row labels or numbered from 0.";
     let table = f.field("matrix", file(), doc);
     let doc = "Treat the values as round-trip times";
     let round_trip = f.field("round_trip", flag().or(false), doc);
     let doc = "Unit of plain numbers in the matrix. A cell may specify a different unit.";
-    let unit = f.field(
-        "unit",
-        time_above_zero().or(SimDuration::from_millis(1)),
-        doc,
-    );
+    let unit = f.field("unit", positive_time().or(SimDuration::from_millis(1)), doc);
     let doc = "Region of each node in order, repeated as needed. By default, nodes are assigned round-robin to all regions.";
-    let placement = f.optional("of", list(text().placed()), doc);
-    let path = &table.name.written;
-    if f.describing() || path.is_empty() {
+    let placement = f.optional("of", list(text().spanned()), doc);
+    let path = &table.name.source_path;
+    if f.is_describing() || path.is_empty() {
         return None;
     }
-    let (names, delays) = match matrix(&table.text, unit, round_trip) {
-        Ok(read) => read,
-        Err((line, problem)) => {
-            let title = format!("`{}`, line {line}: {problem}", shown(path));
-            let problem = Diagnostic::error(Code::S107, f.place_of("matrix"), title);
-            f.report(problem.label("invalid latency matrix"));
+    let (names, delays) = match parse_matrix(&table.text, unit, round_trip) {
+        Ok(parsed) => parsed,
+        Err((line, error)) => {
+            let title = format!("`{}`, line {line}: {error}", sanitize_input(path));
+            let error = Diagnostic::error(Code::S107, f.span_of("matrix"), title);
+            f.report(error.label("invalid latency matrix"));
             return None;
         }
     };
     let mut node_regions = Vec::new();
     for (span, name) in placement.iter().flatten() {
-        let found = (0..).zip(&names).find(|(_, known)| *known == name);
+        let found = (0..)
+            .zip(&names)
+            .find(|(_, region_name)| *region_name == name);
         let Some((number, _)) = found else {
-            let title = format!("unknown region `{}`", shown(name));
-            let problem = Diagnostic::error(Code::S102, *span, title).label("not in the matrix");
+            let title = format!("unknown region `{}`", sanitize_input(name));
+            let error = Diagnostic::error(Code::S102, *span, title).label("not in the matrix");
             f.report(
-                problem
+                error
                     .suggest(name, names.iter().map(String::as_str))
-                    .in_quotes(),
+                    .quote_suggestion(),
             );
             return None;
         };
@@ -60,25 +58,25 @@ pub(super) fn regions(f: &mut Fields<'_>) -> Option<Regions> {
     if node_regions.is_empty() {
         node_regions = (0..).take(names.len()).collect();
     }
-    // Published tables have gaps, which matter only between regions that hold nodes.
-    let mut used: Vec<usize> = node_regions.iter().map(|region| *region as usize).collect();
-    used.sort();
-    used.dedup();
-    let mut pairs = used
+    // Published latency tables often have empty cells. An empty cell is an error only if both of its regions contain
+    // nodes.
+    let mut occupied_regions: Vec<usize> =
+        node_regions.iter().map(|region| *region as usize).collect();
+    occupied_regions.sort();
+    occupied_regions.dedup();
+    let mut pairs = occupied_regions
         .iter()
-        .flat_map(|from| used.iter().map(move |to| (*from, *to)));
+        .flat_map(|from| occupied_regions.iter().map(move |to| (*from, *to)));
     if let Some((from, to)) =
         pairs.find(|(from, to)| from != to && delays[from * names.len() + to].is_none())
     {
-        let (from, to) = (shown(&names[from]), shown(&names[to]));
+        let (from, to) = (sanitize_input(&names[from]), sanitize_input(&names[to]));
         let title = format!(
             "`{}`: the latency from `{from}` to `{to}` is missing",
-            shown(path)
+            sanitize_input(path)
         );
-        let problem = Diagnostic::error(Code::S107, f.place_of("matrix"), title);
-        f.report(
-            problem.label("fill in this cell, or use `of` to place the nodes in other regions"),
-        );
+        let error = Diagnostic::error(Code::S107, f.span_of("matrix"), title);
+        f.report(error.label("fill in this cell, or use `of` to place the nodes in other regions"));
         return None;
     }
     let delays = delays.into_iter().map(Option::unwrap_or_default).collect();
@@ -89,42 +87,48 @@ pub(super) fn regions(f: &mut Fields<'_>) -> Option<Regions> {
     })
 }
 
-/// The region names, and the latencies in row-major order with `None` for a gap.
+/// The region names, and the latencies in row-major order. An empty cell is `None`.
 type Matrix = (Vec<String>, Vec<Option<SimDuration>>);
 
 /// Parses a latency table. An error is a line number and a message.
-fn matrix(text: &str, unit: SimDuration, round_trip: bool) -> Result<Matrix, (usize, String)> {
+fn parse_matrix(
+    text: &str,
+    unit: SimDuration,
+    round_trip: bool,
+) -> Result<Matrix, (usize, String)> {
     let text = text.trim_start_matches('\u{feff}');
     let lines = (1..)
         .zip(text.lines())
         .filter(|(_, line)| !line.trim().is_empty());
     let first = lines.clone().next();
-    let delimiter = first.and_then(|(_, line)| row::delimiter(line, *b";\t,"));
-    let split = |(number, line)| match row::cells(line, delimiter.or(Some(b','))) {
+    let delimiter = first.and_then(|(_, line)| row::find_delimiter(line, *b";\t,"));
+    let split = |(number, line)| match row::split_cells(line, delimiter.or(Some(b','))) {
         Ok(cells) => Ok((number, cells)),
-        Err(problem) => Err((number, problem.to_owned())),
+        Err(error) => Err((number, error.to_owned())),
     };
     let mut rows: Vec<_> = lines.map(split).collect::<Result<_, _>>()?;
     let Some((first_line, first)) = rows.first().cloned() else {
         return Err((1, "the file is empty".to_owned()));
     };
-    let is_time = |cell: &str| cell.is_empty() || delay(cell, unit, round_trip).is_some();
+    let is_latency =
+        |cell: &str| cell.is_empty() || parse_latency(cell, unit, round_trip).is_some();
     let labels: Vec<String> = rows
         .iter()
         .skip(1)
         .map(|(_, row)| row[0].to_string())
         .collect();
-    // A header can consist of numbers too. It then repeats the first column, as a symmetric table does.
+    // Region names can be numbers, so a header can look like a row of latencies. Such a header is recognized because
+    // it repeats the row labels in the first column.
     let repeats_labels = !labels.is_empty() && first[1..].iter().eq(&labels);
-    let starts_with_time = delay(&first[0], unit, round_trip).is_some();
+    let starts_with_latency = parse_latency(&first[0], unit, round_trip).is_some();
     let has_header =
-        !first[1..].iter().all(|cell| is_time(cell)) || repeats_labels && !starts_with_time;
+        !first[1..].iter().all(|cell| is_latency(cell)) || repeats_labels && !starts_with_latency;
     let has_empty_diagonal = (0..)
         .zip(&rows)
         .all(|(index, (_, row))| row.get(index).is_some_and(|cell| cell.is_empty()));
-    if repeats_labels && has_empty_diagonal && first.iter().all(|cell| is_time(cell)) {
-        let problem = "this row could be a header or latencies; write 0 on the diagonal";
-        return Err((first_line, problem.to_owned()));
+    if repeats_labels && has_empty_diagonal && first.iter().all(|cell| is_latency(cell)) {
+        let error = "this row could be a header or latencies; write 0 on the diagonal";
+        return Err((first_line, error.to_owned()));
     }
     let has_labels = has_header || first.len() == rows.len() + 1;
     let names: Vec<String> = if has_header {
@@ -132,17 +136,17 @@ fn matrix(text: &str, unit: SimDuration, round_trip: bool) -> Result<Matrix, (us
         first[1..].iter().map(ToString::to_string).collect()
     } else if has_labels {
         rows.iter().map(|(_, row)| row[0].to_string()).collect()
-    } else if first.len() == rows.len() && first.iter().all(|cell| is_time(cell)) {
+    } else if first.len() == rows.len() && first.iter().all(|cell| is_latency(cell)) {
         (0..rows.len()).map(|index| index.to_string()).collect()
     } else {
-        let problem = "expected a square table of latencies, or a header with commas, as in `,us-east,eu-west`";
-        return Err((first_line, problem.to_owned()));
+        let error = "expected a square table of latencies, or a header with commas, as in `,us-east,eu-west`";
+        return Err((first_line, error.to_owned()));
     };
     let indexes: BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
     if indexes.len() < names.len() {
         return Err((first_line, "two regions have the same name".to_owned()));
     }
-    // Rows are allocated as they are read, because the header alone can imply a huge matrix.
+    // Allocate each row only when it is read. A small file with a wide header would otherwise allocate a huge matrix.
     let mut delays: Vec<Vec<Option<SimDuration>>> = vec![Vec::new(); names.len()];
     for (position, (line, row)) in rows.iter().enumerate() {
         let (from, cells) = match indexes.get(&*row[0]) {
@@ -151,7 +155,7 @@ fn matrix(text: &str, unit: SimDuration, round_trip: bool) -> Result<Matrix, (us
             None => {
                 return Err((
                     *line,
-                    format!("region `{}` is not in the header", shown(&row[0])),
+                    format!("region `{}` is not in the header", sanitize_input(&row[0])),
                 ));
             }
         };
@@ -168,33 +172,36 @@ fn matrix(text: &str, unit: SimDuration, round_trip: bool) -> Result<Matrix, (us
         if !delays[from].is_empty() {
             return Err((
                 *line,
-                format!("region `{}` has two rows", shown(&names[from])),
+                format!("region `{}` has two rows", sanitize_input(&names[from])),
             ));
         }
         for cell in cells {
-            if !is_time(cell) {
+            if !is_latency(cell) {
                 return Err((
                     *line,
-                    format!("`{}` is not a non-negative duration", shown(cell)),
+                    format!("`{}` is not a non-negative duration", sanitize_input(cell)),
                 ));
             }
-            delays[from].push(delay(cell, unit, round_trip));
+            delays[from].push(parse_latency(cell, unit, round_trip));
         }
     }
     if let Some(missing) = delays.iter().position(Vec::is_empty) {
-        let problem = format!("the row for `{}` is missing", shown(&names[missing]));
-        return Err((text.lines().count(), problem));
+        let error = format!(
+            "the row for `{}` is missing",
+            sanitize_input(&names[missing])
+        );
+        return Err((text.lines().count(), error));
     }
     Ok((names, delays.concat()))
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a unit is far below 2^53 ns")]
-fn delay(cell: &str, unit: SimDuration, round_trip: bool) -> Option<SimDuration> {
+fn parse_latency(cell: &str, unit: SimDuration, round_trip: bool) -> Option<SimDuration> {
     let nanos = match cell.parse::<SimDuration>() {
         Ok(span) => span.as_nanos() as f64,
         Err(_) => cell.parse::<f64>().ok()? * unit.as_nanos() as f64,
     };
-    nanoseconds(if round_trip { nanos / 2.0 } else { nanos })
+    duration_from_nanos(if round_trip { nanos / 2.0 } else { nanos })
 }
 
 #[cfg(test)]
@@ -205,13 +212,14 @@ mod tests {
     fn parses_latency_matrix() {
         let text = ",a,b\na,0.4,92.1\nb,91.8,1s\n";
         let us = SimDuration::from_micros;
-        let (names, delays) = matrix(text, SimDuration::from_millis(1), true).unwrap();
+        let (names, delays) = parse_matrix(text, SimDuration::from_millis(1), true).unwrap();
         assert_eq!(names, ["a", "b"]);
         assert_eq!(
             delays,
             [us(200), us(46_050), us(45_900), us(500_000)].map(Some)
         );
-        let parse_error = |text| matrix(text, SimDuration::from_millis(1), false).unwrap_err();
+        let parse_error =
+            |text| parse_matrix(text, SimDuration::from_millis(1), false).unwrap_err();
         assert_eq!(
             parse_error(",a,b\na,1,2"),
             (2, "the row for `b` is missing".to_owned())
@@ -221,7 +229,11 @@ mod tests {
             (2, "`-1` is not a non-negative duration".to_owned())
         );
         assert_eq!(parse_error(",a,b\na,0,1\na,0,2").0, 3);
-        let names = |text| matrix(text, SimDuration::from_millis(1), false).unwrap().0;
+        let names = |text| {
+            parse_matrix(text, SimDuration::from_millis(1), false)
+                .unwrap()
+                .0
+        };
         assert_eq!(names("0,5\n5,0"), ["0", "1"]);
         assert_eq!(names(",7,8\n7,0,5\n8,5,0"), ["7", "8"]);
         assert_eq!(names("x,0,5\ny,5,0"), ["x", "y"]);
@@ -236,15 +248,15 @@ mod tests {
     #[test]
     fn a_wide_header_does_not_allocate_the_matrix() {
         let header: String = (0..500_000).map(|index| format!(",r{index}")).collect();
-        let error = matrix(&header, SimDuration::from_millis(1), false).unwrap_err();
+        let error = parse_matrix(&header, SimDuration::from_millis(1), false).unwrap_err();
         assert_eq!(error, (1, "the row for `r0` is missing".to_owned()));
     }
 
     #[test]
     fn a_table_without_regions_is_rejected() {
-        let (line, problem) =
-            matrix("\nregions\n", SimDuration::from_millis(1), false).unwrap_err();
+        let (line, error) =
+            parse_matrix("\nregions\n", SimDuration::from_millis(1), false).unwrap_err();
         assert_eq!(line, 2);
-        assert!(problem.starts_with("expected a square table"));
+        assert!(error.starts_with("expected a square table"));
     }
 }

@@ -8,40 +8,42 @@ use super::sweep_assertions::{SweepAssertion, SweepAssertionKind};
 use crate::reader::context::Context;
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::expr::Value;
-use crate::reader::fields::{At, Fields, Notation};
+use crate::reader::fields::{FieldContext, FieldType, Fields};
 use crate::reader::forms::{Form, Leaf, list};
-use crate::reader::range::{range, ranges};
-use crate::reader::raw::{Entry, Opened, Raw};
+use crate::reader::message_text::{closest_match, join_names, join_names_or_none, sanitize_input};
+use crate::reader::range::{parse_range, parse_ranges};
+use crate::reader::raw::{Entry, RawRon, ShallowValue};
 use crate::reader::resolved::RonValue;
 use crate::reader::scalars::text;
 use crate::reader::source_span::SourceSpan;
-use crate::reader::words::{listed, listed_or_none, shown, similar};
 use sim_core::kernel::time::SimDuration;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// Maximum number of runs per point. A larger number is probably a typo.
+/// Maximum number of runs per point, where a point is one combination of axis values. A larger number is probably a
+/// typo.
 const SEEDS_MAX: u64 = 1_000_000;
 
 /// Maximum number of axes. Each can expand to thousands of values.
 const AXES_MAX: usize = 200;
 
 /// Parses `sweep`. The field is not added to the resolved scenario, which describes a single run.
-pub(super) fn sweep(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Sweep {
+pub(super) fn parse_sweep(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Sweep {
     let doc = "Parameter sweep for `stormglass sweep`. Single runs ignore it.";
-    let node = f.take("sweep", Notation::required("struct").or("()"), doc);
-    f.nested("sweep", node, "", |f| fields(f, vocabulary)).0
+    let node = f.take("sweep", FieldType::required("struct").or("()"), doc);
+    f.parse_struct("sweep", node, "", |f| parse_sweep_fields(f, vocabulary))
+        .0
 }
 
-fn fields(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Sweep {
-    let axes = vary(f);
-    let zip = zip(f, &axes);
+fn parse_sweep_fields(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Sweep {
+    let axes = parse_axes(f);
+    let zip = parse_zip(f, &axes);
     Sweep {
-        condition: condition(f),
-        seeds: seeds(f),
-        expect: assertions(f, vocabulary),
-        measure: measure(f, vocabulary),
-        theory: theory(f, &axes, vocabulary),
+        condition: parse_condition(f),
+        seeds: parse_seeds(f),
+        expect: parse_assertions(f, vocabulary),
+        measure: parse_measure(f, vocabulary),
+        theory: parse_theory(f, &axes, vocabulary),
         source: f.field(
             "source",
             text().or(String::new()),
@@ -52,38 +54,41 @@ fn fields(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Sweep
     }
 }
 
-fn vary(f: &mut Fields<'_>) -> Vec<SweepAxis> {
+fn parse_axes(f: &mut Fields<'_>) -> Vec<SweepAxis> {
     let doc = "Parameters or field paths (such as `network.loss`) to vary, with their values: `[4, 8, 16..=64]`, `0..=7`, `Lin(..)` or `Log(..)`";
-    let node = f.take("vary", Notation::required("map of axes").or("{}"), doc);
+    let node = f.take("vary", FieldType::required("map of axes").or("{}"), doc);
     let example = "{ \"n\": [4, 8, 16..=64] }";
     let entries = f.entries("vary", &node, example, |diagnostic, _, _| diagnostic);
-    let mut written: Vec<(String, SourceSpan, Raw<'_>)> = Vec::new();
+    let mut raw_axes: Vec<(String, SourceSpan, RawRon<'_>)> = Vec::new();
     for entry in entries {
-        if written.len() == AXES_MAX {
+        if raw_axes.len() == AXES_MAX {
             let title = format!("a sweep has at most {AXES_MAX} axes");
-            let diagnostic = Diagnostic::error(Code::S004, entry.key_place, title);
+            let diagnostic = Diagnostic::error(Code::S004, entry.key_span, title);
             let help = "derive related fields from one parameter, and vary that parameter";
             f.cx.report(diagnostic.label("exceeds the limit").help(help, Vec::new()));
             break;
         }
-        if let Some((_, first, _)) = written.iter().find(|(name, ..)| *name == entry.key) {
-            let description = format!("`{}`", shown(&entry.key));
-            f.cx.report(Diagnostic::twice(&description, entry.key_place, *first));
+        if let Some((_, first, _)) = raw_axes.iter().find(|(name, ..)| *name == entry.key) {
+            let description = format!("`{}`", sanitize_input(&entry.key));
+            f.cx.report(Diagnostic::duplicate(&description, entry.key_span, *first));
         } else {
-            written.push((entry.key, entry.key_place, entry.value));
+            raw_axes.push((entry.key, entry.key_span, entry.value));
         }
     }
-    for set in node.sets {
-        match written.iter_mut().find(|(name, ..)| name == set.first()) {
-            Some(axis) => (axis.1, axis.2) = (set.place(), set.raw),
-            None => written.push((set.first().to_owned(), set.place(), set.raw)),
+    for set in node.overrides {
+        match raw_axes
+            .iter_mut()
+            .find(|(name, ..)| name == set.first_segment())
+        {
+            Some(axis) => (axis.1, axis.2) = (set.span(), set.raw),
+            None => raw_axes.push((set.first_segment().to_owned(), set.span(), set.raw)),
         }
     }
     let mut axes = Vec::new();
-    for (name, span, raw) in written {
+    for (name, span, raw) in raw_axes {
         let known = can_vary(f.cx, &name, span);
         let is_field = f.cx.params.borrow().get(&name).is_none();
-        if let (Some(values), true) = (axis::values(f.cx, raw, &name), known) {
+        if let (Some(values), true) = (axis::parse_values(f.cx, raw, &name), known) {
             axes.push(SweepAxis {
                 name,
                 is_field,
@@ -96,7 +101,7 @@ fn vary(f: &mut Fields<'_>) -> Vec<SweepAxis> {
 }
 
 /// The top-level fields that a sweep can vary, in whole or in part. Nested paths are validated when each point is read.
-const FIELDS: [&str; 10] = [
+const SWEEPABLE_FIELDS: [&str; 10] = [
     "nodes", "topology", "routing", "network", "timing", "protocol", "links", "workload", "faults",
     "stop",
 ];
@@ -105,12 +110,15 @@ const FIELDS: [&str; 10] = [
 fn can_vary(cx: &Context<'_>, name: &str, span: SourceSpan) -> bool {
     let params = cx.params.borrow();
     let first = name.split(['.', '[']).next().unwrap_or_default();
-    if params.get(name).is_some() || cx.params_unread.get() || FIELDS.contains(&first) {
+    if params.get(name).is_some()
+        || cx.has_invalid_param_name.get()
+        || SWEEPABLE_FIELDS.contains(&first)
+    {
         return true;
     }
-    let title = format!("unknown parameter `{}`", shown(name));
+    let title = format!("unknown parameter `{}`", sanitize_input(name));
     let mut diagnostic = Diagnostic::error(Code::S102, span, title).label("unknown parameter");
-    if let Some(suggestion) = similar(name, params.names()) {
+    if let Some(suggestion) = closest_match(name, params.names()) {
         let is_quoted = cx
             .sources
             .text(span.source)
@@ -126,7 +134,7 @@ fn can_vary(cx: &Context<'_>, name: &str, span: SourceSpan) -> bool {
             vec![(span.range(), text)],
         );
     }
-    let known = listed_or_none(params.names());
+    let known = join_names_or_none(params.names());
     let note = format!(
         "parameters of this scenario: {known}; to vary a field, use its path, such as `network.loss`"
     );
@@ -134,16 +142,16 @@ fn can_vary(cx: &Context<'_>, name: &str, span: SourceSpan) -> bool {
     false
 }
 
-fn zip(f: &mut Fields<'_>, axes: &[SweepAxis]) -> Vec<String> {
+fn parse_zip(f: &mut Fields<'_>, axes: &[SweepAxis]) -> Vec<String> {
     let doc = "Axes to vary in lockstep instead of in all combinations";
-    let names = f.field("zip", list(text().placed()), doc);
+    let names = f.field("zip", list(text().spanned()), doc);
     let mut zipped: Vec<(&SweepAxis, SourceSpan)> = Vec::new();
     for (span, name) in &names {
         let Some(axis) = axes.iter().find(|axis| axis.name == *name) else {
             // The axis may be missing because of an error that was already reported.
-            if f.cx.count() == 0 {
-                let title = format!("unknown axis `{}`", shown(name));
-                let note = format!("axes: {}", listed(axes.iter().map(|axis| &axis.name)));
+            if f.cx.diagnostic_count() == 0 {
+                let title = format!("unknown axis `{}`", sanitize_input(name));
+                let note = format!("axes: {}", join_names(axes.iter().map(|axis| &axis.name)));
                 f.cx.report(
                     Diagnostic::error(Code::S102, *span, title)
                         .label("unknown axis")
@@ -170,23 +178,23 @@ fn zip(f: &mut Fields<'_>, axes: &[SweepAxis]) -> Vec<String> {
     names.into_iter().map(|(_, name)| name).collect()
 }
 
-fn condition(f: &mut Fields<'_>) -> Option<String> {
+fn parse_condition(f: &mut Fields<'_>) -> Option<String> {
     let kind = "Boolean expression";
     let condition = Leaf::new(
         kind,
         String::new(),
         |text| RonValue::text(text),
-        |at, raw| match raw.open() {
-            Opened::Text(text) => {
-                check_boolean(at.f.cx, raw, &text, 0..text.len())?;
+        |at, raw| match raw.parse_shallow() {
+            ShallowValue::Text(text) => {
+                check_boolean(at.parent.cx, raw, &text, 0..text.len())?;
                 Some(text)
             }
             other => {
-                let at = At {
+                let at = FieldContext {
                     doc: "`k < n`",
                     ..at
                 };
-                at.wrong_type(raw, "a quoted expression", other.describe());
+                at.report_wrong_type(raw, "a quoted expression", other.describe());
                 None
             }
         },
@@ -198,11 +206,16 @@ fn condition(f: &mut Fields<'_>) -> Option<String> {
     )
 }
 
-fn check_boolean(cx: &Context<'_>, raw: Raw<'_>, content: &str, part: Range<usize>) -> Option<()> {
-    match cx.evaluate_part(raw, content, part.clone())? {
+fn check_boolean(
+    cx: &Context<'_>,
+    raw: RawRon<'_>,
+    content: &str,
+    range: Range<usize>,
+) -> Option<()> {
+    match cx.evaluate_part(raw, content, range.clone())? {
         Value::Bool(_) => Some(()),
         _ => {
-            let span = raw.inside_quotes(content, part.start, part.end);
+            let span = raw.content_subspan(content, range.start, range.end);
             let title = "`where` requires a Boolean expression";
             cx.report(Diagnostic::error(Code::S112, span, title).label("not a Boolean"));
             None
@@ -210,15 +223,19 @@ fn check_boolean(cx: &Context<'_>, raw: Raw<'_>, content: &str, part: Range<usiz
     }
 }
 
-fn seeds(f: &mut Fields<'_>) -> SweepSeeds {
+fn parse_seeds(f: &mut Fields<'_>) -> SweepSeeds {
     let kind = "positive integer or range";
     let ron = |seeds: &SweepSeeds| RonValue::Leaf(seeds.count().to_string());
     let seeds = Leaf::new(kind, SweepSeeds::default(), ron, |at, raw| {
-        match raw.open() {
-            Opened::Range | Opened::List(_) => explicit_seeds(at.f, raw, raw.text),
-            Opened::Text(text) if is_list(&text) => explicit_seeds(at.f, raw, &text),
+        match raw.parse_shallow() {
+            ShallowValue::Range | ShallowValue::List(_) => {
+                parse_explicit_seeds(at.parent, raw, raw.text)
+            }
+            ShallowValue::Text(text) if is_seed_list(&text) => {
+                parse_explicit_seeds(at.parent, raw, &text)
+            }
             _ => {
-                let count = at.whole(raw, &(1..=SEEDS_MAX))?;
+                let count = at.read_integer(raw, &(1..=SEEDS_MAX))?;
                 u32::try_from(count).ok().map(SweepSeeds::Derived)
             }
         }
@@ -228,48 +245,51 @@ fn seeds(f: &mut Fields<'_>) -> SweepSeeds {
 }
 
 /// Returns whether `text` is a list of seeds, such as `100-119` or `5, 7, 9`, rather than an expression.
-fn is_list(text: &str) -> bool {
-    range(text).is_some() || text.contains(',') && ranges(text).is_some()
+fn is_seed_list(text: &str) -> bool {
+    parse_range(text).is_some() || text.contains(',') && parse_ranges(text).is_some()
 }
 
 /// Parses explicit seeds, such as `100..=119` or `5, 7, 9`.
-fn explicit_seeds(f: &Fields<'_>, raw: Raw<'_>, text: &str) -> Option<SweepSeeds> {
-    let ranges = ranges(text).unwrap_or_default();
-    let all = ranges.into_iter().flat_map(|(first, last)| first..=last);
+fn parse_explicit_seeds(f: &Fields<'_>, raw: RawRon<'_>, text: &str) -> Option<SweepSeeds> {
+    let ranges = parse_ranges(text).unwrap_or_default();
+    let expanded = ranges.into_iter().flat_map(|(first, last)| first..=last);
     let limit = usize::try_from(SEEDS_MAX).unwrap_or(usize::MAX);
-    let seeds: Vec<u64> = all.take(limit.saturating_add(1)).collect();
+    let seeds: Vec<u64> = expanded.take(limit.saturating_add(1)).collect();
     let distinct: BTreeSet<u64> = seeds.iter().copied().collect();
     if (1..=limit).contains(&seeds.len()) && distinct.len() == seeds.len() {
         return Some(SweepSeeds::Explicit(seeds));
     }
-    let diagnostic = Diagnostic::error(Code::S140, raw.place, "invalid list of seeds");
+    let diagnostic = Diagnostic::error(Code::S140, raw.span, "invalid list of seeds");
     let label =
         format!("expected up to {SEEDS_MAX} distinct seeds, such as `100..=119` or `5, 7, 9`");
     f.cx.report(diagnostic.label(label));
     None
 }
 
-fn assertions(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Vec<SweepAssertion> {
+fn parse_assertions(
+    f: &mut Fields<'_>,
+    vocabulary: Option<&AssertionVocabulary>,
+) -> Vec<SweepAssertion> {
     let doc = "Assertions over all runs, such as `exponent(messages, n) in 1.9 .. 2.1`";
-    let texts = f.raw_texts("expect", doc);
-    let read = |(raw, text): (Raw<'_>, String)| match SweepAssertion::parse(&text) {
+    let texts = f.raw_strings("expect", doc);
+    let parse = |(raw, text): (RawRon<'_>, String)| match SweepAssertion::parse(&text) {
         Ok(assertion) => {
             validate_assertion(f.cx, raw, &text, &assertion, vocabulary?)?;
             Some(assertion)
         }
         Err((range, label)) => {
-            malformed(
+            report_invalid_assertion(
                 f.cx,
-                raw.inside_quotes(&text, range.start, range.end),
+                raw.content_subspan(&text, range.start, range.end),
                 label,
             );
             None
         }
     };
-    texts.into_iter().filter_map(read).collect()
+    texts.into_iter().filter_map(parse).collect()
 }
 
-fn malformed(cx: &Context<'_>, span: SourceSpan, label: String) {
+fn report_invalid_assertion(cx: &Context<'_>, span: SourceSpan, label: String) {
     let title = "invalid sweep assertion";
     let note = "expected `exponent(METRIC, PARAMETER) in A .. B` or `mean(METRIC) <= EXPR`, optionally followed by `where EXPR`";
     cx.report(
@@ -279,21 +299,22 @@ fn malformed(cx: &Context<'_>, span: SourceSpan, label: String) {
     );
 }
 
-fn measure(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Vec<String> {
+fn parse_measure(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Vec<String> {
     let doc = "Metrics to measure in addition to those that assertions use, such as `rounds`";
     let known = |(span, name): (SourceSpan, String)| {
         if vocabulary?.metric(&name).is_none() {
-            f.cx.report(vocabulary?.unknown_quoted_metric(span, &name));
+            f.cx.report(vocabulary?.unknown_quoted_metric_error(span, &name));
             return None;
         }
         Some(name)
     };
-    let names = f.field("measure", list(text().placed()), doc);
+    let names = f.field("measure", list(text().spanned()), doc);
     names.into_iter().filter_map(known).collect()
 }
 
-/// Parses `theory`, which maps each metric to a formula or to a table over the first axis.
-fn theory(
+/// Parses `theory`, which maps each metric to a prediction. A prediction is either a formula or a table that is indexed
+/// by the values of the first axis.
+fn parse_theory(
     f: &mut Fields<'_>,
     axes: &[SweepAxis],
     vocabulary: Option<&AssertionVocabulary>,
@@ -301,18 +322,18 @@ fn theory(
     let doc = "Predictions from the literature: formulas such as `{ \"messages\": \"n*(n-1)\" }`, or (x, y) pairs over the first axis";
     let node = f.take(
         "theory",
-        Notation::required("map of formulas or tables").or("{}"),
+        FieldType::required("map of formulas or tables").or("{}"),
         doc,
     );
     let example = "{ \"messages\": \"n*(n-1)\" }";
     let entries = f.entries("theory", &node, example, |diagnostic, _, _| diagnostic);
     let mut known: Vec<String> = Vec::new();
-    let read =
+    let parse =
         |entry: Entry<'_>| {
             let vocabulary = vocabulary?;
             if known.contains(&entry.key) {
-                let title = format!("duplicate prediction for `{}`", shown(&entry.key));
-                let diagnostic = Diagnostic::error(Code::S106, entry.key_place, title);
+                let title = format!("duplicate prediction for `{}`", sanitize_input(&entry.key));
+                let diagnostic = Diagnostic::error(Code::S106, entry.key_span, title);
                 f.cx.report(diagnostic.label("repeated here"));
                 return None;
             }
@@ -321,52 +342,56 @@ fn theory(
                 Some(info) if info.kind == MetricKind::Scalar && info.unit != MetricUnit::Time => {}
                 Some(_) => {
                     let title = format!("`theory` does not support the metric `{}`", entry.key);
-                    let diagnostic = Diagnostic::error(Code::S130, entry.key_place, title);
+                    let diagnostic = Diagnostic::error(Code::S130, entry.key_span, title);
                     f.cx.report(diagnostic.label(
                         "expected a metric that has one value per run and is not a duration",
                     ));
                     return None;
                 }
                 None => {
-                    let diagnostic = vocabulary.unknown_metric(entry.key_place, &entry.key);
+                    let diagnostic = vocabulary.unknown_metric_error(entry.key_span, &entry.key);
                     f.cx.report(diagnostic);
                     return None;
                 }
             }
-            let values = predicted_values(f.cx, entry.value, axes)?;
+            let values = parse_predicted_values(f.cx, entry.value, axes)?;
             Some(Prediction {
                 metric: entry.key,
                 values,
             })
         };
-    entries.into_iter().filter_map(read).collect()
+    entries.into_iter().filter_map(parse).collect()
 }
 
-fn predicted_values(cx: &Context<'_>, raw: Raw<'_>, axes: &[SweepAxis]) -> Option<PredictedValues> {
-    let report = |raw: Raw<'_>, label: String| {
+fn parse_predicted_values(
+    cx: &Context<'_>,
+    raw: RawRon<'_>,
+    axes: &[SweepAxis],
+) -> Option<PredictedValues> {
+    let report = |raw: RawRon<'_>, label: String| {
         let title = "invalid prediction";
         let note = "write a quoted expression, or (x, y) pairs over the first axis, such as `[(1, 0.18), (2, 0.037)]`";
-        let diagnostic = Diagnostic::error(Code::S140, raw.place, title);
+        let diagnostic = Diagnostic::error(Code::S140, raw.span, title);
         cx.report(diagnostic.label(label).note(note));
         None
     };
-    let pair = |item: &Raw<'_>| match item.open() {
-        Opened::Tuple("", pair) if pair.len() == 2 => {
-            let number = |raw: &Raw<'_>| match raw.open() {
-                Opened::Number => cx.float(*raw, raw.text),
+    let pair = |item: &RawRon<'_>| match item.parse_shallow() {
+        ShallowValue::Tuple("", pair) if pair.len() == 2 => {
+            let number = |raw: &RawRon<'_>| match raw.parse_shallow() {
+                ShallowValue::Number => cx.parse_float(*raw, raw.text),
                 other => report(*raw, format!("found {}", other.describe())),
             };
             Some((number(&pair[0])?, number(&pair[1])?))
         }
         _ => report(*item, "expected a pair of numbers".to_owned()).and(None),
     };
-    match raw.open() {
-        Opened::Text(text) => match cx.evaluate_part(raw, &text, 0..text.len())? {
+    match raw.parse_shallow() {
+        ShallowValue::Text(text) => match cx.evaluate_part(raw, &text, 0..text.len())? {
             Value::Number(_) | Value::Amount(_) => Some(PredictedValues::Formula(text)),
             _ => report(raw, "expected a number".to_owned()).and(None),
         },
-        Opened::Number => Some(PredictedValues::Formula(raw.text.to_owned())),
-        Opened::List(items) => {
+        ShallowValue::Number => Some(PredictedValues::Formula(raw.text.to_owned())),
+        ShallowValue::List(items) => {
             let table: Vec<(f64, f64)> = items.iter().map(pair).collect::<Option<_>>()?;
             let duplicate =
                 (1..table.len()).find(|at| table[..*at].iter().any(|(x, _)| *x == table[*at].0));
@@ -389,49 +414,49 @@ fn predicted_values(cx: &Context<'_>, raw: Raw<'_>, axes: &[SweepAxis]) -> Optio
 /// Validates the names in a sweep assertion, and checks that its expressions can be evaluated.
 fn validate_assertion(
     cx: &Context<'_>,
-    raw: Raw<'_>,
+    raw: RawRon<'_>,
     content: &str,
     assertion: &SweepAssertion,
     vocabulary: &AssertionVocabulary,
 ) -> Option<()> {
-    let part = |text: &str| {
+    let range = |text: &str| {
         let start = content.rfind(text).unwrap_or(0);
         start..start + text.len()
     };
     let span = |text: &str| {
-        let Range { start, end } = part(text);
-        raw.inside_quotes(content, start, end)
+        let Range { start, end } = range(text);
+        raw.content_subspan(content, start, end)
     };
     let term = assertion.metric();
     let Some(info) = vocabulary.metric(&term.name) else {
-        cx.report(vocabulary.unknown_metric(span(&term.name), &term.name));
+        cx.report(vocabulary.unknown_metric_error(span(&term.name), &term.name));
         return None;
     };
-    let (unit, sampled) = (info.unit, info.kind != MetricKind::Scalar);
+    let (unit, has_many_values) = (info.unit, info.kind != MetricKind::Scalar);
     match &term.statistic {
-        None if sampled => {
+        None if has_many_values => {
             let label = format!(
                 "this metric has many values per run; apply a statistic, as in `p99({})`",
                 term.name
             );
-            malformed(cx, span(&term.name), label);
+            report_invalid_assertion(cx, span(&term.name), label);
             return None;
         }
-        Some(_) if !sampled => {
+        Some(_) if !has_many_values => {
             let label = format!(
                 "`{}` has only one value per run, so it takes no statistic",
                 term.name
             );
-            malformed(cx, span(&term.name), label);
+            report_invalid_assertion(cx, span(&term.name), label);
             return None;
         }
         Some(statistic) if !STATISTICS.contains(&statistic.as_str()) => {
-            malformed(
+            report_invalid_assertion(
                 cx,
                 span(statistic),
                 format!(
                     "the per-run statistic must be one of {}",
-                    listed(STATISTICS)
+                    join_names(STATISTICS)
                 ),
             );
             return None;
@@ -439,22 +464,22 @@ fn validate_assertion(
         _ => {}
     }
     if let Some(condition) = &assertion.condition {
-        check_boolean(cx, raw, content, part(condition))?;
+        check_boolean(cx, raw, content, range(condition))?;
     }
-    let is_number = |text: &str| {
-        let is_time = text.parse::<SimDuration>().is_ok();
+    let check_bound = |text: &str| {
+        let is_duration = text.parse::<SimDuration>().is_ok();
         let label = match &assertion.kind {
-            SweepAssertionKind::Statistic { .. } if is_time => match unit {
+            SweepAssertionKind::Statistic { .. } if is_duration => match unit {
                 MetricUnit::Time => return Some(()),
                 MetricUnit::Number | MetricUnit::Size => {
                     format!("`{}` is a number, not a duration", term.name)
                 }
             },
-            claim => match cx.evaluate_part(raw, content, part(text))? {
+            kind => match cx.evaluate_part(raw, content, range(text))? {
                 Value::Amount(_) if unit == MetricUnit::Time => return Some(()),
                 Value::Number(_)
                     if unit == MetricUnit::Time
-                        && matches!(claim, SweepAssertionKind::Statistic { .. }) =>
+                        && matches!(kind, SweepAssertionKind::Statistic { .. }) =>
                 {
                     format!("`{}` is a duration; add a unit, as in `5ms`", term.name)
                 }
@@ -462,17 +487,17 @@ fn validate_assertion(
                 _ => "expected a number".to_owned(),
             },
         };
-        malformed(cx, span(text), label);
+        report_invalid_assertion(cx, span(text), label);
         None
     };
     match &assertion.kind {
-        SweepAssertionKind::Statistic { bound, .. } => is_number(bound),
+        SweepAssertionKind::Statistic { bound, .. } => check_bound(bound),
         SweepAssertionKind::Exponent {
             param, low, high, ..
         } => {
             can_vary(cx, param, span(param)).then_some(())?;
-            is_number(low)?;
-            is_number(high)
+            check_bound(low)?;
+            check_bound(high)
         }
     }
 }

@@ -4,62 +4,62 @@ use std::collections::BTreeMap;
 
 use super::network::Routing;
 use super::nodes::node;
-use crate::overlay::Shape;
-use crate::reader::choices::{Reader, words};
-use crate::reader::context::Total;
+use crate::overlay::TopologySpec;
+use crate::reader::choices::{OptionParser, options};
+use crate::reader::context::ClusterSize;
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::file::file;
-use crate::reader::scalars::{plain, probability, time_above_zero, whole};
+use crate::reader::scalars::{integer, positive_time, probability, to_unquoted_ron};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::random::Probability;
 use sim_core::kernel::time::SimDuration;
 
-words! {
-    TOPOLOGIES: Reader<Shape> = {
-        told_by: "list topologies",
-        around: "topology: ..",
+options! {
+    TOPOLOGIES: OptionParser<TopologySpec> = {
+        list_command: "list topologies",
+        example_template: "topology: ..",
     }
     /// Every node is connected to every other node
-    "Complete" => |_| Shape::Complete,
+    "Complete" => |_| TopologySpec::Complete,
     /// All nodes are connected only to one central node
-    "Star(centre: 3)" => |f| Shape::Star {
-        centre: f.field("centre", node().or(NodeId(0)), "Central node"),
+    "Star(center: 3)" => |f| TopologySpec::Star {
+        center: f.field("center", node().or(NodeId(0)), "Central node"),
     },
     /// Each node is connected to the next, and the last node to the first
-    "Ring" => |_| Shape::Ring,
+    "Ring" => |_| TopologySpec::Ring,
     /// Each node is connected to the next
-    "Line" => |_| Shape::Line,
+    "Line" => |_| TopologySpec::Line,
     /// A tree with node 0 as its root
-    "Tree(arity: 3)" => |f| Shape::Tree {
-        arity: f.field("arity", whole(1..=u32::MAX).or(2), "Maximum number of children per node"),
+    "Tree(arity: 3)" => |f| TopologySpec::Tree {
+        arity: f.field("arity", integer(1..=u32::MAX).or(2), "Maximum number of children per node"),
     },
     /// A two-dimensional grid that is as close to square as possible
-    "Grid" => |_| Shape::Grid,
+    "Grid" => |_| TopologySpec::Grid,
     /// Two nodes are connected if their IDs differ in exactly one bit
-    "Hypercube" => |_| Shape::Hypercube,
+    "Hypercube" => |_| TopologySpec::Hypercube,
     /// All nodes share one medium, which carries one message at a time
-    "Bus" => |_| Shape::Bus,
+    "Bus" => |_| TopologySpec::Bus,
     /// A random graph in which all nodes have the same degree
-    "RandomRegular(degree: 4)" => |f| Shape::RandomRegular {
-        degree: f.field("degree", whole(1..=u32::MAX).or(16), "Number of neighbors of each node"),
+    "RandomRegular(degree: 4)" => |f| TopologySpec::RandomRegular {
+        degree: f.field("degree", integer(1..=u32::MAX).or(16), "Number of neighbors of each node"),
     },
     /// A random graph in which each pair of nodes is connected with the same probability
-    "ErdosRenyi(p: 0.5)" => |f| Shape::ErdosRenyi {
-        p: f.field("p", probability().or(tenth()), "Probability that a given pair of nodes is connected"),
+    "ErdosRenyi(p: 0.5)" => |f| TopologySpec::ErdosRenyi {
+        p: f.field("p", probability().or(one_tenth()), "Probability that a given pair of nodes is connected"),
     },
     /// A ring lattice with some edges rewired at random (Watts-Strogatz)
     "SmallWorld(k: 4, p: 0.2)" => |f| {
         let doc = "Number of neighbors of each node in the ring, half on each side";
-        let k = f.field("k", whole(2..=u32::MAX).or(4), doc);
+        let k = f.field("k", integer(2..=u32::MAX).or(4), doc);
         let doc = "Probability that an edge is rewired";
-        let p = f.field("p", probability().or(tenth()), doc);
-        Shape::SmallWorld { k, p }
+        let p = f.field("p", probability().or(one_tenth()), doc);
+        TopologySpec::SmallWorld { k, p }
     },
     /// A graph with a few high-degree hubs, built by preferential attachment (Barabasi-Albert)
-    "ScaleFree(m: 2)" => |f| Shape::ScaleFree {
-        m: f.field("m", whole(1..=u32::MAX).or(2), "Number of edges from each new node to existing nodes"),
+    "ScaleFree(m: 2)" => |f| TopologySpec::ScaleFree {
+        m: f.field("m", integer(1..=u32::MAX).or(2), "Number of edges from each new node to existing nodes"),
     },
     /// A graph loaded from a file
     "File(\"graph.txt\", \"5us\")" => |f| {
@@ -68,64 +68,64 @@ words! {
             parameter that holds the path.";
         let text = f.field("path", file(), doc).text;
         let doc = "Latency per unit of edge weight, such as \"5us\" per kilometer of fiber. Not needed for weights that have a time unit.";
-        let per_weight = f.optional("per_weight", time_above_zero(), doc);
-        Shape::File { text, per_weight }
+        let per_weight = f.optional("per_weight", positive_time(), doc);
+        TopologySpec::File { text, per_weight }
     },
 }
 
 /// Parses the `topology` field.
-pub(super) fn topology(f: &mut Fields<'_>) -> Shape {
+pub(super) fn parse_topology(f: &mut Fields<'_>) -> TopologySpec {
     f.field(
         "topology",
         TOPOLOGIES.form().or("Complete"),
-        "Network topology, which defines the nodes that are directly connected",
+        "Network topology, which defines which nodes are directly connected",
     )
 }
 
-fn tenth() -> Probability {
+fn one_tenth() -> Probability {
     Probability::ratio(1, 10).unwrap_or(Probability::NEVER)
 }
 
 /// Returns the number of nodes in the graph file, or `None` for other topologies. Used when the scenario omits `nodes`.
-pub(super) fn graph_node_count(f: &mut Fields<'_>, shape: &Shape) -> Option<u32> {
-    let Shape::File { text, .. } = shape else {
+pub(super) fn graph_node_count(f: &mut Fields<'_>, shape: &TopologySpec) -> Option<u32> {
+    let TopologySpec::File { text, .. } = shape else {
         return None;
     };
-    let span = f.place_of("topology");
+    let span = f.span_of("topology");
     // Errors in the file are reported later, when the graph is built.
-    let read = crate::overlay::read_file(text, None);
-    let count = read.map_or(1, |file| file.overlay.nodes().max(1));
-    *f.cx.total.borrow_mut() = Some(Total {
-        number: count,
-        place: span,
+    let parsed = crate::overlay::read_file(text, None);
+    let count = parsed.map_or(1, |file| file.overlay.nodes().max(1));
+    *f.cx.cluster_size.borrow_mut() = Some(ClusterSize {
+        nodes: count,
+        span,
         expression: String::new(),
     });
-    f.record_before("topology", "nodes", plain(&count));
+    f.record_before("topology", "nodes", to_unquoted_ron(&count));
     Some(count)
 }
 
-/// The propagation delay of each channel, derived from its length.
+/// The propagation delay of each channel, derived from the edge weights in a graph file.
 pub(super) type EdgeDelays = BTreeMap<(NodeId, NodeId), SimDuration>;
 
 /// Builds the graph and its edge delays. If that fails, reports an error and returns a complete graph.
-pub(super) fn overlay(
+pub(super) fn build_overlay(
     f: &mut Fields<'_>,
-    shape: &Shape,
+    shape: &TopologySpec,
     nodes: u32,
     seed: u64,
 ) -> (Overlay, EdgeDelays) {
-    let span = f.place_of("topology");
+    let span = f.span_of("topology");
     let mut edge_delays = EdgeDelays::new();
-    // Skip this step after an error, to avoid follow-on errors.
-    if f.describing() || f.cx.count() > 0 {
+    // Do not build the graph if a diagnostic was already reported, to avoid follow-on errors.
+    if f.is_describing() || f.cx.diagnostic_count() > 0 {
         return (Overlay::complete(nodes), edge_delays);
     }
     // Generating a large graph is legitimately slow, which a fuzzer would report as a timeout.
     if cfg!(fuzzing) && nodes > 128 {
         return (Overlay::complete(nodes), edge_delays);
     }
-    let built = match shape {
-        Shape::File { text, per_weight } => {
+    let result = match shape {
+        TopologySpec::File { text, per_weight } => {
             crate::overlay::read_file(text, Some(nodes)).map(|file| {
                 for note in &file.notes {
                     let diagnostic = Diagnostic::warning(Code::W203, span, note.clone());
@@ -143,14 +143,16 @@ pub(super) fn overlay(
         }
         shape => crate::overlay::build(shape, nodes, seed),
     };
-    let overlay = built.unwrap_or_else(|error| {
+    let overlay = result.unwrap_or_else(|error| {
         let diagnostic = Diagnostic::error(Code::S107, span, error.to_string());
         match shape {
             // The node count came from the file itself, so there is no `nodes` field to point at.
-            Shape::File { .. } if !f.has("nodes") => {
+            TopologySpec::File { .. } if !f.has("nodes") => {
                 f.report(diagnostic.label("invalid graph"));
             }
-            Shape::File { .. } => f.report_with_cluster_size(diagnostic.label("invalid graph")),
+            TopologySpec::File { .. } => {
+                f.report_with_cluster_size(diagnostic.label("invalid graph"))
+            }
             _ => f.report_with_cluster_size(diagnostic.label("cannot build this topology")),
         }
         Overlay::complete(nodes)
@@ -158,21 +160,21 @@ pub(super) fn overlay(
     (overlay, edge_delays)
 }
 
-words! {
-    ROUTINGS: Reader<Routing> = {
-        around: "routing: ..",
+options! {
+    ROUTINGS: OptionParser<Routing> = {
+        example_template: "routing: ..",
     }
     /// Messages reach only direct neighbors, and all other messages are dropped
     "Direct" => |_| Routing::Direct,
     /// Each node forwards a message the first time that it receives it
     "Flooding(ttl: 3)" => |f| {
         let doc = "Maximum number of hops. Default: unlimited.";
-        Routing::Flooding { ttl: f.optional("ttl", whole(1..=u32::MAX), doc) }
+        Routing::Flooding { ttl: f.optional("ttl", integer(1..=u32::MAX), doc) }
     },
 }
 
 /// Parses the `routing` field.
-pub(super) fn routing(f: &mut Fields<'_>) -> Routing {
+pub(super) fn parse_routing(f: &mut Fields<'_>) -> Routing {
     let doc = "Strategy for routing messages on the topology";
     f.field("routing", ROUTINGS.form().or("Direct"), doc)
 }

@@ -2,61 +2,65 @@
 
 use super::faults::{FaultEnd, FaultInfo, FaultStart};
 use super::triggers::{TriggerEvent, TriggerSpec};
-use crate::reader::choices::{Reader, words};
+use crate::reader::choices::{OptionParser, options};
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
 use crate::reader::forms::structure;
-use crate::reader::scalars::{text, time, time_above_zero, whole};
-use crate::reader::words::{shown, similar};
+use crate::reader::message_text::{closest_match, sanitize_input};
+use crate::reader::scalars::{integer, positive_time, text, time};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::FaultDuration;
 
-words! {
-    TRIGGER_EVENTS: Reader<TriggerEvent> = {
+options! {
+    TRIGGER_EVENTS: OptionParser<TriggerEvent> = {
         noun: "condition",
-        around: "faults: [Crash(node: 0, when: ..)]",
+        example_template: "faults: [Crash(node: 0, when: ..)]",
     }
     /// After the node has sent a given number of messages to other nodes
     "AfterSends(2)" => |f| {
         let doc = "Number of messages sent, counting each receiver separately";
-        TriggerEvent::AfterSends(f.field("copies", whole(0..=u64::MAX), doc))
+        TriggerEvent::AfterSends(f.field("copies", integer(0..=u64::MAX), doc))
     },
     /// After the node has received a given number of messages from other nodes
     "AfterReceipts(3)" => |f| {
         let doc = "Number of messages received";
-        TriggerEvent::AfterReceipts(f.field("copies", whole(0..=u64::MAX), doc))
+        TriggerEvent::AfterReceipts(f.field("copies", integer(0..=u64::MAX), doc))
     },
     /// After the node has received a given number of messages of one kind
     "AfterRecv(\"Data\", 2)" => |f| TriggerEvent::AfterRecv {
         kind: f.field("kind", text(), "Message kind to count"),
-        count: count(f),
+        count: parse_count(f),
     },
     /// After the node has performed a given number of disk writes
     "AfterWrites(1)" => |f| {
         let doc = "Number of disk writes";
-        TriggerEvent::AfterWrites(f.field("writes", whole(0..=u64::MAX), doc))
+        TriggerEvent::AfterWrites(f.field("writes", integer(0..=u64::MAX), doc))
     },
     /// After a given number of the node's effects have been executed
     "AfterEffects(4)" => |f| {
         let doc = "Number of effects of any kind";
-        TriggerEvent::AfterEffects(f.field("effects", whole(0..=u64::MAX), doc))
+        TriggerEvent::AfterEffects(f.field("effects", integer(0..=u64::MAX), doc))
     },
     /// After the node has emitted a mark a given number of times
-    "Mark(\"relay_saved_a_node\")" => |f| TriggerEvent::Mark {
+    "Mark(\"delivered_via_relay\")" => |f| TriggerEvent::Mark {
         name: f.field("name", text(), "Name of a mark that the protocol emits"),
-        count: count(f),
+        count: parse_count(f),
     },
 }
 
-fn count(f: &mut Fields<'_>) -> u64 {
-    f.field("count", whole(1..=u64::MAX).or(1), "Number of occurrences")
+fn parse_count(f: &mut Fields<'_>) -> u64 {
+    f.field(
+        "count",
+        integer(1..=u64::MAX).or(1),
+        "Number of occurrences",
+    )
 }
 
 /// The trigger events that are allowed for faults that start on all nodes simultaneously.
 const CLUSTER_WIDE_EVENTS: [&str; 2] = ["AfterRecv", "Mark"];
 
-/// Parses the trigger of a fault. `marks` lists the protocol's marks, or is `None` if the protocol is unknown.
-pub(super) fn trigger(
+/// Parses the trigger of a fault. `marks` lists the protocol's marks. It is `None` if the protocol is unknown.
+pub(super) fn parse_trigger(
     f: &mut Fields<'_>,
     info: &FaultInfo,
     marks: Option<&[&'static str]>,
@@ -71,24 +75,24 @@ pub(super) fn trigger(
     } else {
         "Random time in this range, sampled for each node"
     };
-    let between = f.optional("between", structure(time_range), doc);
-    let mut events = TRIGGER_EVENTS.built(|f| {
+    let between = f.optional("between", structure(parse_time_range), doc);
+    let mut events = TRIGGER_EVENTS.form_with(|f| {
         if simultaneous && !CLUSTER_WIDE_EVENTS.contains(&f.name()) {
             let name = f.name();
             let title = format!(
                 "`{name}` counts the events of one node, but this fault requires a cluster-wide trigger"
             );
-            let diagnostic = Diagnostic::error(Code::S102, f.place(), title).label("per-node trigger");
+            let diagnostic = Diagnostic::error(Code::S102, f.span(), title).label("per-node trigger");
             f.report(diagnostic.note("use `AfterRecv` or `Mark`, which can observe all nodes"));
         }
-        event(f, marks)
+        parse_event(f, marks)
     });
     if info.start == FaultStart::AtTime {
         require_exactly_one(f, &["at", "between"]);
         return at.map(TriggerSpec::At).or(between);
     }
     let mut doc = "Event that triggers the fault, tracked separately for each node";
-    if simultaneous && f.describing() {
+    if simultaneous && f.is_describing() {
         events = events.only(&CLUSTER_WIDE_EVENTS);
         doc = "Event on any node that triggers the fault";
     }
@@ -102,18 +106,18 @@ pub(super) fn trigger(
         .or(when.map(TriggerSpec::When))
 }
 
-/// Reports an error unless exactly one of these fields is present.
+/// Reports an error unless exactly one of the fields in `names` is present.
 fn require_exactly_one(f: &mut Fields<'_>, names: &[&str]) {
-    if f.describing() {
+    if f.is_describing() {
         return;
     }
-    let given: Vec<&str> = names.iter().copied().filter(|name| f.has(name)).collect();
-    match given.as_slice() {
+    let present_fields: Vec<&str> = names.iter().copied().filter(|name| f.has(name)).collect();
+    match present_fields.as_slice() {
         [_] => {}
         [] => {
             let title = format!("`{}` requires a trigger", f.name());
             let diagnostic =
-                Diagnostic::error(Code::S103, f.place_of("at"), title).label("missing start time");
+                Diagnostic::error(Code::S103, f.span_of("at"), title).label("missing start time");
             let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
             f.report(diagnostic.help(format!("add one of {}", names.join(", ")), Vec::new()));
         }
@@ -125,28 +129,28 @@ fn require_exactly_one(f: &mut Fields<'_>, names: &[&str]) {
 
 fn report_conflict(f: &mut Fields<'_>, first: &str, second: &str, label: &str) {
     let title = format!("`{first}` and `{second}` are mutually exclusive");
-    let diagnostic = Diagnostic::error(Code::S106, f.place_of(second), title).label(label);
-    let other = f.place_of(first);
-    f.report(diagnostic.also(other, "conflicts with this field"));
+    let diagnostic = Diagnostic::error(Code::S106, f.span_of(second), title).label(label);
+    let other = f.span_of(first);
+    f.report(diagnostic.secondary_label(other, "conflicts with this field"));
 }
 
 /// Parses a time range: the earliest time, followed by the latest.
-fn time_range(f: &mut Fields<'_>) -> TriggerSpec {
+fn parse_time_range(f: &mut Fields<'_>) -> TriggerSpec {
     f.positional();
-    let errors_before = f.cx.count();
+    let errors_before = f.cx.diagnostic_count();
     let from = f.field("from", time(), "Earliest time");
     let to = f.field("to", time(), "Latest time");
-    if to < from && f.cx.count() == errors_before {
+    if to < from && f.cx.diagnostic_count() == errors_before {
         let title = "this time range ends before it starts";
-        let diagnostic = Diagnostic::error(Code::S105, f.place(), title);
+        let diagnostic = Diagnostic::error(Code::S105, f.span(), title);
         f.report(diagnostic.label("the earlier time must come first"));
     }
     TriggerSpec::Between(from, to)
 }
 
-fn event(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> TriggerEvent {
+fn parse_event(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> TriggerEvent {
     f.positional();
-    let event = TRIGGER_EVENTS.meant(f.name())(f);
+    let event = TRIGGER_EVENTS.value_of(f.name())(f);
     if let TriggerEvent::Mark { name, .. } = &event {
         check_mark_exists(f, name, marks);
     }
@@ -156,30 +160,30 @@ fn event(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> TriggerEvent {
 /// Reports an error if the protocol never emits the mark `name`. `marks` is `None` if the protocol is unknown.
 pub(super) fn check_mark_exists(f: &mut Fields<'_>, name: &str, marks: Option<&[&'static str]>) {
     if let Some(marks) = marks
-        && !f.describing()
+        && !f.is_describing()
         && !name.is_empty()
         && !marks.contains(&name)
     {
-        unknown_mark(f, name, marks);
+        report_unknown_mark(f, name, marks);
     }
 }
 
-fn unknown_mark(f: &mut Fields<'_>, name: &str, marks: &[&'static str]) {
-    let title = format!("the protocol has no mark `{}`", shown(name));
-    let mut diagnostic = Diagnostic::error(Code::S130, f.place(), title).label("unknown mark");
-    if let Some(suggestion) = similar(name, marks.iter().copied()) {
+fn report_unknown_mark(f: &mut Fields<'_>, name: &str, marks: &[&'static str]) {
+    let title = format!("the protocol has no mark `{}`", sanitize_input(name));
+    let mut diagnostic = Diagnostic::error(Code::S130, f.span(), title).label("unknown mark");
+    if let Some(suggestion) = closest_match(name, marks.iter().copied()) {
         diagnostic = diagnostic.help(format!("did you mean `{suggestion}`?"), Vec::new());
     }
-    let known = match marks {
+    let available = match marks {
         [] => "none".to_owned(),
         _ => marks.join(", "),
     };
-    f.report(diagnostic.note(format!("available marks: {known}")));
+    f.report(diagnostic.note(format!("available marks: {available}")));
 }
 
-/// Parses the end of a fault. For a repeating fault, also returns the time at which it stops repeating, if there is
-/// one.
-pub(super) fn end(
+/// Parses the fields that end a fault. The second return value is the time at which the fault stops repeating. It is
+/// `None` unless a repeating fault sets `until`.
+pub(super) fn parse_end(
     f: &mut Fields<'_>,
     info: &FaultInfo,
     trigger: Option<&TriggerSpec>,
@@ -205,23 +209,23 @@ pub(super) fn end(
     };
     for other in ["restart", "heal", "until"] {
         if other != name {
-            f.meant(other, name);
+            f.suggest_for_alias(other, name);
         }
     }
-    let errors_before = f.cx.count();
+    let errors_before = f.cx.diagnostic_count();
     let until = f.optional(name, time(), doc);
     let duration = f.optional("for", time(), duration_doc);
-    let is_valid = f.cx.count() == errors_before && !f.describing();
+    let is_valid = f.cx.diagnostic_count() == errors_before && !f.is_describing();
     let repeats = name == "until" && f.has("every") && f.has("for");
     if is_valid && f.has(name) && f.has("for") && !repeats {
         report_conflict(f, name, "for", "a fault can have only one end");
     } else if let Some(until) = until.filter(|_| is_valid) {
         check_ends_after_start(f, name, until, trigger);
     } else if duration == Some(SimDuration::ZERO) {
-        f.zero("for", "the fault would end immediately");
+        f.report_zero("for", "the fault would end immediately");
     } else if is_valid && is_required && duration.is_none() {
         let title = format!("`{}` requires an end", f.name());
-        let diagnostic = Diagnostic::error(Code::S103, f.place_of(name), title)
+        let diagnostic = Diagnostic::error(Code::S103, f.span_of(name), title)
             .label("missing end time or duration");
         f.report(diagnostic.help(format!("add `{name}` or `for`"), Vec::new()));
     }
@@ -235,7 +239,7 @@ pub(super) fn end(
 
 /// Parses the period of a repeating fault. Partitions use `flap` instead, and repeated crashes must be listed
 /// separately.
-pub(super) fn repeat_period(
+pub(super) fn parse_repeat_period(
     f: &mut Fields<'_>,
     info: &FaultInfo,
     trigger: Option<&TriggerSpec>,
@@ -248,10 +252,10 @@ pub(super) fn repeat_period(
         return None;
     }
     let doc = "Period at which the fault repeats, until `until` or the end of the run";
-    let every = f.optional("every", time_above_zero(), doc)?;
+    let every = f.optional("every", positive_time(), doc)?;
     let (Some(TriggerSpec::At(_)), FaultDuration::For(duration)) = (trigger, end) else {
         let title = "`every` requires a fixed start time and a duration";
-        let diagnostic = Diagnostic::error(Code::S103, f.place_of("every"), title);
+        let diagnostic = Diagnostic::error(Code::S103, f.span_of("every"), title);
         f.report(
             diagnostic
                 .label("cannot repeat this fault")
@@ -261,7 +265,7 @@ pub(super) fn repeat_period(
     };
     if duration >= every {
         let title = format!("this fault lasts {duration} but repeats every {every}");
-        let diagnostic = Diagnostic::error(Code::S105, f.place_of("every"), title);
+        let diagnostic = Diagnostic::error(Code::S105, f.span_of("every"), title);
         f.report(diagnostic.label("the period must be longer than the duration"));
         return None;
     }
@@ -283,9 +287,9 @@ fn check_ends_after_start(
             let title = format!(
                 "`{name}` is an absolute time, but the start time of this fault is unknown"
             );
-            let diagnostic = Diagnostic::error(Code::S106, f.place_of(name), title)
+            let diagnostic = Diagnostic::error(Code::S106, f.span_of(name), title)
                 .label("may be before the fault starts")
-                .also(f.place_of("when"), "triggered by an event");
+                .secondary_label(f.span_of("when"), "triggered by an event");
             let help = "use a duration instead, such as `for: \"1s\"`";
             f.report(diagnostic.help(help, Vec::new()));
             return;
@@ -295,7 +299,7 @@ fn check_ends_after_start(
         return;
     }
     let title = "this fault ends before it starts";
-    let mut diagnostic = Diagnostic::error(Code::S105, f.place_of(name), title);
+    let mut diagnostic = Diagnostic::error(Code::S105, f.span_of(name), title);
     if field.is_empty() {
         diagnostic = diagnostic.label("the fault is active from the start of the run");
     } else {
@@ -304,8 +308,8 @@ fn check_ends_after_start(
         } else {
             ""
         };
-        diagnostic = diagnostic.label("must be after the start").also(
-            f.place_of(field),
+        diagnostic = diagnostic.label("must be after the start").secondary_label(
+            f.span_of(field),
             format!("the fault starts at {start}{latest}"),
         );
     }

@@ -5,22 +5,22 @@ use super::entry::ConfiguredProtocol;
 use super::nodes::{NodeSet, nodes};
 use super::scenario::{RequestInterval, RequestSchedule, Scenario, WorkloadEntry};
 use super::triggers::TriggerSpec;
-use crate::reader::choices::words;
+use crate::reader::choices::options;
 use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::{Fields, Notation};
-use crate::reader::forms::{Built, Form, either, list, structure};
-use crate::reader::scalars::{flag, number, quoted, time, time_above_zero, whole};
+use crate::reader::fields::{FieldType, Fields};
+use crate::reader::forms::{Constructor, Form, either, list, structure};
+use crate::reader::message_text::sanitize_input;
+use crate::reader::scalars::{flag, integer, number, positive_time, time, to_quoted_ron};
 use crate::reader::source_span::SourceSpan;
 use crate::reader::vocabulary::{NOTHING, Vocabulary, Word};
-use crate::reader::words::shown;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::Ramp;
 
-/// The descriptions of the operations of the built-in ports. The available names depend on the protocol.
+/// The descriptions of the built-in operations. The available operations depend on the protocol.
 static OPERATIONS: Vocabulary = Vocabulary {
     noun: "operation",
-    varies: true,
+    has_field_specific_arguments: true,
     words: &[
         Word::named("Multicast", "Send a message to the whole group"),
         Word::named("Send", "Send a message to one node"),
@@ -63,78 +63,85 @@ static OPERATIONS: Vocabulary = Vocabulary {
 const OPERATION_DOC: &str = "Operation to request. Operations depend on the protocol; for an example, see `stormglass explain Queue`.";
 
 /// Parses the `do` field of a workload entry. Returns whether it succeeded.
-pub(super) fn operation(f: &mut Fields<'_>, protocol: &mut Box<dyn ConfiguredProtocol>) -> bool {
+pub(super) fn parse_operation(
+    f: &mut Fields<'_>,
+    protocol: &mut Box<dyn ConfiguredProtocol>,
+) -> bool {
     let names = protocol.operations().to_vec();
-    let operation = Built::new(names, Some(&OPERATIONS), |op| {
+    let operation = Constructor::new(names, Some(&OPERATIONS), |op| {
         let known = protocol.read_operation(op);
         if !known {
-            let title = format!("unsupported operation `{}`", shown(op.name()));
-            op.report(Diagnostic::error(Code::S102, op.place(), title));
+            let title = format!("unsupported operation `{}`", sanitize_input(op.name()));
+            op.report(Diagnostic::error(Code::S102, op.span(), title));
         }
         known
     });
-    f.field("do", operation.checked(), OPERATION_DOC) == Some(true)
+    f.field("do", operation.none_if_invalid(), OPERATION_DOC) == Some(true)
 }
 
 /// Parses the `workload` list.
-pub(super) fn workload(
+pub(super) fn parse_workload(
     f: &mut Fields<'_>,
     mut protocol: Option<&mut Box<dyn ConfiguredProtocol>>,
 ) -> Vec<WorkloadEntry> {
     let mut operations = 0;
-    let job = structure(|f| {
-        let schedule = schedule(f);
+    let entry = structure(|f| {
+        let schedule = parse_schedule(f);
         let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every`.";
-        let numbered = !f.has("every") || f.field("numbered", flag().or(true), doc);
+        let is_numbered = !f.has("every") || f.field("numbered", flag().or(true), doc);
         let doc = "Nodes that issue the request. A random set is sampled once for all repetitions.";
         let node = f.field("node", nodes(), doc);
         match &mut protocol {
-            Some(protocol) if !f.describing() => {
+            Some(protocol) if !f.is_describing() => {
                 warn_if_no_node_accepts(f, protocol.as_ref(), &node);
-                operations += usize::from(operation(f, protocol));
+                operations += usize::from(parse_operation(f, protocol));
             }
             // The operation cannot be validated without a protocol.
             _ => {
-                let notation = Notation::required("an operation of the protocol");
+                let notation = FieldType::required("an operation of the protocol");
                 f.take("do", notation, OPERATION_DOC);
             }
         }
         WorkloadEntry {
             schedule,
-            numbered,
+            is_numbered,
             node,
             text: String::new(),
             operation: usize::saturating_sub(operations, 1),
-            span: f.place(),
+            span: f.span(),
         }
     });
-    let jobs = list(job.called("a workload entry"));
+    let entries = list(entry.display_name("a workload entry"));
     let doc = "Client requests, issued once (`at`) or repeatedly (`every`)";
-    let mut jobs = f.field("workload", jobs, doc);
-    for (job, text) in jobs.iter_mut().zip(f.item_lines("workload")) {
-        job.text = text;
+    let mut entries = f.field("workload", entries, doc);
+    for (entry, text) in entries.iter_mut().zip(f.item_lines("workload")) {
+        entry.text = text;
     }
-    jobs
+    entries
 }
 
-/// Warns if none of the nodes of a workload entry accepts requests.
+/// Warns if a workload entry targets only nodes that do not accept requests.
 fn warn_if_no_node_accepts(f: &mut Fields<'_>, protocol: &dyn ConfiguredProtocol, node: &NodeSet) {
-    let nodes = f.cx.total.borrow().as_ref().map_or(1, |total| total.number);
-    let static_ranges = node.static_ranges(nodes).filter(|_| !f.describing());
+    let nodes =
+        f.cx.cluster_size
+            .borrow()
+            .as_ref()
+            .map_or(1, |total| total.nodes);
+    let static_ranges = node.static_ranges(nodes).filter(|_| !f.is_describing());
     let accepts = |(first, last): (u32, u32)| {
         (first..=last).any(|node| protocol.accepts_requests(NodeId(node)))
     };
     if static_ranges.is_some_and(|ranges| !ranges.into_iter().any(accepts)) {
         let diagnostic = Diagnostic::warning(
             Code::W201,
-            f.place_of("node"),
+            f.span_of("node"),
             "this workload entry never runs",
         );
         f.report(diagnostic.label(describe_roles(protocol, nodes)));
     }
 }
 
-/// Describes the role of each node in a cluster of size `nodes`, and which role accepts requests.
+/// Describes the role of each node in a cluster of size `nodes`, and names the role that accepts requests.
 fn describe_roles(protocol: &dyn ConfiguredProtocol, nodes: u32) -> String {
     // Group consecutive nodes that have the same role.
     let mut groups: Vec<(&str, u32, u32)> = Vec::new();
@@ -161,24 +168,24 @@ fn describe_roles(protocol: &dyn ConfiguredProtocol, nodes: u32) -> String {
     }
 }
 
-fn schedule(f: &mut Fields<'_>) -> RequestSchedule {
+fn parse_schedule(f: &mut Fields<'_>) -> RequestSchedule {
     let at = f.optional("at", time(), "Time since the start of the run");
     let doc = "Fixed period or distribution of the intervals between requests. Requests after the first are numbered.";
-    let every = f.optional("every", every(), doc);
+    let every = f.optional("every", request_interval(), doc);
     let doc = "Time of the first repeated request or, with a distribution, the start of the first interval. Default: 0s.";
     let from = f.optional("from", time(), doc);
     if every.is_some() && from.is_none() && !f.has("from") {
-        f.record("from", quoted(&SimDuration::ZERO));
+        f.record("from", to_quoted_ron(&SimDuration::ZERO));
     }
-    let ramp = structure(ramp);
+    let ramp = structure(parse_ramp);
     let doc =
         "Change the request rate linearly, as in a load test. By default, the rate is constant.";
     let ramp = f.optional("ramp", ramp, doc);
     let doc = "Time at which repeated requests stop";
     let until = f.optional("until", time(), doc);
     let doc = "Maximum number of repeated requests per node, including the first";
-    let count = f.optional("count", whole(1..=u64::MAX), doc);
-    if !f.describing()
+    let count = f.optional("count", integer(1..=u64::MAX), doc);
+    if !f.is_describing()
         && let Some(diagnostic) = validate_schedule(f, every.as_ref(), from, until)
     {
         f.report(diagnostic);
@@ -197,7 +204,7 @@ fn schedule(f: &mut Fields<'_>) -> RequestSchedule {
     }
 }
 
-fn ramp(f: &mut Fields<'_>) -> Ramp {
+fn parse_ramp(f: &mut Fields<'_>) -> Ramp {
     let doc = "Final rate as a multiple of the initial rate. Values below 1 reduce the rate.";
     let factor = f.field("factor", number(0.0..=1000.0), doc);
     #[expect(
@@ -206,19 +213,19 @@ fn ramp(f: &mut Fields<'_>) -> Ramp {
         reason = "the factor is between 0 and 1000"
     )]
     let permille = (factor * 1_000.0).round() as u32;
-    let over = f.field(
+    let duration = f.field(
         "over",
-        time_above_zero(),
+        positive_time(),
         "Duration of the ramp, starting at `from`",
     );
-    Ramp { permille, over }
+    Ramp { permille, duration }
 }
 
-words! {
+options! {
     /// The descriptions of delay distributions when they are used as request intervals.
     INTERVALS: () = {
-        around: "workload: [(every: .., until: \"1s\", node: All, do: Multicast(\"hello\"))]",
-        like: Some(&DISTRIBUTIONS.vocabulary),
+        example_template: "workload: [(every: .., until: \"1s\", node: All, do: Multicast(\"hello\"))]",
+        parent: Some(&DISTRIBUTIONS.vocabulary),
     }
     /// Constant interval, with the first request at `from`
     "\"20ms\"" => (),
@@ -229,18 +236,19 @@ words! {
 }
 
 /// Returns a parser for the interval between requests: either a fixed period or a distribution.
-fn every() -> impl Form<Value = RequestInterval> {
-    let drawn = delay_distribution().map(RequestInterval::Random);
+fn request_interval() -> impl Form<Value = RequestInterval> {
+    let random_interval = delay_distribution().map(RequestInterval::Random);
     either(
         &INTERVALS.vocabulary,
         time(),
         RequestInterval::Period,
-        drawn,
+        random_interval,
         |_, name| !name.is_empty(),
     )
 }
 
-/// Returns whether the interval is always zero. Invalid distributions are reported elsewhere.
+/// Returns whether the interval is always zero. Returns `false` for an invalid distribution, which is reported
+/// elsewhere.
 fn is_always_zero(every: &RequestInterval) -> bool {
     match every {
         RequestInterval::Period(period) => *period == SimDuration::ZERO,
@@ -257,7 +265,7 @@ fn validate_schedule(
     from: Option<SimDuration>,
     until: Option<SimDuration>,
 ) -> Option<Diagnostic> {
-    let span = |name| f.place_of(name);
+    let span = |name| f.span_of(name);
     match (f.has("at"), f.has("every")) {
         (false, false) => {
             let diagnostic = Diagnostic::error(
@@ -274,7 +282,7 @@ fn validate_schedule(
             let title = "`at` and `every` are mutually exclusive";
             let diagnostic =
                 Diagnostic::error(Code::S106, span("every"), title).label("specify only one");
-            Some(diagnostic.also(span("at"), "conflicts with this field"))
+            Some(diagnostic.secondary_label(span("at"), "conflicts with this field"))
         }
         (true, false) => {
             let name = ["from", "ramp", "until", "count"]
@@ -283,7 +291,7 @@ fn validate_schedule(
             let title = format!("`{name}` can be used with `every`, but not with `at`");
             let diagnostic = Diagnostic::error(Code::S106, span(name), title)
                 .label("this entry does not repeat");
-            Some(diagnostic.also(span("at"), "runs once at this time"))
+            Some(diagnostic.secondary_label(span("at"), "runs once at this time"))
         }
         (false, true) if !f.has("until") && !f.has("count") => {
             let diagnostic = Diagnostic::error(Code::S103, span("every"), "`until` is missing");
@@ -311,30 +319,30 @@ fn validate_schedule(
 pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: SourceSpan) {
     let end = scenario.stop.at;
     let line = f.cx.sources.position(stop).0;
-    let written = f.has("stop");
-    let warning = |subject: &str, when: SimDuration, span: SourceSpan| {
-        let at_line = if written && stop.source == span.source {
+    let has_stop_field = f.has("stop");
+    let warning = |subject: &str, start_time: SimDuration, span: SourceSpan| {
+        let line_suffix = if has_stop_field && stop.source == span.source {
             format!(" (line {line})")
         } else {
             String::new()
         };
-        let title = format!("{subject} at {when}, but the run stops at {end}{at_line}");
+        let title = format!("{subject} at {start_time}, but the run stops at {end}{line_suffix}");
         let diagnostic = Diagnostic::warning(Code::W201, span, title).label("too late");
-        if written {
-            diagnostic.also(stop, format!("the run stops at {end}"))
+        if has_stop_field {
+            diagnostic.secondary_label(stop, format!("the run stops at {end}"))
         } else {
             diagnostic
         }
     };
-    let mut late = Vec::new();
-    for job in &scenario.workload {
+    let mut warnings = Vec::new();
+    for entry in &scenario.workload {
         let (RequestSchedule::Once { at: begin } | RequestSchedule::Repeated { from: begin, .. }) =
-            job.schedule;
+            entry.schedule;
         if begin > end {
-            late.push(warning(
+            warnings.push(warning(
                 "this workload entry never runs: it starts",
                 begin,
-                job.span,
+                entry.span,
             ));
         }
     }
@@ -345,8 +353,10 @@ pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: 
         };
         if begin > end {
             let subject = format!("this fault never fires: {}", fault.kind.display_name());
-            late.push(warning(&subject, begin, fault.span));
+            warnings.push(warning(&subject, begin, fault.span));
         }
     }
-    late.into_iter().for_each(|diagnostic| f.report(diagnostic));
+    warnings
+        .into_iter()
+        .for_each(|diagnostic| f.report(diagnostic));
 }

@@ -2,16 +2,17 @@
 //! usable in a scenario.
 
 use super::chaos::FaultFamily;
+use crate::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
 use crate::reader::fields::Fields;
 use crate::reader::variation::Variation;
-use crate::stage::{Experiment, RecordedObservation, Watched};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{self, Metric, RunEnd, Windowing};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
 use std::fmt::{self, Debug};
 
-/// A guarantee that links provide or that a protocol requires. The numbers refer to the modules in CGR.
+/// A guarantee that links provide or that a protocol requires. The numbers in parentheses are module numbers in the
+/// textbook by Cachin, Guerraoui and Rodrigues (CGR).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkGuarantee {
     /// Messages may be lost, duplicated and reordered (2.1).
@@ -55,13 +56,13 @@ impl LinkGuarantee {
     /// Returns whether this guarantee implies `other`.
     #[must_use]
     pub fn implies(self, other: LinkGuarantee) -> bool {
-        let reliable = matches!(
+        let is_reliable = matches!(
             self,
             LinkGuarantee::Logged | LinkGuarantee::Fifo | LinkGuarantee::Authenticated
         );
         self == other
             || other == LinkGuarantee::FairLoss
-            || other == LinkGuarantee::Reliable && reliable
+            || other == LinkGuarantee::Reliable && is_reliable
     }
 }
 
@@ -92,32 +93,42 @@ pub enum MessageComplexity {
 /// The exact cost of one operation. The formulas are scenario expressions over `n` and the protocol's parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageCost {
-    /// The protocol arguments that this cost applies to, such as `originator: Literal`. Empty for the defaults.
+    /// The protocol arguments that this cost applies to, such as `originator: Textbook`. Empty if the cost applies to
+    /// the default arguments.
     pub arguments: &'static str,
     /// The number of messages between distinct processes.
-    pub net: &'static str,
+    pub to_others: &'static str,
     /// The number of messages, including those that processes send to themselves.
     pub with_self: &'static str,
-    /// The latency of the last delivery if every message takes one time unit.
+    /// The time until the last delivery, assuming that every message takes one time unit.
     pub steps: &'static str,
-    /// The message kinds to count, or empty to count all. Used to exclude failure detector traffic, for example.
+    /// The message kinds to count. An empty list counts all kinds. A protocol can use this list to exclude failure
+    /// detector traffic, for example.
     pub kinds: &'static [&'static str],
 }
 
-/// Formats the number of messages between distinct processes: `n*(n-1); originator: Literal n*n-1`.
+/// Formats the number of messages between distinct processes: `n*(n-1); originator: Textbook n*n-1`.
 impl fmt::Display for MessageComplexity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             MessageComplexity::Approximate(text) => f.write_str(text),
             MessageComplexity::Exact(costs) => {
-                for (index, MessageCost { arguments, net, .. }) in costs.iter().enumerate() {
+                for (
+                    index,
+                    MessageCost {
+                        arguments,
+                        to_others,
+                        ..
+                    },
+                ) in costs.iter().enumerate()
+                {
                     if index > 0 {
                         f.write_str("; ")?;
                     }
                     if !arguments.is_empty() {
                         write!(f, "{arguments} ")?;
                     }
-                    f.write_str(net)?;
+                    f.write_str(to_others)?;
                 }
                 Ok(())
             }
@@ -134,10 +145,10 @@ pub struct MetricInfo {
     pub unit: MetricUnit,
     /// Whether the metric is a scalar, a distribution or a gauge.
     pub kind: MetricKind,
-    /// The meaning of the metric over a time window.
-    pub course: Windowing,
+    /// How the metric is evaluated when an assertion restricts it to a time window.
+    pub windowing: Windowing,
     /// Whether the metric is a sum over messages that assertions can filter by kind, as in `messages(Ack)`.
-    pub by_kind: bool,
+    pub is_filterable_by_kind: bool,
     /// A short description of the metric.
     pub description: &'static str,
 }
@@ -151,7 +162,7 @@ pub struct MarkInfo {
     pub description: &'static str,
 }
 
-/// The bound on faulty nodes up to which a protocol's guarantees hold.
+/// The maximum number of faulty nodes that a protocol tolerates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FaultTolerance {
     /// The maximum number of faulty nodes.
@@ -159,7 +170,7 @@ pub struct FaultTolerance {
     /// The bound in textbook notation, such as `n > 3f`.
     pub rule: &'static str,
     /// The inclusive range of nodes that may be faulty. All other nodes must be correct.
-    pub among: (u32, u32),
+    pub faultable_nodes: (u32, u32),
 }
 
 impl FaultTolerance {
@@ -169,7 +180,7 @@ impl FaultTolerance {
     /// Returns whether `node` is allowed to be faulty.
     #[must_use]
     pub const fn may_fail(&self, node: NodeId) -> bool {
-        self.among.0 <= node.0 && node.0 <= self.among.1
+        self.faultable_nodes.0 <= node.0 && node.0 <= self.faultable_nodes.1
     }
 }
 
@@ -195,27 +206,27 @@ pub enum MetricUnit {
     Size,
 }
 
-/// The settings that a newly generated scenario uses for a protocol. They are chosen so that the protocol's guarantees
-/// hold under all faults that it tolerates.
+/// The settings that a newly generated scenario uses for a protocol. With these settings, the protocol's guarantees
+/// hold under all faults in its fault model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Template {
     /// The protocol parameters in scenario syntax, such as `order: ByKey`. Empty if the defaults are suitable.
     pub parameters: &'static str,
     /// The deadline for liveness assertions, in scenario syntax.
-    pub within: &'static str,
+    pub deadline: &'static str,
 }
 
 impl Template {
     /// Default parameters and a deadline of one second.
     pub const DEFAULT: Template = Template {
         parameters: "",
-        within: "1s",
+        deadline: "1s",
     };
 
     /// Default parameters and a deadline of ten seconds, for protocols that wait for timeouts.
     pub const LONG_DEADLINE: Template = Template {
         parameters: "",
-        within: "10s",
+        deadline: "10s",
     };
 }
 
@@ -227,7 +238,7 @@ pub trait RegistryEntry: Sync {
     fn required_links(&self) -> LinkGuarantee;
     /// Returns the properties that can be checked for the protocol.
     fn properties(&self) -> Vec<property::PropertyInfo>;
-    /// Returns whether the protocol guarantees this property within its fault model.
+    /// Returns whether the protocol guarantees the named property within its fault model.
     fn guarantees(&self, _property: &str) -> bool {
         true
     }
@@ -256,8 +267,8 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     fn invariants(&self) -> Vec<&'static str> {
         Vec::new()
     }
-    /// Returns the names of the properties that relate several processes, so that a violation cannot be attributed to a
-    /// single process.
+    /// Returns the names of the properties that relate several processes. A violation of such a property cannot be
+    /// attributed to a single process.
     fn cross_node_properties(&self) -> &'static [&'static str] {
         &[]
     }
@@ -267,20 +278,22 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     fn message_kinds(&self) -> Option<Vec<&'static str>> {
         None
     }
-    /// Returns the bound on faulty nodes in a cluster of size `nodes`, or `None` if the protocol has no such bound.
+    /// Returns the maximum number of faulty nodes that the protocol tolerates in a cluster of the given size. Returns
+    /// `None` if the protocol has no such bound.
     fn fault_tolerance(&self, _nodes: u32) -> Option<FaultTolerance> {
         None
     }
-    /// Returns the mark with this name if it can explain a violation.
-    fn warning(&self, _name: &str) -> Option<&'static MarkInfo> {
+    /// Returns the named mark if its occurrence in a run can explain a violation. Returns `None` for other marks.
+    fn warning_mark(&self, _name: &str) -> Option<&'static MarkInfo> {
         None
     }
     /// Returns whether the fault model is crash-recovery rather than crash-stop.
     fn tolerates_restarts(&self) -> bool {
         false
     }
-    /// Returns the reason why this family of faults is outside the fault model, or `None` if it is not excluded.
-    fn excludes(&self, _family: FaultFamily) -> Option<&'static str> {
+    /// Returns the reason why the given fault family is outside the protocol's fault model. Returns `None` if the
+    /// protocol does not exclude the family.
+    fn exclusion_reason(&self, _family: FaultFamily) -> Option<&'static str> {
         None
     }
     /// Returns the operations that a search may add to a workload.
@@ -293,18 +306,19 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
         &[]
     }
     /// Returns the duration of one round, or `None` if the protocol is not round-based.
-    fn period(&self) -> Option<SimDuration> {
+    fn round_duration(&self) -> Option<SimDuration> {
         None
     }
-    /// Returns whether this process accepts requests. The workload skips processes that do not.
+    /// Returns whether the given node accepts requests. The workload skips nodes that do not.
     fn accepts_requests(&self, _node: NodeId) -> bool {
         true
     }
-    /// Returns the role of this process, such as `server`.
+    /// Returns the role of the given node, such as `server`.
     fn role(&self, _node: NodeId) -> &'static str {
         "node"
     }
-    /// Returns whether an operation started by this process has the protocol's documented message cost.
+    /// Returns whether an operation that the given node starts has the message cost stated in
+    /// [`ProtocolInfo::messages`].
     fn has_documented_cost(&self, _node: NodeId) -> bool {
         true
     }
@@ -317,8 +331,8 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     /// metric.
     fn check(
         &self,
-        watched: &Watched,
-        seen: &[RecordedObservation],
+        watched: &MonitorConfig,
+        observations: &[RecordedObservation],
         end: &RunEnd,
     ) -> Vec<PropertyVerdict>;
 }

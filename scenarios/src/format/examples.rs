@@ -3,22 +3,23 @@
 use super::read::describe;
 use crate::reader::vocabulary::Word;
 
-/// Returns each example as the path of its option and a complete scenario that runs `EagerMulticast` on eight nodes.
+/// Returns the examples as pairs of an option path and a complete scenario. Each scenario runs `EagerMulticast` on
+/// eight nodes.
 pub fn examples() -> impl Iterator<Item = (String, String)> {
     let mut seen: Vec<&Word> = Vec::new();
     let mut examples = Vec::new();
     for doc in describe(&[]) {
         for option in &doc.options {
-            let Some((word, vocabulary)) = doc.word(option) else {
+            let Some((word, vocabulary)) = doc.find_option(option) else {
                 continue;
             };
             // Several fields can share an option, so emit each example only once.
-            let field = vocabulary.around.replace("..", word.example);
-            if !seen.iter().any(|known| std::ptr::eq(*known, word)) {
+            let field = vocabulary.example_template.replace("..", word.example);
+            if !seen.iter().any(|seen_word| std::ptr::eq(*seen_word, word)) {
                 seen.push(word);
                 examples.push((
                     format!("{}.{option}", doc.path),
-                    scenario(&doc.path, option, field),
+                    build_scenario(&doc.path, option, field),
                 ));
             }
         }
@@ -26,8 +27,8 @@ pub fn examples() -> impl Iterator<Item = (String, String)> {
     examples.into_iter()
 }
 
-fn scenario(path: &str, option: &str, mut field: String) -> String {
-    // The protocol requires stronger links, so these must be wrapped in `Weaker`.
+fn build_scenario(path: &str, option: &str, mut field: String) -> String {
+    // The example's protocol requires reliable links, so weaker links must be wrapped in `Weaker`.
     if matches!(option, "FairLoss" | "Stubborn") {
         field = field.replace("links: ", "links: Weaker(") + ")";
     }
@@ -54,13 +55,14 @@ mod tests {
     /// An option is useless in the reference unless it has a description and an example.
     #[test]
     fn all_options_have_description_and_example() {
-        let forms_of_nodes = |kind: &str| kind == "nodes" || kind == "list of nodes";
-        for doc in describe(&[])
-            .iter()
-            .filter(|doc| !forms_of_nodes(&doc.kind))
-        {
+        let is_node_set = |kind: &str| kind == "nodes" || kind == "list of nodes";
+        for doc in describe(&[]).iter().filter(|doc| !is_node_set(&doc.kind)) {
             for option in &doc.options {
-                assert!(doc.meaning(option).is_some(), "{}: {option}", doc.path);
+                assert!(
+                    doc.option_description(option).is_some(),
+                    "{}: {option}",
+                    doc.path
+                );
                 let example = doc.example(option).unwrap();
                 assert!(example.contains(option), "{example}");
             }

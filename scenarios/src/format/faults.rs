@@ -12,7 +12,8 @@ use sim_core::sim::FaultDuration;
 /// A fault to inject. Its ID is `faults[index]`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FaultSpec {
-    /// The zero-based index in the file's `faults` list. Faults removed by `--without` keep their indexes.
+    /// The zero-based index in the file's `faults` list. Removing a fault with `--without` does not renumber the
+    /// others.
     pub index: usize,
     /// The kind of fault and its parameters.
     pub kind: FaultKind,
@@ -46,7 +47,7 @@ pub enum FaultKind {
         /// The target nodes.
         node: NodeSet,
     },
-    /// The nodes join the group. A node that has not left earlier is not a member until it joins.
+    /// The nodes join the group. If no earlier fault makes a node leave, that node starts the run outside the group.
     Join {
         /// The target nodes.
         node: NodeSet,
@@ -56,11 +57,11 @@ pub enum FaultKind {
         /// The target nodes.
         node: NodeSet,
         /// The distribution of session lengths.
-        stays: Delay,
+        session_length: Delay,
         /// The distribution of downtimes.
-        away: Delay,
+        downtime: Delay,
         /// The probability that a node crashes instead of leaving gracefully.
-        crashes: Probability,
+        crash_probability: Probability,
         /// The start of the first session. No node leaves earlier.
         from: SimDuration,
         /// The time after which no node leaves. Absent nodes still rejoin.
@@ -71,7 +72,7 @@ pub enum FaultKind {
         /// The target nodes.
         node: NodeSet,
         /// The order in which queued events are processed after the pause.
-        wakes: ResumeOrder,
+        resume_order: ResumeOrder,
     },
     /// The nodes take time to process each event.
     Slow {
@@ -85,7 +86,7 @@ pub enum FaultKind {
         /// The target nodes.
         node: NodeSet,
         /// The multiplier for service times, in thousandths. At least 1000.
-        permille: u32,
+        factor_permille: u32,
     },
     /// The nodes drop messages that they send or receive. At least one of the probabilities is positive.
     Omission {
@@ -100,7 +101,7 @@ pub enum FaultKind {
     Byzantine {
         /// The target nodes.
         node: NodeSet,
-        /// The behaviors of the nodes, from 1 to 64.
+        /// The behaviors of the nodes. The list has 1 to 64 entries.
         behaviors: Vec<BehaviorSpec>,
     },
     /// Disk writes take time.
@@ -136,7 +137,7 @@ pub enum FaultKind {
         /// The probability that a write fails. Always positive.
         p: Probability,
     },
-    /// Wall clocks have a constant offset from the start of the run. This fault is permanent.
+    /// Wall clocks have a constant offset for the whole run.
     Skew {
         /// The target nodes.
         node: NodeSet,
@@ -181,8 +182,8 @@ pub enum FaultKind {
         /// The flapping pattern, if the partition is intermittent.
         flap: Option<Flap>,
     },
-    /// The nodes form a ring in which each node can reach just enough of its nearest neighbors to form a majority. No
-    /// two nodes see the same majority. Requires at least 4 nodes.
+    /// The nodes form a ring. Each node can reach only its nearest neighbors, just enough of them to form a majority.
+    /// No two nodes see the same majority. Requires at least 4 nodes.
     MajorityRing {
         /// The flapping pattern, if the partition is intermittent.
         flap: Option<Flap>,
@@ -285,7 +286,7 @@ impl BehaviorSpec {
 pub enum Skew {
     /// A fixed, nonzero offset.
     By(Offset),
-    /// A random offset for each node, in either direction, up to this positive bound.
+    /// A random offset for each node, in either direction. Holds the maximum offset, which is positive.
     Within(SimDuration),
 }
 

@@ -6,13 +6,13 @@ use abstractions::link::BatchConfig;
 use sim_core::kernel::time::SimDuration;
 
 use super::entry::LinkGuarantee;
-use crate::reader::units::bytes_text;
+use crate::reader::units::format_size;
 
 /// The link layer between the protocol and the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkSpec {
     /// A simulated link layer that meets the protocol's requirements. Its messages are counted.
-    Built(LinkLayerSpec),
+    Simulated(LinkLayerSpec),
     /// No link layer. The network is assumed to provide the guarantee, so message counts match the textbook.
     Assumed(AssumedGuarantee),
     /// A simulated link layer that is deliberately weaker than the protocol requires.
@@ -70,7 +70,7 @@ impl LinkSpec {
     #[must_use]
     pub const fn guarantee(&self) -> LinkGuarantee {
         match self {
-            LinkSpec::Built(layer) | LinkSpec::Weaker(layer) => layer.guarantee(),
+            LinkSpec::Simulated(layer) | LinkSpec::Weaker(layer) => layer.guarantee(),
             LinkSpec::Assumed(AssumedGuarantee::Reliable) => LinkGuarantee::Reliable,
             LinkSpec::Assumed(AssumedGuarantee::Fifo) => LinkGuarantee::Fifo,
             LinkSpec::Assumed(AssumedGuarantee::Authenticated) => LinkGuarantee::Authenticated,
@@ -103,7 +103,7 @@ impl LinkLayerSpec {
 impl fmt::Display for LinkSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            LinkSpec::Built(layer) => layer.fmt(f),
+            LinkSpec::Simulated(layer) => layer.fmt(f),
             LinkSpec::Assumed(guarantee) => write!(f, "Assumed({guarantee:?})"),
             LinkSpec::Weaker(layer) => write!(f, "Weaker({layer})"),
         }
@@ -124,7 +124,7 @@ impl fmt::Display for LinkLayerSpec {
             }) => {
                 let max_bytes = Some(*max_bytes).filter(|max_bytes| *max_bytes < u64::MAX);
                 let max_bytes =
-                    max_bytes.map(|max_bytes| format!("bytes: \"{}\", ", bytes_text(max_bytes)));
+                    max_bytes.map(|max_bytes| format!("bytes: \"{}\", ", format_size(max_bytes)));
                 options.push(format!(
                     "batching: (messages: {max_messages}, {}linger: \"{linger}\")",
                     max_bytes.unwrap_or_default()
@@ -134,17 +134,17 @@ impl fmt::Display for LinkLayerSpec {
                 options.push(format!("every: \"{every}\""));
                 options.extend(acks.then(|| "acks: true".to_owned()));
             }
-            LinkLayerSpec::Reliable(retries)
-            | LinkLayerSpec::Logged(retries)
-            | LinkLayerSpec::Fifo(retries)
-            | LinkLayerSpec::Authenticated(retries) => {
-                options.extend(retries.rto.map(|rto| format!("rto: \"{rto}\"")));
+            LinkLayerSpec::Reliable(settings)
+            | LinkLayerSpec::Logged(settings)
+            | LinkLayerSpec::Fifo(settings)
+            | LinkLayerSpec::Authenticated(settings) => {
+                options.extend(settings.rto.map(|rto| format!("rto: \"{rto}\"")));
                 options.extend(
-                    retries
+                    settings
                         .attempts
                         .map(|attempts| format!("attempts: {attempts}")),
                 );
-                options.extend(retries.congestion.then(|| "congestion: true".to_owned()));
+                options.extend(settings.congestion.then(|| "congestion: true".to_owned()));
             }
         }
         if options.is_empty() {

@@ -46,21 +46,23 @@ mod triggers;
 pub use crate::reader::amount::{Amount, Dimension};
 pub use crate::reader::codes::{Code, Explanation, UnknownCode};
 pub use crate::reader::diagnostic::{Diagnostic, Edits, Severity};
-pub use crate::reader::expr::{Value, formula};
+pub use crate::reader::expr::{Value, evaluate_formula};
 pub use crate::reader::fields::Fields;
-pub use crate::reader::forms::{Form, Leaf, built, list, structure};
-pub use crate::reader::range::range;
+pub use crate::reader::forms::{Form, Leaf, constructor, list, structure};
+pub use crate::reader::message_text::closest_match;
+pub use crate::reader::range::parse_range;
 pub use crate::reader::rate::{Rate, RateError};
-pub use crate::reader::render::{Look, human, json, short};
+pub use crate::reader::render::{
+    DiagnosticStyle, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
+};
 pub use crate::reader::scalars::{
-    flag, number, one_named, one_of, probability, signed, signed_time, size, text, time,
-    time_above_zero, whole,
+    flag, integer, number, one_of, one_of_named, positive_time, probability, signed_integer,
+    signed_time, size, text, time,
 };
 pub use crate::reader::source_span::{SourceId, SourceSpan, Sources};
-pub use crate::reader::units::{Offset, bytes_text, read_bytes, rounded_bytes};
+pub use crate::reader::units::{Offset, format_size, format_size_rounded, read_bytes};
 pub use crate::reader::variation::Variation;
 pub use crate::reader::vocabulary::{FieldDoc, Vocabulary, Word};
-pub use crate::reader::words::similar;
 pub use batching::batching;
 pub use chaos::{ChaosSettings, FaultFamily};
 pub use declare::NODES_MAX;
@@ -94,7 +96,9 @@ pub use scripted::{DelayedMessage, MessageSelector, ScriptedDelivery, ScriptedTi
 pub use sim_core::kernel::random::{Delay, Probability};
 pub use sim_core::sim::{FaultDuration, Loss};
 pub use sweep::{PredictedValues, Prediction, Sweep, SweepAxis, SweepSeeds};
-pub use sweep_assertions::{SweepAssertion, SweepAssertionKind, SweepMetric, bound, value};
+pub use sweep_assertions::{
+    SweepAssertion, SweepAssertionKind, SweepMetric, evaluate_expression, evaluate_threshold,
+};
 pub use triggers::{TriggerEvent, TriggerSpec};
 
 #[cfg(test)]

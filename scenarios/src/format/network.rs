@@ -35,7 +35,7 @@ pub enum Timing {
         bound: SimDuration,
     },
     /// Timers fire according to an explicit script.
-    Written {
+    Scripted {
         /// The only timers that fire. A timer never fires before its deadline.
         timers: Vec<ScriptedTimer>,
     },
@@ -44,18 +44,18 @@ pub enum Timing {
 /// The network model. Dereferences to the default [`ChannelSpec`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct NetworkSpec {
-    /// The settings for all channels that [`NetworkSpec::overrides`] does not override.
+    /// The settings for all channels that have no override.
     pub default_channel: ChannelSpec,
     /// Whether frames carry a checksum, which turns corruption into loss.
     pub checksum: bool,
     /// Overrides for specific channels. If two entries match the same link, the later one takes precedence.
-    pub between: Vec<ChannelOverride>,
+    pub overrides: Vec<ChannelOverride>,
     /// The placement of nodes in regions, and the latencies between regions.
     pub regions: Option<Regions>,
-    /// An explicit delivery script. If it is set, only these messages are delivered.
-    pub deliver: Option<Vec<ScriptedDelivery>>,
+    /// An explicit delivery script. If the script is set, only the messages that it lists are delivered.
+    pub delivery_script: Option<Vec<ScriptedDelivery>>,
     /// Individual messages with an extra delay.
-    pub late: Vec<DelayedMessage>,
+    pub delayed_messages: Vec<DelayedMessage>,
 }
 
 /// A set of regions and the latencies between them.
@@ -94,9 +94,9 @@ pub struct ChannelSpec {
     pub bandwidth: Option<Rate>,
     /// Recorded conditions of a real channel, applied in addition to `latency` and `loss`. If the recording limits the
     /// bandwidth, `bandwidth` is `None`.
-    pub recorded: Option<NetworkRecording>,
+    pub recording: Option<NetworkRecording>,
     /// The queue capacity in bytes. Messages that do not fit are dropped. Used only if the bandwidth is limited.
-    pub queue: u64,
+    pub queue_bytes: u64,
 }
 
 impl ChannelSpec {
@@ -105,7 +105,7 @@ impl ChannelSpec {
     pub fn is_limited(&self) -> bool {
         self.bandwidth.is_some()
             || self
-                .recorded
+                .recording
                 .as_ref()
                 .is_some_and(NetworkRecording::is_limited)
     }
@@ -121,7 +121,7 @@ pub struct ChannelOverride {
     /// The receivers.
     pub to: NodeSet,
     /// Whether the override also applies in the reverse direction.
-    pub both: bool,
+    pub is_bidirectional: bool,
     /// The overridden settings.
     pub changes: ChannelChanges,
     /// The entry as one line of RON, with all defaults filled in. The entry's random draws are keyed by this text.
@@ -145,10 +145,10 @@ pub struct ChannelChanges {
     pub fifo: Option<bool>,
     /// See [`ChannelSpec::bandwidth`].
     pub bandwidth: Option<Rate>,
-    /// See [`ChannelSpec::recorded`].
-    pub recorded: Option<NetworkRecording>,
-    /// See [`ChannelSpec::queue`].
-    pub queue: Option<u64>,
+    /// See [`ChannelSpec::recording`].
+    pub recording: Option<NetworkRecording>,
+    /// See [`ChannelSpec::queue_bytes`].
+    pub queue_bytes: Option<u64>,
 }
 
 impl ChannelChanges {
@@ -157,7 +157,7 @@ impl ChannelChanges {
     pub fn is_limited(&self) -> bool {
         self.bandwidth.is_some()
             || self
-                .recorded
+                .recording
                 .as_ref()
                 .is_some_and(NetworkRecording::is_limited)
     }
@@ -168,12 +168,12 @@ impl ChannelChanges {
         // Both `bandwidth` and a recording can limit the bandwidth. A limit in these changes replaces an inherited
         // limit of either kind.
         let is_limited = self
-            .recorded
+            .recording
             .as_ref()
             .is_some_and(NetworkRecording::is_limited);
-        let inherited = channel.recorded.as_ref();
-        let recorded = match (&self.recorded, self.bandwidth) {
-            (Some(own), _) => Some(own.clone()),
+        let inherited = channel.recording.as_ref();
+        let recording = match (&self.recording, self.bandwidth) {
+            (Some(replacement), _) => Some(replacement.clone()),
             (None, Some(_)) => inherited.and_then(NetworkRecording::without_limit),
             (None, None) => inherited.cloned(),
         };
@@ -187,8 +187,8 @@ impl ChannelChanges {
             corrupt: self.corrupt.unwrap_or(channel.corrupt),
             fifo: self.fifo.unwrap_or(channel.fifo),
             bandwidth: self.bandwidth.or(channel.bandwidth.filter(|_| !is_limited)),
-            recorded,
-            queue: self.queue.unwrap_or(channel.queue),
+            recording,
+            queue_bytes: self.queue_bytes.unwrap_or(channel.queue_bytes),
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Node sets: `3`, `[1, 4]`, `0..=3`, `All`, `First(k)`, `Random(count: 2)`.
 
 use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::{At, Fields};
+use crate::reader::fields::{FieldContext, Fields};
 use crate::reader::forms::{Leaf, list};
-use crate::reader::range::range;
-use crate::reader::raw::{Opened, Raw};
+use crate::reader::message_text::sanitize_input;
+use crate::reader::range::parse_range;
+use crate::reader::raw::{RawRon, ShallowValue};
 use crate::reader::resolved::RonValue;
-use crate::reader::scalars::{plain, probability, text, whole};
+use crate::reader::scalars::{integer, probability, text, to_unquoted_ron};
 use crate::reader::vocabulary::{NOTHING, Vocabulary};
-use crate::reader::words::shown;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::random::{Draws, Probability};
 use std::collections::BTreeSet;
@@ -41,16 +41,16 @@ pub enum NodeSet {
         /// The nodes to exclude, in ascending order.
         except: Vec<u32>,
     },
-    /// The node that most recently emitted this mark when the fault fires, such as the current leader. Valid only in
-    /// faults.
+    /// The node that most recently emitted this mark, such as the current leader. The node is selected when the fault
+    /// fires, so this set is valid only in faults.
     Marked(String),
 }
 
 impl NodeSet {
     /// Returns the members of the set in ascending order, for a cluster of size `nodes`.
     ///
-    /// A random set consumes the first lanes of `draws`, one per member. A `Marked` set resolves to an empty list
-    /// because its member is not known before the run.
+    /// A random set uses one value from `draws` per member, starting at lane 0. A `Marked` set resolves to an empty
+    /// list because its member is not known before the run.
     #[must_use]
     pub fn resolve(&self, nodes: u32, draws: Draws) -> Vec<NodeId> {
         match self {
@@ -100,20 +100,24 @@ impl NodeSet {
         }
     }
 
-    fn ron(&self) -> RonValue {
-        let list = |nodes: &[u32]| RonValue::List(nodes.iter().map(plain).collect());
+    fn to_ron(&self) -> RonValue {
+        let list = |nodes: &[u32]| RonValue::List(nodes.iter().map(to_unquoted_ron).collect());
         let random = |key, value, except| {
             RonValue::Struct("Random".to_owned(), vec![(key, value), ("except", except)])
         };
         match self {
-            NodeSet::One(node) => plain(node),
+            NodeSet::One(node) => to_unquoted_ron(node),
             NodeSet::List(nodes) => list(nodes),
             NodeSet::Range(first, last) => RonValue::Leaf(format!("{first}..={last}")),
             NodeSet::All => RonValue::Leaf("All".to_owned()),
-            NodeSet::First(count) => RonValue::Tuple("First".to_owned(), vec![plain(count)]),
-            NodeSet::Count { count, except } => random("count", plain(count), list(except)),
+            NodeSet::First(count) => {
+                RonValue::Tuple("First".to_owned(), vec![to_unquoted_ron(count)])
+            }
+            NodeSet::Count { count, except } => {
+                random("count", to_unquoted_ron(count), list(except))
+            }
             NodeSet::Fraction { fraction, except } => {
-                random("fraction", plain(fraction), list(except))
+                random("fraction", to_unquoted_ron(fraction), list(except))
             }
             NodeSet::Marked(name) => {
                 RonValue::Tuple("Marked".to_owned(), vec![RonValue::text(name)])
@@ -137,9 +141,9 @@ fn sample(nodes: u32, count: u32, except: &[u32], draws: Draws) -> Vec<NodeId> {
     let eligible = nodes - u32::try_from(except.len()).unwrap_or(nodes).min(nodes);
     let mut ranks = BTreeSet::new();
     for (lane, top) in (0..).zip(eligible - count.min(eligible)..eligible) {
-        let drawn = draws.below(lane, u64::from(top) + 1);
-        let drawn = u32::try_from(drawn).unwrap_or(top);
-        if !ranks.insert(drawn) {
+        let sampled_rank = draws.below(lane, u64::from(top) + 1);
+        let sampled_rank = u32::try_from(sampled_rank).unwrap_or(top);
+        if !ranks.insert(sampled_rank) {
             ranks.insert(top);
         }
     }
@@ -159,7 +163,7 @@ fn sample(nodes: u32, count: u32, except: &[u32], draws: Draws) -> Vec<NodeId> {
 }
 
 /// Examples of each node set syntax, for help text.
-const FORMS: [&str; 7] = [
+const SYNTAX_EXAMPLES: [&str; 7] = [
     "3",
     "[1, 4]",
     "0..=3",
@@ -169,7 +173,7 @@ const FORMS: [&str; 7] = [
     "Random(fraction: 0.05)",
 ];
 
-static SETS: Vocabulary = Vocabulary {
+static NODE_SET_VOCABULARY: Vocabulary = Vocabulary {
     noun: "node set",
     ..NOTHING
 };
@@ -177,134 +181,150 @@ static SETS: Vocabulary = Vocabulary {
 /// Returns a parser for the ID of an existing node.
 #[must_use]
 pub fn node() -> Leaf<NodeId> {
-    let ron = |node: &NodeId| plain(&node.0);
-    Leaf::new("node", NodeId(0), ron, |at, raw| at.node(raw).map(NodeId))
+    let ron = |node: &NodeId| to_unquoted_ron(&node.0);
+    Leaf::new("node", NodeId(0), ron, |field, raw| {
+        field.parse_node(raw).map(NodeId)
+    })
 }
 
-/// The names of the node set constructors. The last one can only be resolved during a run.
-const NAMES: [&str; 4] = ["All", "First", "Random", "Marked"];
+/// The names of the node set constructors. `Marked` must come last: it is resolved during a run, so [`nodes`] leaves it
+/// out.
+const CONSTRUCTOR_NAMES: [&str; 4] = ["All", "First", "Random", "Marked"];
 
 /// Returns a parser for a node set, such as `3`, `[1, 4]` or `All`.
 #[must_use]
 pub fn nodes() -> Leaf<NodeSet> {
-    node_set_parser(&NAMES[..3])
+    node_set_parser(&CONSTRUCTOR_NAMES[..3])
 }
 
 /// Returns a parser for the targets of a fault. It accepts any node set, and also `Marked("leader_elected")`.
 pub(super) fn fault_targets() -> Leaf<NodeSet> {
-    let mut leaf = node_set_parser(&NAMES);
+    let mut leaf = node_set_parser(&CONSTRUCTOR_NAMES);
     let marked = "Marked(\"leader_elected\")".to_owned();
     leaf.notation.options.push(marked);
     leaf
 }
 
 fn node_set_parser(names: &'static [&'static str]) -> Leaf<NodeSet> {
-    let one = NodeSet::One(0);
-    let mut leaf = Leaf::of_node("nodes", one, NodeSet::ron, |at, node| {
+    let placeholder = NodeSet::One(0);
+    let mut leaf = Leaf::from_node("nodes", placeholder, NodeSet::to_ron, |field, node| {
         let raw = node.raw?;
-        match raw.open() {
-            Opened::Struct(..) | Opened::Tuple(..) => {
+        match raw.parse_shallow() {
+            ShallowValue::Struct(..) | ShallowValue::Tuple(..) => {
                 let mut read = read_constructor;
-                let built =
-                    at.f.constructed(at.name, node, names, Some(&SETS), &mut read);
-                built?.0
+                let parsed = field.parent.parse_constructor(
+                    field.name,
+                    node,
+                    names,
+                    Some(&NODE_SET_VOCABULARY),
+                    &mut read,
+                );
+                parsed?.0
             }
-            Opened::List(items) => {
-                let ranges: Vec<(u32, u32)> =
-                    items.iter().filter_map(|raw| at.node_range(*raw)).collect();
+            ShallowValue::List(items) => {
+                let ranges: Vec<(u32, u32)> = items
+                    .iter()
+                    .filter_map(|raw| field.parse_node_range(*raw))
+                    .collect();
                 if let [(first, last)] = ranges[..]
                     && first < last
                 {
                     return Some(NodeSet::Range(first, last));
                 }
-                at.count_expansion(raw, &ranges)?;
+                field.count_expansion(raw, &ranges)?;
                 let nodes = ranges.into_iter().flat_map(|(first, last)| first..=last);
                 let nodes: BTreeSet<u32> = nodes.collect();
                 Some(NodeSet::List(nodes.into_iter().collect()))
             }
-            Opened::Number | Opened::Text(_) | Opened::Range => {
-                let (first, last) = at.node_range(raw)?;
+            ShallowValue::Number | ShallowValue::Text(_) | ShallowValue::Range => {
+                let (first, last) = field.parse_node_range(raw)?;
                 Some(match is_range(raw) {
                     true => NodeSet::Range(first, last),
                     false => NodeSet::One(first),
                 })
             }
             other => {
-                let doc = &FORMS.join(" · ");
-                At { doc, ..at }.wrong_type(raw, "a node set", other.describe());
+                let doc = &SYNTAX_EXAMPLES.join(" · ");
+                FieldContext { doc, ..field }.report_wrong_type(
+                    raw,
+                    "a node set",
+                    other.describe(),
+                );
                 None
             }
         }
     });
-    leaf.notation.options = FORMS.map(str::to_owned).to_vec();
+    leaf.notation.options = SYNTAX_EXAMPLES.map(str::to_owned).to_vec();
     leaf
 }
 
-/// Maximum number of nodes that the ranges inside a scenario's lists, as in `[0..=9, 20]`, may expand to in total.
+/// Maximum number of nodes in all ranges that appear inside lists, as in `[0..=9, 20]`. The limit applies to the whole
+/// scenario.
 const EXPANDED_NODES_MAX: u64 = 1_000_000;
 
-impl<'r> At<'_, 'r> {
-    /// Counts `ranges` toward [`EXPANDED_NODES_MAX`]. Reports an error and returns `None` if they exceed it.
-    fn count_expansion(self, raw: Raw<'_>, ranges: &[(u32, u32)]) -> Option<()> {
+impl<'r> FieldContext<'_, 'r> {
+    /// Counts the nodes in `ranges` toward [`EXPANDED_NODES_MAX`]. If the total exceeds that limit, reports an error
+    /// and returns `None`.
+    fn count_expansion(self, raw: RawRon<'_>, ranges: &[(u32, u32)]) -> Option<()> {
         let ranges = ranges.iter().filter(|(first, last)| first < last);
         let count: u64 = ranges
             .map(|(first, last)| u64::from(last - first) + 1)
             .sum();
-        let total = self.f.cx.expanded_nodes.get() + count;
+        let total = self.parent.cx.expanded_nodes.get() + count;
         if total > EXPANDED_NODES_MAX {
             let title =
                 format!("ranges inside lists expand to more than {EXPANDED_NODES_MAX} nodes");
-            let diagnostic = Diagnostic::error(Code::S004, raw.place, title);
+            let diagnostic = Diagnostic::error(Code::S004, raw.span, title);
             let help = "use one range per entry, such as `0..=999999`, which has no limit";
-            self.f.cx.report(
+            self.parent.cx.report(
                 diagnostic
                     .label(format!("this list adds {count}"))
                     .help(help, Vec::new()),
             );
             return None;
         }
-        self.f.cx.expanded_nodes.set(total);
+        self.parent.cx.expanded_nodes.set(total);
         Some(())
     }
 
     /// Parses the ID of an existing node.
-    fn node(self, raw: Raw<'r>) -> Option<u32> {
-        let node = self.whole(raw, &(0..=u64::from(u32::MAX)))?;
+    fn parse_node(self, raw: RawRon<'r>) -> Option<u32> {
+        let node = self.read_integer(raw, &(0..=u64::from(u32::MAX)))?;
         self.check_exists(raw, node)
     }
 
-    fn check_exists(self, raw: Raw<'_>, node: u64) -> Option<u32> {
-        let nodes = self.f.cluster_size();
+    fn check_exists(self, raw: RawRon<'_>, node: u64) -> Option<u32> {
+        let nodes = self.parent.cluster_size();
         if node < u64::from(nodes) {
             return u32::try_from(node).ok();
         }
         let diagnostic =
-            Diagnostic::error(Code::S120, raw.place, format!("node {node} does not exist"));
+            Diagnostic::error(Code::S120, raw.span, format!("node {node} does not exist"));
         let label = format!("nodes are numbered 0 to {}", nodes - 1);
         let mut diagnostic = diagnostic.label(label);
         if let Some((first, _)) = range_bounds(raw).filter(|_| node == u64::from(nodes)) {
             let suggestion = format!("{first}..={}", nodes - 1);
             let help = "ranges include their upper bound";
-            diagnostic = diagnostic.help(help, vec![(raw.place.range(), suggestion)]);
+            diagnostic = diagnostic.help(help, vec![(raw.span.range(), suggestion)]);
         }
-        self.f.report_with_cluster_size(diagnostic);
+        self.parent.report_with_cluster_size(diagnostic);
         None
     }
 
     /// Parses a single node or a range of nodes. Returns the inclusive bounds.
-    fn node_range(self, raw: Raw<'r>) -> Option<(u32, u32)> {
+    fn parse_node_range(self, raw: RawRon<'r>) -> Option<(u32, u32)> {
         if !is_range(raw) {
-            let node = self.node(raw)?;
+            let node = self.parse_node(raw)?;
             return Some((node, node));
         }
         let Some((first, last)) = range_bounds(raw).filter(|(first, last)| first <= last) else {
             let title = "invalid node range";
-            let diagnostic = Diagnostic::error(Code::S105, raw.place, title)
+            let diagnostic = Diagnostic::error(Code::S105, raw.span, title)
                 .label("expected the lowest node, then the highest");
             let edits = range_bounds(raw)
-                .map(|(last, first)| (raw.place.range(), format!("{first}..={last}")));
+                .map(|(last, first)| (raw.span.range(), format!("{first}..={last}")));
             let edits = edits.into_iter().collect();
-            self.f
+            self.parent
                 .cx
                 .report(diagnostic.help("write a range such as `0..=3`", edits));
             return None;
@@ -314,32 +334,31 @@ impl<'r> At<'_, 'r> {
     }
 }
 
-fn range_bounds(raw: Raw<'_>) -> Option<(u64, u64)> {
-    range(raw.text.trim_matches('"'))
+fn range_bounds(raw: RawRon<'_>) -> Option<(u64, u64)> {
+    parse_range(raw.text.trim_matches('"'))
 }
 
-/// Returns whether `raw` is a range: either `0..=3`, or `0-3` in a string or on the command line. The latter is not
-/// treated as a subtraction because the result would be negative.
-fn is_range(raw: Raw<'_>) -> bool {
-    matches!(raw.open(), Opened::Range) || range_bounds(raw).is_some()
+/// Returns whether `raw` is a range: either `0..=3`, or `0-3` in a string or on the command line. `0-3` is not treated
+/// as a subtraction because the result would be negative.
+fn is_range(raw: RawRon<'_>) -> bool {
+    matches!(raw.parse_shallow(), ShallowValue::Range) || range_bounds(raw).is_some()
 }
 
 impl Fields<'_> {
-    /// Returns whether the cluster has at least the `count` nodes that the field `name` requires. Reports an error if
-    /// it does not.
+    /// Returns whether the cluster has at least `count` nodes. If it has fewer, reports an error on the field `name`.
     pub fn has_nodes(&self, name: &str, count: u64) -> bool {
         let nodes = self.cluster_size();
         let is_enough = count <= u64::from(nodes);
         if !is_enough {
             let title = format!("`{name}` requires {count} nodes, but the cluster has {nodes}");
-            let diagnostic = Diagnostic::error(Code::S120, self.place_of(name), title);
+            let diagnostic = Diagnostic::error(Code::S120, self.span_of(name), title);
             self.report_with_cluster_size(diagnostic.label(format!("at most {nodes} in total")));
         }
         is_enough
     }
 
-    /// Checks the node count like [`Fields::has_nodes`], but excludes node 0, which has a dedicated `role` such as
-    /// `the broker`.
+    /// Checks the node count like [`Fields::has_nodes`], but does not count node 0. `role` describes node 0 in the
+    /// error message, as in `the broker`.
     pub fn has_nodes_excluding(&self, role: &str, name: &str, count: u64) -> bool {
         let others = u64::from(self.cluster_size()).saturating_sub(1);
         let is_enough = count <= others;
@@ -347,7 +366,7 @@ impl Fields<'_> {
             let title = format!(
                 "`{name}` requires {count} nodes, but the cluster has only {others} in addition to {role}"
             );
-            let diagnostic = Diagnostic::error(Code::S120, self.place_of(name), title);
+            let diagnostic = Diagnostic::error(Code::S120, self.span_of(name), title);
             self.report_with_cluster_size(diagnostic.label(format!("node 0 is {role}")));
         }
         is_enough
@@ -355,20 +374,24 @@ impl Fields<'_> {
 
     /// Returns the number of nodes, or `u32::MAX` if it is not known yet.
     pub(super) fn cluster_size(&self) -> u32 {
-        let total = self.cx.total.borrow();
-        total.as_ref().map_or(u32::MAX, |total| total.number)
+        let total = self.cx.cluster_size.borrow();
+        total.as_ref().map_or(u32::MAX, |total| total.nodes)
     }
 
     /// Reports a diagnostic that depends on the cluster size, with labels that show where the size is defined.
     pub(super) fn report_with_cluster_size(&self, mut diagnostic: Diagnostic) {
-        if let Some(total) = &*self.cx.total.borrow() {
-            diagnostic = diagnostic.also(total.place, format!("{} nodes", total.number));
+        if let Some(total) = &*self.cx.cluster_size.borrow() {
+            diagnostic = diagnostic.secondary_label(total.span, format!("{} nodes", total.nodes));
             let params = self.cx.params.borrow();
-            let names = crate::reader::lexemes::names(&total.expression).into_iter();
+            let names = crate::reader::lexer::referenced_names(&total.expression).into_iter();
             for param in names.filter_map(|name| params.get(name)) {
                 if let Some(value) = &param.value {
-                    let (name, value) = (shown(&param.name), shown(&value.to_string()));
-                    diagnostic = diagnostic.also(param.place, format!("because {name} is {value}"));
+                    let (name, value) = (
+                        sanitize_input(&param.name),
+                        sanitize_input(&value.to_string()),
+                    );
+                    diagnostic = diagnostic
+                        .secondary_label(param.span, format!("because {name} is {value}"));
                 }
             }
         }
@@ -377,24 +400,28 @@ impl Fields<'_> {
 }
 
 fn read_constructor(f: &mut Fields<'_>) -> Option<NodeSet> {
-    let all = f.cluster_size();
+    let cluster_size = f.cluster_size();
     match f.name() {
         "All" => Some(NodeSet::All),
         "First" => {
             f.positional();
             Some(NodeSet::First(f.field(
                 "count",
-                whole(0..=all),
+                integer(0..=cluster_size),
                 "Number of nodes",
             )))
         }
         "Marked" => {
             f.positional();
-            let doc = "Name of a mark. Selects the node that most recently emitted it when the fault fires.";
+            let doc = "Name of a mark. When the fault fires, it targets the node that most recently emitted this mark.";
             Some(NodeSet::Marked(f.field("name", text(), doc)))
         }
         _ => {
-            let count = f.optional("count", whole(0..=all), "Number of nodes to sample");
+            let count = f.optional(
+                "count",
+                integer(0..=cluster_size),
+                "Number of nodes to sample",
+            );
             let doc = "Fraction of all nodes to sample";
             let fraction = f.optional("fraction", probability(), doc);
             let except: BTreeSet<NodeId> = f
@@ -402,12 +429,12 @@ fn read_constructor(f: &mut Fields<'_>) -> Option<NodeSet> {
                 .into_iter()
                 .collect();
             let except: Vec<u32> = except.into_iter().map(|node| node.0).collect();
-            let eligible = all - u32::try_from(except.len()).unwrap_or(all);
+            let eligible = cluster_size - u32::try_from(except.len()).unwrap_or(cluster_size);
             match (count, fraction) {
                 (Some(count), None) if count > eligible => {
                     let title =
                         format!("cannot sample {count} nodes from {eligible} eligible nodes");
-                    let diagnostic = Diagnostic::error(Code::S120, f.place_of("count"), title);
+                    let diagnostic = Diagnostic::error(Code::S120, f.span_of("count"), title);
                     f.report_with_cluster_size(diagnostic.label("too many"));
                     None
                 }
@@ -415,9 +442,9 @@ fn read_constructor(f: &mut Fields<'_>) -> Option<NodeSet> {
                 (None, Some(fraction)) => Some(NodeSet::Fraction { fraction, except }),
                 _ => {
                     let span = if count.is_some() {
-                        f.place_of("fraction")
+                        f.span_of("fraction")
                     } else {
-                        f.place_of("count")
+                        f.span_of("count")
                     };
                     let diagnostic = Diagnostic::error(
                         Code::S103,

@@ -10,21 +10,21 @@ use crate::reader::context::Context;
 use crate::reader::diagnostic::{Code, Diagnostic, Severity};
 use crate::reader::expr::Value;
 use crate::reader::fields::Fields;
-use crate::reader::raw::{Entry as Field, Opened, Origin, Raw};
+use crate::reader::message_text::sanitize_input;
+use crate::reader::overrides::{Node, RelativeOverride, Segment};
+use crate::reader::raw::{Entry as Field, Origin, RawRon, ShallowValue};
 use crate::reader::resolved::RonValue;
-use crate::reader::sets::{Node, Segment, Set};
 use crate::reader::source_span::{SourceId, SourceSpan, Sources};
 use crate::reader::syntax;
-use crate::reader::tokens::{Token, Tokens, trimmed};
+use crate::reader::tokens::{Token, Tokens, trimmed_range};
 use crate::reader::vocabulary::FieldDoc;
-use crate::reader::words::shown;
 pub use overrides::Overrides;
-use overrides::{argument, axis, path_segments};
+use overrides::{parse_assignment, parse_axis, path_segments};
 pub use variants::Variant;
-use variants::{unknown_variant, variant_sets, variants};
+use variants::{parse_variants, unknown_variant_error, variant_overrides};
 
 /// The optional struct name at the start of a scenario file.
-const NAME: &str = "Scenario";
+const STRUCT_NAME: &str = "Scenario";
 
 /// The result of reading a scenario file.
 #[derive(Debug)]
@@ -45,10 +45,10 @@ pub fn read(
     overrides: &Overrides,
     registry: &[&dyn RegistryEntry],
 ) -> ReadResult {
-    let selected = overrides
+    let selected_variant = overrides
         .variant
-        .map(|source| (sources.text(source), sources.whole(source)));
-    read_variant(sources, file, overrides, registry, selected)
+        .map(|source| (sources.text(source), sources.full_span(source)));
+    read_variant(sources, file, overrides, registry, selected_variant)
 }
 
 /// Reads a scenario from a modified RON tree as if it were the file at `path`. Returns `None` if the scenario is
@@ -62,22 +62,22 @@ pub(crate) fn read_tree(
     registry: &[&dyn RegistryEntry],
 ) -> Option<Scenario> {
     let mut sources = sources.clone();
-    let file = sources.add(path, tree.without_defaults().line());
-    let raw = Raw {
+    let file = sources.add(path, tree.without_defaults().to_line());
+    let raw = RawRon {
         text: sources.text(file),
-        place: sources.whole(file),
-        origin: Origin::Written,
+        span: sources.full_span(file),
+        origin: Origin::Source,
     };
-    // The scenario must fit the file size limit. Pretty-printing expands the text by less than a factor of eight, so
-    // short scenarios can skip this check.
+    // The pretty-printed scenario must fit the file size limit. Pretty-printing expands the text by less than a factor
+    // of eight, so only long scenarios need to be checked.
     if raw.text.len() > syntax::BYTES_MAX / 8
-        && tree.without_defaults().file().len() > syntax::BYTES_MAX
+        && tree.without_defaults().to_file_text().len() > syntax::BYTES_MAX
     {
         return None;
     }
     let cx = Context::new(&sources, file, false);
     let scenario = read_scenario(&cx, raw, &[], &Overrides::default(), registry, None);
-    scenario.filter(|_| has_no_errors(&cx.problems.borrow()))
+    scenario.filter(|_| has_no_errors(&cx.diagnostics.borrow()))
 }
 
 fn has_no_errors(diagnostics: &[Diagnostic]) -> bool {
@@ -100,18 +100,22 @@ pub fn validate(
         ..
     } = read_variant(sources, file, overrides, registry, None);
     for variant in &variants {
-        let selected = Some((variant.name.as_str(), variant.span));
-        for diagnostic in read_variant(sources, file, overrides, registry, selected).diagnostics {
+        let selected_variant = Some((variant.name.as_str(), variant.span));
+        for diagnostic in
+            read_variant(sources, file, overrides, registry, selected_variant).diagnostics
+        {
             let is_duplicate = diagnostics.iter().any(|other| {
-                (other.code, other.place, &other.title)
-                    == (diagnostic.code, diagnostic.place, &diagnostic.title)
+                (other.code, other.span, &other.title)
+                    == (diagnostic.code, diagnostic.span, &diagnostic.title)
             });
             if !is_duplicate {
-                diagnostics.push(diagnostic.note(format!("in variant `{}`", shown(&variant.name))));
+                diagnostics.push(
+                    diagnostic.note(format!("in variant `{}`", sanitize_input(&variant.name))),
+                );
             }
         }
     }
-    diagnostics.sort_by_key(|diagnostic| diagnostic.place);
+    diagnostics.sort_by_key(|diagnostic| diagnostic.span);
     diagnostics
 }
 
@@ -121,8 +125,9 @@ pub fn describe(registry: &[&dyn RegistryEntry]) -> Vec<FieldDoc> {
     let mut sources = Sources::new();
     let source = sources.add("", "");
     let cx = Context::new(&sources, source, true);
-    let mut fields = Fields::top(&cx, Node::default(), sources.whole(source), NAME);
-    declare::scenario(&mut fields, None, &[], registry);
+    let mut fields =
+        Fields::open_top_level(&cx, Node::default(), sources.full_span(source), STRUCT_NAME);
+    declare::parse_scenario(&mut fields, None, &[], registry);
     cx.docs
         .map(std::cell::RefCell::into_inner)
         .unwrap_or_default()
@@ -144,20 +149,25 @@ pub fn includes_point(
     let sets: Result<Vec<_>, _> = overrides
         .params
         .iter()
-        .map(|id| argument(sources, *id, true))
+        .map(|id| parse_assignment(sources, *id, true))
         .collect();
     let sets = sets.map_err(|diagnostic| vec![*diagnostic])?;
-    let mut node = Node::written(raw);
+    let mut node = Node::from_raw(raw);
     for (path, value) in &sets {
-        node.apply(Set { path, raw: *value });
+        node.apply(RelativeOverride { path, raw: *value });
     }
-    crate::reader::params::params(&mut Fields::top(&cx, node, raw.place, NAME));
-    let written = top_fields(raw)
+    crate::reader::params::parse_params(&mut Fields::open_top_level(
+        &cx,
+        node,
+        raw.span,
+        STRUCT_NAME,
+    ));
+    let sweep_source = top_level_fields(raw)
         .into_iter()
         .find(|field| field.key == "sweep")
         .map_or(raw, |field| field.value);
-    let value = cx.evaluate(written, condition);
-    let diagnostics = cx.problems.into_inner();
+    let value = cx.evaluate(sweep_source, condition);
+    let diagnostics = cx.diagnostics.into_inner();
     match value {
         Some(Value::Bool(value)) if diagnostics.is_empty() => Ok(value),
         _ => Err(diagnostics),
@@ -169,14 +179,15 @@ fn read_variant(
     file: SourceId,
     overrides: &Overrides,
     registry: &[&dyn RegistryEntry],
-    selected: Option<(&str, SourceSpan)>,
+    selected_variant: Option<(&str, SourceSpan)>,
 ) -> ReadResult {
     let cx = Context::new(sources, file, false);
     let (scenario, variants) = match file_value(sources, file) {
         Ok(raw) => {
-            let fields = top_fields(raw);
-            let variants = variants(&cx, &fields);
-            let scenario = read_scenario(&cx, raw, &variants, overrides, registry, selected);
+            let fields = top_level_fields(raw);
+            let variants = parse_variants(&cx, &fields);
+            let scenario =
+                read_scenario(&cx, raw, &variants, overrides, registry, selected_variant);
             (
                 scenario,
                 variants.into_iter().map(|(variant, _)| variant).collect(),
@@ -187,11 +198,11 @@ fn read_variant(
             (None, Vec::new())
         }
     };
-    let diagnostics = cx.problems.into_inner().into_iter();
+    let diagnostics = cx.diagnostics.into_inner().into_iter();
     let mut diagnostics: Vec<Diagnostic> = diagnostics
         .map(|diagnostic| suggest_set_flag(sources, overrides, diagnostic))
         .collect();
-    diagnostics.sort_by_key(|diagnostic| diagnostic.place);
+    diagnostics.sort_by_key(|diagnostic| diagnostic.span);
     ReadResult {
         scenario: scenario.filter(|_| has_no_errors(&diagnostics)),
         variants,
@@ -201,18 +212,18 @@ fn read_variant(
 
 fn read_scenario<'s>(
     cx: &Context<'s>,
-    raw: Raw<'s>,
+    raw: RawRon<'s>,
     variants: &[(Variant, Vec<Field<'s>>)],
     overrides: &Overrides,
     registry: &[&dyn RegistryEntry],
-    selected: Option<(&str, SourceSpan)>,
+    selected_variant: Option<(&str, SourceSpan)>,
 ) -> Option<Scenario> {
     let mut sets = Vec::new();
-    if let Some((name, span)) = selected {
+    if let Some((name, span)) = selected_variant {
         match variants.iter().find(|(variant, _)| variant.name == name) {
-            Some((_, fields)) => sets.extend(variant_sets(fields)),
+            Some((_, fields)) => sets.extend(variant_overrides(fields)),
             None => {
-                cx.report(unknown_variant(variants, name, span));
+                cx.report(unknown_variant_error(variants, name, span));
                 return None;
             }
         }
@@ -220,68 +231,69 @@ fn read_scenario<'s>(
     let params = overrides
         .params
         .iter()
-        .map(|id| argument(cx.sources, *id, true));
-    let others = overrides
+        .map(|id| parse_assignment(cx.sources, *id, true));
+    let field_overrides = overrides
         .sets
         .iter()
-        .map(|id| argument(cx.sources, *id, false));
-    let axes = overrides.axes.iter().map(|id| axis(cx.sources, *id));
-    let without = overrides.without.iter().map(|id| {
-        let (text, span) = (cx.sources.text(*id), cx.sources.whole(*id));
-        let origin = Origin::LeftOut;
-        let empty = Raw {
+        .map(|id| parse_assignment(cx.sources, *id, false));
+    let axes = overrides.axes.iter().map(|id| parse_axis(cx.sources, *id));
+    let removals = overrides.without.iter().map(|id| {
+        let (text, span) = (cx.sources.text(*id), cx.sources.full_span(*id));
+        let origin = Origin::Removed;
+        let empty = RawRon {
             text: "",
-            place: span,
+            span,
             origin,
         };
         Ok((path_segments(*id, text), empty))
     });
-    for set in params.chain(others).chain(axes).chain(without) {
+    for set in params.chain(field_overrides).chain(axes).chain(removals) {
         match set {
             Ok(set) => sets.push(set),
             Err(diagnostic) => cx.report(*diagnostic),
         }
     }
     if overrides.no_expect_violation {
-        let (span, name) = (raw.opening(), "expect_violation".to_owned());
-        let empty = Raw {
+        let (span, name) = (raw.opening_span(), "expect_violation".to_owned());
+        let empty = RawRon {
             text: "[]",
-            place: span,
-            origin: Origin::BuiltIn,
+            span,
+            origin: Origin::Default,
         };
-        sets.push((vec![Segment { name, place: span }], empty));
+        sets.push((vec![Segment { name, span }], empty));
     }
-    let whole = |id: &SourceId| Raw {
+    let to_raw = |id: &SourceId| RawRon {
         text: cx.sources.text(*id),
-        place: cx.sources.whole(*id),
-        origin: Origin::Bare,
+        span: cx.sources.full_span(*id),
+        origin: Origin::Unquoted,
     };
-    let expects: Vec<Raw<'s>> = overrides.expects.iter().map(whole).collect();
+    let extra_assertions: Vec<RawRon<'s>> = overrides.expects.iter().map(to_raw).collect();
 
-    let mut node = Node::written(raw);
+    let mut node = Node::from_raw(raw);
     for (path, value) in &sets {
-        node.apply(Set { path, raw: *value });
+        node.apply(RelativeOverride { path, raw: *value });
     }
-    let mut fields = Fields::top(cx, node, raw.place, NAME);
-    let read = declare::scenario(
+    let mut fields = Fields::open_top_level(cx, node, raw.span, STRUCT_NAME);
+    let parsed = declare::parse_scenario(
         &mut fields,
-        selected.map(|(name, _)| name),
-        &expects,
+        selected_variant.map(|(name, _)| name),
+        &extra_assertions,
         registry,
     );
     let resolved = fields.finish();
-    let mut scenario = read?;
+    let mut scenario = parsed?;
     scenario.tree = resolved;
     Some(scenario)
 }
 
-/// Adds a note about `--set` to the error for an unknown `-p` parameter, because the user may have meant a field.
+/// If `diagnostic` reports an unknown `-p` parameter, adds a note about `--set`, because the user may have meant a
+/// field.
 fn suggest_set_flag(
     sources: &Sources,
     overrides: &Overrides,
     diagnostic: Diagnostic,
 ) -> Diagnostic {
-    let SourceSpan { source, end, .. } = diagnostic.place;
+    let SourceSpan { source, end, .. } = diagnostic.span;
     let text = sources.text(source);
     let value = text.get(end..).unwrap_or_default();
     let is_name = diagnostic.code == Code::S102 && value.starts_with('=');
@@ -290,13 +302,16 @@ fn suggest_set_flag(
     }
     let path = find_field_path(text.get(..end).unwrap_or_default().trim());
     diagnostic.note(match path {
-        Some(path) => format!("this is a field; use `--set {path}{}`", shown(value)),
+        Some(path) => format!(
+            "this is a field; use `--set {path}{}`",
+            sanitize_input(value)
+        ),
         None => "to set a field, use its path: `--set network.loss=0.2`".to_owned(),
     })
 }
 
-/// Returns the path of the first field with this name, such as `network.loss`. Skips fields of list items and
-/// constructor arguments.
+/// Returns the path of the first field called `name`, such as `network.loss` for `loss`. Ignores constructor arguments
+/// and the fields of list items.
 fn find_field_path(name: &str) -> Option<String> {
     let docs = describe(&[]);
     let is_plain = |path: &str| {
@@ -309,13 +324,14 @@ fn find_field_path(name: &str) -> Option<String> {
             && ancestors.into_iter().all(|doc| doc.kind == "struct")
     };
     let mut paths = docs.iter().map(|doc| doc.path.as_str());
-    let found = paths.find(|path| path.rsplit('.').next() == Some(name) && is_plain(path))?;
-    Some(found.trim_start_matches("scenario.").to_owned())
+    let matching_path =
+        paths.find(|path| path.rsplit('.').next() == Some(name) && is_plain(path))?;
+    Some(matching_path.trim_start_matches("scenario.").to_owned())
 }
 
 /// Returns the top-level value of a file, without the byte order mark, leading attributes, and surrounding whitespace
 /// and comments.
-fn file_value(sources: &Sources, file: SourceId) -> Result<Raw<'_>, Box<Diagnostic>> {
+fn file_value(sources: &Sources, file: SourceId) -> Result<RawRon<'_>, Box<Diagnostic>> {
     let text = sources.text(file);
     let start = if text.starts_with('\u{feff}') {
         '\u{feff}'.len_utf8()
@@ -326,12 +342,12 @@ fn file_value(sources: &Sources, file: SourceId) -> Result<Raw<'_>, Box<Diagnost
     // Skip attributes such as `#![type = ".."]`, which only editors use.
     let mut start = start;
     let is_attribute = |rest: &str| {
-        let first = Tokens::of(rest).next();
+        let first = Tokens::new(rest).next();
         first.is_some_and(|(_, range)| rest[range].starts_with('#'))
     };
     while is_attribute(&text[start..]) {
         let mut depth = 0_usize;
-        let end = Tokens::of(&text[start..]).find(|(token, _)| {
+        let end = Tokens::new(&text[start..]).find(|(token, _)| {
             match token {
                 Token::Open(_) => depth += 1,
                 Token::Close(_) => depth = depth.saturating_sub(1),
@@ -341,26 +357,26 @@ fn file_value(sources: &Sources, file: SourceId) -> Result<Raw<'_>, Box<Diagnost
         });
         start = end.map_or(text.len(), |(_, range)| start + range.end);
     }
-    Ok(rest(sources, file, start, Origin::Written))
+    Ok(trimmed_suffix(sources, file, start, Origin::Source))
 }
 
 /// Returns the source text from byte `start` onward, without surrounding whitespace and comments.
-fn rest(sources: &Sources, source: SourceId, start: usize, origin: Origin) -> Raw<'_> {
+fn trimmed_suffix(sources: &Sources, source: SourceId, start: usize, origin: Origin) -> RawRon<'_> {
     let text = sources.text(source);
-    let range = trimmed(&text[start..]);
+    let range = trimmed_range(&text[start..]);
     let (start, end) = (start + range.start, start + range.end);
-    Raw {
+    RawRon {
         text: &text[start..end],
-        place: SourceSpan { source, start, end },
+        span: SourceSpan { source, start, end },
         origin,
     }
 }
 
-fn top_fields(raw: Raw<'_>) -> Vec<Field<'_>> {
-    match raw.open() {
-        Opened::Struct(_, fields) => fields,
+fn top_level_fields(raw: RawRon<'_>) -> Vec<Field<'_>> {
+    match raw.parse_shallow() {
+        ShallowValue::Struct(_, fields) => fields,
         _ => Vec::new(),
     }
 }
 
-type OwnedSet<'s> = (Vec<Segment>, Raw<'s>);
+type OwnedOverride<'s> = (Vec<Segment>, RawRon<'s>);

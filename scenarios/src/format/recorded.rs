@@ -10,14 +10,14 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::columns::{CAPACITY, ColumnKind, DELAY, LOSS, TIME, column_kind, words};
+use super::columns::{CAPACITY, ColumnKind, DELAY, LOSS, TIME, column_kind, split_words};
 use crate::overlay::is_round_trip;
 use crate::reader::amount::{Amount, Dimension};
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::fields::Fields;
-use crate::reader::file::NamedFile;
+use crate::reader::file::LoadedFile;
+use crate::reader::message_text::{join_names, sanitize_input};
 use crate::reader::rate::Rate;
-use crate::reader::words::{listed, shown};
 use sim_core::kernel::random::Probability;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{LinkSample, LinkTrace, LinkTraceError};
@@ -29,8 +29,9 @@ pub struct NetworkRecording {
     pub path: String,
     /// The recorded conditions.
     pub conditions: Arc<LinkTrace>,
-    /// The same conditions without the bandwidth limit, if the recording has a limit as well as delay or loss.
-    unlimited: Option<Arc<LinkTrace>>,
+    /// A copy of `conditions` without the bandwidth limit. Set only if the recording has a bandwidth column and also a
+    /// delay or loss column.
+    unlimited_conditions: Option<Arc<LinkTrace>>,
 }
 
 impl NetworkRecording {
@@ -45,13 +46,13 @@ impl NetworkRecording {
     #[must_use]
     pub fn without_limit(&self) -> Option<NetworkRecording> {
         let remaining = match self.is_limited() {
-            true => self.unlimited.as_ref()?,
+            true => self.unlimited_conditions.as_ref()?,
             false => &self.conditions,
         };
         Some(NetworkRecording {
             path: self.path.clone(),
             conditions: Arc::clone(remaining),
-            unlimited: None,
+            unlimited_conditions: None,
         })
     }
 }
@@ -64,27 +65,30 @@ impl fmt::Debug for NetworkRecording {
 }
 
 /// Parses the file that the `recorded` field names. Returns `None` after reporting an error.
-pub(super) fn recording(f: &Fields<'_>, file: &NamedFile) -> Option<NetworkRecording> {
-    let path = &file.name.written;
-    match read(&file.text) {
-        Ok(read) => {
-            if !read.ignored_columns.is_empty() {
-                let others = listed(&read.ignored_columns);
-                let title = format!("`{}`: ignoring unrecognized columns: {others}", shown(path));
-                let diagnostic = Diagnostic::warning(Code::W203, f.place_of("recorded"), title);
+pub(super) fn parse_recording_file(f: &Fields<'_>, file: &LoadedFile) -> Option<NetworkRecording> {
+    let path = &file.name.source_path;
+    match parse_recording(&file.text) {
+        Ok(parsed) => {
+            if !parsed.ignored_columns.is_empty() {
+                let ignored = join_names(&parsed.ignored_columns);
+                let title = format!(
+                    "`{}`: ignoring unrecognized columns: {ignored}",
+                    sanitize_input(path)
+                );
+                let diagnostic = Diagnostic::warning(Code::W203, f.span_of("recorded"), title);
                 let note =
                     "a column name must contain a word such as time, bandwidth, delay, rtt or loss";
                 f.report(diagnostic.label("ignored").note(note));
             }
             Some(NetworkRecording {
                 path: path.clone(),
-                conditions: Arc::new(read.conditions),
-                unlimited: read.unlimited.map(Arc::new),
+                conditions: Arc::new(parsed.conditions),
+                unlimited_conditions: parsed.unlimited_conditions.map(Arc::new),
             })
         }
         Err(LineError { line, message }) => {
-            let title = format!("`{}`, line {line}: {message}", shown(path));
-            let diagnostic = Diagnostic::error(Code::S107, f.place_of("recorded"), title);
+            let title = format!("`{}`, line {line}: {message}", sanitize_input(path));
+            let diagnostic = Diagnostic::error(Code::S107, f.span_of("recorded"), title);
             f.report(diagnostic.label("invalid network recording"));
             None
         }
@@ -96,7 +100,7 @@ pub(super) fn recording(f: &Fields<'_>, file: &NamedFile) -> Option<NetworkRecor
 struct ParsedRecording {
     conditions: LinkTrace,
     /// See [`NetworkRecording`].
-    unlimited: Option<LinkTrace>,
+    unlimited_conditions: Option<LinkTrace>,
     /// The names of the ignored columns.
     ignored_columns: Vec<String>,
 }
@@ -116,7 +120,7 @@ fn line_error(line: usize, message: impl Into<String>) -> LineError {
 /// A line number and the text of a line that is neither blank nor a comment.
 type Line<'t> = (usize, &'t str);
 
-fn read(text: &str) -> Result<ParsedRecording, LineError> {
+fn parse_recording(text: &str) -> Result<ParsedRecording, LineError> {
     let text = text.trim_start_matches('\u{feff}');
     let lines = (1..).zip(text.lines().map(str::trim));
     let lines: Vec<Line<'_>> = lines
@@ -124,17 +128,20 @@ fn read(text: &str) -> Result<ParsedRecording, LineError> {
         .collect();
     match lines.first() {
         None => Err(line_error(1, "the file is empty")),
-        Some((_, first)) if first.parse::<f64>().is_ok() => packets(&lines),
-        Some(_) => table(&lines),
+        Some((_, first)) if first.parse::<f64>().is_ok() => parse_packet_trace(&lines),
+        Some(_) => parse_table(&lines),
     }
 }
 
 /// Parses a packet delivery trace.
-fn packets(lines: &[Line<'_>]) -> Result<ParsedRecording, LineError> {
+fn parse_packet_trace(lines: &[Line<'_>]) -> Result<ParsedRecording, LineError> {
     let time = |(line, text): &Line<'_>| {
         let time = text.parse().map(SimDuration::from_millis);
         time.map_err(|_| {
-            let message = format!("`{}` is not an integer number of milliseconds", shown(text));
+            let message = format!(
+                "`{}` is not an integer number of milliseconds",
+                sanitize_input(text)
+            );
             line_error(*line, message)
         })
     };
@@ -143,7 +150,7 @@ fn packets(lines: &[Line<'_>]) -> Result<ParsedRecording, LineError> {
         LinkTrace::from_packet_times(&times).map_err(|error| locate_error(error, lines))?;
     Ok(ParsedRecording {
         conditions,
-        unlimited: None,
+        unlimited_conditions: None,
         ignored_columns: Vec::new(),
     })
 }
@@ -153,7 +160,7 @@ struct Column<'t> {
     index: usize,
     name: &'t str,
     kind: ColumnKind,
-    /// The factor for plain numbers, if the name or the kind of column implies one.
+    /// The multiplier for cells that have no unit. `None` if neither the column's name nor its kind implies a unit.
     unit: Option<f64>,
 }
 
@@ -161,14 +168,14 @@ impl<'t> Column<'t> {
     /// Finds the column of the given kind, if there is one. Fails if there are several.
     fn find(
         header: &[&'t str],
-        wanted: &ColumnKind,
+        target_kind: &ColumnKind,
         line: usize,
     ) -> Result<Option<Column<'t>>, LineError> {
         let columns = header.iter().enumerate();
-        let mut found = columns.filter_map(|(index, name)| {
-            let kind = column_kind(name).filter(|kind| kind.names == wanted.names)?;
-            let unit = words(name)
-                .filter_map(kind.unit)
+        let mut matches = columns.filter_map(|(index, name)| {
+            let kind = column_kind(name).filter(|kind| kind.names == target_kind.names)?;
+            let unit = split_words(name)
+                .filter_map(kind.parse_unit)
                 .last()
                 .or(kind.default_unit);
             Some(Column {
@@ -178,10 +185,10 @@ impl<'t> Column<'t> {
                 unit,
             })
         });
-        let first = found.next();
-        match (&first, found.next()) {
+        let first = matches.next();
+        match (&first, matches.next()) {
             (Some(first), Some(second)) => {
-                let (first, second) = (shown(first.name), shown(second.name));
+                let (first, second) = (sanitize_input(first.name), sanitize_input(second.name));
                 let message = format!(
                     "columns `{first}` and `{second}` measure the same quantity; remove one of them"
                 );
@@ -192,10 +199,10 @@ impl<'t> Column<'t> {
     }
 
     /// Parses a cell as a number and multiplies it by the unit in the column's name.
-    fn number(&self, cell: &str, line: usize) -> Result<f64, LineError> {
+    fn parse_number(&self, cell: &str, line: usize) -> Result<f64, LineError> {
         let Some(unit) = self.unit else {
             let example = self.kind.example;
-            let name = shown(self.name);
+            let name = sanitize_input(self.name);
             let message = format!("column `{name}` has no unit; use a name such as `{example}`");
             return Err(line_error(line, message));
         };
@@ -203,54 +210,58 @@ impl<'t> Column<'t> {
         let number = number
             .map(|number| number * unit)
             .filter(|number| number.is_finite());
-        number.ok_or_else(|| self.invalid_cell(cell, line))
+        number.ok_or_else(|| self.invalid_cell_error(cell, line))
     }
 
-    fn invalid_cell(&self, cell: &str, line: usize) -> LineError {
-        let (cell, name, expected) = (shown(cell), shown(self.name), self.kind.expected);
+    fn invalid_cell_error(&self, cell: &str, line: usize) -> LineError {
+        let (cell, name, expected) = (
+            sanitize_input(cell),
+            sanitize_input(self.name),
+            self.kind.expected,
+        );
         line_error(
             line,
             format!("invalid value `{cell}` in column `{name}`: expected {expected}"),
         )
     }
 
-    fn time(&self, cell: &str, line: usize) -> Result<SimDuration, LineError> {
+    fn parse_duration(&self, cell: &str, line: usize) -> Result<SimDuration, LineError> {
         if let Ok(span) = cell.parse() {
             return Ok(span);
         }
-        let time = round_to_u64(self.number(cell, line)?).map(SimDuration::from_nanos);
-        time.ok_or_else(|| self.invalid_cell(cell, line))
+        let time = round_to_u64(self.parse_number(cell, line)?).map(SimDuration::from_nanos);
+        time.ok_or_else(|| self.invalid_cell_error(cell, line))
     }
 
     /// Parses a cell as a rate in bits per second.
-    fn rate(&self, cell: &str, line: usize) -> Result<u64, LineError> {
+    fn parse_rate(&self, cell: &str, line: usize) -> Result<u64, LineError> {
         if let Ok(rate) = cell.parse::<Rate>() {
             return Ok(rate.bits_per_second());
         }
-        let bits = round_to_u64(self.number(cell, line)?);
-        bits.ok_or_else(|| self.invalid_cell(cell, line))
+        let bits = round_to_u64(self.parse_number(cell, line)?);
+        bits.ok_or_else(|| self.invalid_cell_error(cell, line))
     }
 
-    fn probability(&self, cell: &str, line: usize) -> Result<Probability, LineError> {
-        let share = match cell.strip_suffix('%') {
+    fn parse_probability(&self, cell: &str, line: usize) -> Result<Probability, LineError> {
+        let fraction = match cell.strip_suffix('%') {
             Some(number) => number.trim().parse().ok().map(|number: f64| number / 100.0),
-            None => Some(self.number(cell, line)?),
+            None => Some(self.parse_number(cell, line)?),
         };
-        let millionths = share.and_then(|share| round_to_u64(share * 1e6));
-        let share = millionths.and_then(|part| Probability::ratio(part, 1_000_000).ok());
-        share.ok_or_else(|| self.invalid_cell(cell, line))
+        let millionths = fraction.and_then(|fraction| round_to_u64(fraction * 1e6));
+        let fraction = millionths.and_then(|part| Probability::ratio(part, 1_000_000).ok());
+        fraction.ok_or_else(|| self.invalid_cell_error(cell, line))
     }
 }
 
 /// Rounds to the nearest integer. Returns `None` if the value is out of range.
 fn round_to_u64(value: f64) -> Option<u64> {
     let dimension = Dimension::Rate;
-    Amount { value, dimension }.whole()
+    Amount { value, dimension }.to_u64()
 }
 
-fn table(lines: &[Line<'_>]) -> Result<ParsedRecording, LineError> {
+fn parse_table(lines: &[Line<'_>]) -> Result<ParsedRecording, LineError> {
     let (header_line, header) = lines[0];
-    let separator = [';', '\t'].into_iter().find(|one| header.contains(*one));
+    let separator = [';', '\t'].into_iter().find(|item| header.contains(*item));
     let separator = separator.unwrap_or(',');
     let cells = |line: &'_ str| -> Vec<String> {
         let unquoted = |cell: &str| cell.trim().trim_matches('"').to_owned();
@@ -269,7 +280,7 @@ fn table(lines: &[Line<'_>]) -> Result<ParsedRecording, LineError> {
         let message = "expected at least one data column, such as `bandwidth_mbit`, `delay_ms` or `loss_percent`";
         return Err(line_error(header_line, message));
     }
-    let mut all: Vec<LinkSample> = Vec::new();
+    let mut samples: Vec<LinkSample> = Vec::new();
     let mut start = None;
     let round_trip = delay
         .as_ref()
@@ -280,60 +291,64 @@ fn table(lines: &[Line<'_>]) -> Result<ParsedRecording, LineError> {
             let message = format!("this row has {} of {} cells", cells.len(), header.len());
             return Err(line_error(line, message));
         }
-        let at = time.time(&cells[time.index], line)?;
-        let start = *start.get_or_insert(at);
-        let Some(from) = at.as_nanos().checked_sub(start.as_nanos()) else {
+        let timestamp = time.parse_duration(&cells[time.index], line)?;
+        let start = *start.get_or_insert(timestamp);
+        let Some(from) = timestamp.as_nanos().checked_sub(start.as_nanos()) else {
             return Err(line_error(line, "timestamps must be in ascending order"));
         };
         // The one-way delay is half the round-trip time.
-        let halved = |time: SimDuration| match round_trip {
+        let one_way_delay = |time: SimDuration| match round_trip {
             true => SimDuration::from_nanos(time.as_nanos() / 2),
             false => time,
         };
-        let of = |column: &Option<Column<'_>>| column.as_ref().map(|it| cells[it.index].clone());
-        all.push(LinkSample {
+        let cell_in =
+            |column: &Option<Column<'_>>| column.as_ref().map(|it| cells[it.index].clone());
+        samples.push(LinkSample {
             from: SimDuration::from_nanos(from),
-            bits_per_second: match (&capacity, of(&capacity)) {
-                (Some(column), Some(cell)) => Some(column.rate(&cell, line)?),
+            bits_per_second: match (&capacity, cell_in(&capacity)) {
+                (Some(column), Some(cell)) => Some(column.parse_rate(&cell, line)?),
                 _ => None,
             },
-            delay: match (&delay, of(&delay)) {
-                (Some(column), Some(cell)) => halved(column.time(&cell, line)?),
+            delay: match (&delay, cell_in(&delay)) {
+                (Some(column), Some(cell)) => one_way_delay(column.parse_duration(&cell, line)?),
                 _ => SimDuration::ZERO,
             },
-            loss: match (&loss, of(&loss)) {
-                (Some(column), Some(cell)) => column.probability(&cell, line)?,
+            loss: match (&loss, cell_in(&loss)) {
+                (Some(column), Some(cell)) => column.parse_probability(&cell, line)?,
                 _ => Probability::NEVER,
             },
         });
     }
     // The last row lasts as long as the previous row.
-    let end = match all.as_slice() {
-        [.., before, last] => {
-            let duration = last.from.as_nanos().saturating_sub(before.from.as_nanos());
+    let end = match samples.as_slice() {
+        [.., previous, last] => {
+            let duration = last
+                .from
+                .as_nanos()
+                .saturating_sub(previous.from.as_nanos());
             last.from.saturating_add(SimDuration::from_nanos(duration))
         }
         _ => SimDuration::from_secs(1),
     };
-    let measured = |all: &[LinkSample]| {
-        LinkTrace::from_samples(all, end).map_err(|error| locate_error(error, &lines[1..]))
+    let build_trace = |samples: &[LinkSample]| {
+        LinkTrace::from_samples(samples, end).map_err(|error| locate_error(error, &lines[1..]))
     };
-    let conditions = measured(&all)?;
+    let conditions = build_trace(&samples)?;
     let has_delay_or_loss = delay.is_some() || loss.is_some();
-    let unlimited = match conditions.is_limited() && has_delay_or_loss {
+    let unlimited_conditions = match conditions.is_limited() && has_delay_or_loss {
         true => {
-            for one in &mut all {
-                one.bits_per_second = None;
+            for item in &mut samples {
+                item.bits_per_second = None;
             }
-            Some(measured(&all)?)
+            Some(build_trace(&samples)?)
         }
         false => None,
     };
-    let others = header.iter().filter(|name| column_kind(name).is_none());
+    let ignored = header.iter().filter(|name| column_kind(name).is_none());
     Ok(ParsedRecording {
         conditions,
-        unlimited,
-        ignored_columns: others.map(|name| (*name).to_owned()).collect(),
+        unlimited_conditions,
+        ignored_columns: ignored.map(|name| (*name).to_owned()).collect(),
     })
 }
 
@@ -372,48 +387,48 @@ mod tests {
             delay: ms(delay),
             loss: Probability::ratio(loss, 100).unwrap(),
         };
-        let all = [condition(0, 8_000_000, 20, 10), condition(500, 0, 45, 2)];
-        let read = read(text).unwrap();
+        let samples = [condition(0, 8_000_000, 20, 10), condition(500, 0, 45, 2)];
+        let parsed = parse_recording(text).unwrap();
         assert_eq!(
-            read.conditions,
-            LinkTrace::from_samples(&all, ms(1_000)).unwrap()
+            parsed.conditions,
+            LinkTrace::from_samples(&samples, ms(1_000)).unwrap()
         );
-        let free = all.map(|one| LinkSample {
+        let without_limit = samples.map(|item| LinkSample {
             bits_per_second: None,
-            ..one
+            ..item
         });
-        let free = LinkTrace::from_samples(&free, ms(1_000)).unwrap();
-        assert_eq!(read.unlimited, Some(free));
-        assert_eq!(read.ignored_columns, ["cell"]);
+        let without_limit = LinkTrace::from_samples(&without_limit, ms(1_000)).unwrap();
+        assert_eq!(parsed.unlimited_conditions, Some(without_limit));
+        assert_eq!(parsed.ignored_columns, ["cell"]);
     }
 
     #[test]
     fn any_word_can_identify_column_kind() {
         let text = "time_s,rate_MBps,avg_rtt_ms,packet_loss_percent\n0,1,100,50\n";
-        let all = [LinkSample {
+        let samples = [LinkSample {
             from: ms(0),
             bits_per_second: Some(8_000_000),
             delay: ms(50),
             loss: Probability::ratio(1, 2).unwrap(),
         }];
-        let read = read(text).unwrap();
+        let parsed = parse_recording(text).unwrap();
         assert_eq!(
-            read.conditions,
-            LinkTrace::from_samples(&all, ms(1_000)).unwrap()
+            parsed.conditions,
+            LinkTrace::from_samples(&samples, ms(1_000)).unwrap()
         );
-        assert!(read.ignored_columns.is_empty());
+        assert!(parsed.ignored_columns.is_empty());
     }
 
     #[test]
     fn parses_packet_trace() {
         let packets = LinkTrace::from_packet_times(&[ms(0), ms(3), ms(3)]).unwrap();
-        assert_eq!(read("0\n3\n3\n").unwrap().conditions, packets);
+        assert_eq!(parse_recording("0\n3\n3\n").unwrap().conditions, packets);
     }
 
     #[test]
     fn errors_include_line_numbers() {
         let error_text = |text: &str| {
-            let LineError { line, message } = read(text).unwrap_err();
+            let LineError { line, message } = parse_recording(text).unwrap_err();
             format!("{line}: {message}")
         };
         for (text, expected) in [
@@ -462,6 +477,9 @@ mod tests {
     fn a_long_column_name_is_not_parsed_once_per_row() {
         let rows: String = (0..50_000).map(|time| format!("{time},1\n")).collect();
         let text = format!("time_s,delay_{}_ms\n{rows}", "x".repeat(1 << 20));
-        assert_eq!(read(&text).unwrap().conditions.max_delay(), ms(1));
+        assert_eq!(
+            parse_recording(&text).unwrap().conditions.max_delay(),
+            ms(1)
+        );
     }
 }

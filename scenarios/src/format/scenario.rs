@@ -7,8 +7,8 @@ use super::links::LinkSpec;
 use super::network::{NetworkSpec, Routing, Timing};
 use super::nodes::NodeSet;
 use super::sweep::Sweep;
-use crate::overlay::Shape;
-use crate::reader::file::FileName;
+use crate::overlay::TopologySpec;
+use crate::reader::file::FileReference;
 use crate::reader::resolved::RonValue;
 use crate::reader::source_span::{SourceSpan, Sources};
 use crate::reader::variation::FreeSetting;
@@ -28,7 +28,7 @@ pub struct Scenario {
     /// The scenario name, or `name/variant` if a variant is selected. Safe to use as a relative path.
     pub name: String,
     /// A one-sentence description. May be empty.
-    pub about: String,
+    pub description: String,
     /// The seed for all random draws.
     pub seed: u64,
     /// The parameter names and their resolved values as strings, in file order.
@@ -36,10 +36,10 @@ pub struct Scenario {
     /// The number of nodes, from 1 to 10,000,000.
     pub nodes: u32,
     /// The kind of network topology and its parameters.
-    pub topology: Shape,
+    pub topology: TopologySpec,
     /// The graph generated from the topology.
     pub overlay: Overlay,
-    /// The propagation delay of each edge, derived from its length.
+    /// The propagation delay of each edge, derived from the edge weights in a graph file.
     pub edge_delays: BTreeMap<(NodeId, NodeId), SimDuration>,
     /// The routing strategy on the topology.
     pub routing: Routing,
@@ -108,16 +108,16 @@ impl Scenario {
 
     /// Returns the resolved scenario as RON. Parsing the result yields the same scenario and the same resolved text.
     #[must_use]
-    pub fn resolved(&self) -> String {
-        self.tree.file()
+    pub fn resolved_text(&self) -> String {
+        self.tree.to_file_text()
     }
 
     /// Returns the resolved scenario with file paths relative to the given directory, which must exist.
     #[must_use]
-    pub fn resolved_in(&self, directory: &Path) -> String {
+    pub fn resolved_text_in(&self, directory: &Path) -> String {
         self.tree
-            .with_files(&|file| file.seen_from(directory))
-            .file()
+            .map_file_names(&|file| file.path_from(directory))
+            .to_file_text()
     }
 
     /// Returns the resolved scenario and the files that it references, for writing to a self-contained directory. The
@@ -127,30 +127,32 @@ impl Scenario {
     /// Fails if a file has changed since the scenario was read.
     pub fn resolved_with_files(&self, sources: &Sources) -> io::Result<(String, Vec<BundledFile>)> {
         let files = RefCell::new(BTreeMap::new());
-        let name = |file: &FileName| {
-            let name = format!("files/{}", file.own_name());
+        let name = |file: &FileReference| {
+            let name = format!("files/{}", file.unique_name());
             files
                 .borrow_mut()
-                .insert(name.clone(), file.content_again(sources));
+                .insert(name.clone(), file.reread(sources));
             name
         };
-        let text = self.tree.with_files(&name).file();
+        let text = self.tree.map_file_names(&name).to_file_text();
         let files = files.into_inner().into_iter();
         let files = files.map(|(name, content)| Ok((name, content?.into_bytes())));
         Ok((text, files.collect::<io::Result<_>>()?))
     }
 
-    /// Returns a string that covers all inputs of a run: the resolved scenario, with file names replaced by file
-    /// contents.
+    /// Returns a string that identifies the inputs of a run. It is the resolved scenario, with each file name replaced
+    /// by a hash of the file's content.
     #[must_use]
     pub fn identity(&self) -> String {
-        self.tree.with_files(&FileName::content).file()
+        self.tree
+            .map_file_names(&FileReference::content_hash)
+            .to_file_text()
     }
 
     /// Sets the seed as if it had been given in the file.
     ///
-    /// Returns false and changes nothing if the topology is random. The graph then depends on the seed, so the caller
-    /// must read the file again.
+    /// Returns `false` and changes nothing if the topology is random. A random graph depends on the seed, so the caller
+    /// must read the scenario again with the new seed.
     #[must_use = "a scenario with a random topology cannot be reseeded"]
     pub fn reseed(&mut self, seed: u64) -> bool {
         let can_reseed = !self.topology.is_random();
@@ -170,7 +172,7 @@ impl Scenario {
         }
     }
 
-    /// Returns whether an enabled assertion or the `measure` list uses this metric.
+    /// Returns whether an enabled assertion or the `measure` list uses the metric `name`.
     #[must_use]
     pub fn uses_metric(&self, name: &str) -> bool {
         let uses = |assertion: &Assertion| assertion.kind.metric() == Some(name);
@@ -188,8 +190,8 @@ pub struct WorkloadEntry {
     /// The times at which the operation is requested.
     pub schedule: RequestSchedule,
     /// Whether repetitions are numbered, which makes each request unique.
-    pub numbered: bool,
-    /// The nodes that receive the request.
+    pub is_numbered: bool,
+    /// The nodes that issue the request.
     pub node: NodeSet,
     /// The entry as one line of RON, with all defaults filled in.
     pub text: String,
@@ -213,7 +215,8 @@ pub enum RequestSchedule {
         every: RequestInterval,
         /// An optional linear change of the request rate.
         ramp: Option<Ramp>,
-        /// The time of the first request or, with random intervals, the start of the first interval.
+        /// The time of the first request. If the intervals are random, the first request comes one interval after this
+        /// time.
         from: SimDuration,
         /// The time at which requests stop.
         until: Option<SimDuration>,
@@ -227,7 +230,8 @@ pub enum RequestSchedule {
 pub enum RequestInterval {
     /// A fixed, positive period.
     Period(SimDuration),
-    /// A random interval, sampled independently for each node. The distribution is not constantly zero.
+    /// A random interval, sampled independently for each node. The distribution must be able to produce a nonzero
+    /// interval.
     Random(Delay),
 }
 

@@ -118,12 +118,12 @@ pub struct DelayedMessage {
     /// The message to delay.
     pub message: MessageSelector,
     /// The extra delay.
-    pub by: SimDuration,
+    pub extra_delay: SimDuration,
 }
 
 impl fmt::Display for DelayedMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} by {}", self.message, self.by)
+        write!(f, "{} by {}", self.message, self.extra_delay)
     }
 }
 
@@ -134,7 +134,7 @@ impl FromStr for DelayedMessage {
         let (message, by) = text.split_once(" by ").ok_or(())?;
         Ok(DelayedMessage {
             message: message.parse()?,
-            by: by.parse().map_err(|_| ())?,
+            extra_delay: by.parse().map_err(|_| ())?,
         })
     }
 }
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn scripted_timer_round_trips() {
         for text in ["3 heartbeat at 150ms", "0 at 5ms"] {
-            let expiry: ScriptedTimer = text.parse().expect("valid timer syntax");
+            let expiry: ScriptedTimer = text.parse().expect("the timer syntax should be valid");
             assert_eq!(expiry.to_string(), text);
         }
         for text in ["heartbeat at 5ms", "1 heartbeat", "1 heartbeat at noon"] {

@@ -1,4 +1,5 @@
-//! A parameter sweep, as specified in a scenario: its axes, the seeds for each point, and its assertions.
+//! A parameter sweep, as specified in a scenario: its axes, the seeds for each point, and its assertions. A point is
+//! one combination of axis values.
 
 use super::sweep_assertions::SweepAssertion;
 use crate::reader::expr::Value;
@@ -10,7 +11,8 @@ use crate::reader::source_span::SourceSpan;
 pub struct Sweep {
     /// The axes in file order. The last axis varies fastest.
     pub axes: Vec<SweepAxis>,
-    /// The names of axes that vary in lockstep. The combined axis takes the position of the first one.
+    /// The names of axes that vary in lockstep. They act as a single axis, which takes the position of the first of
+    /// them in `axes`.
     pub zip: Vec<String>,
     /// A Boolean expression that selects the points to run.
     pub condition: Option<String>,
@@ -40,7 +42,7 @@ pub struct Prediction {
 pub enum PredictedValues {
     /// An expression over the parameters of a point.
     Formula(String),
-    /// The name of the first axis, and pairs of an axis value and the predicted value.
+    /// A table: the name of the first axis, and pairs that map a value of that axis to a prediction.
     Table(String, Vec<(f64, f64)>),
 }
 
@@ -63,7 +65,7 @@ impl SweepAxis {
     pub fn assignment(&self, value: &Value) -> String {
         match value {
             Value::Text(text) if !self.is_field => {
-                format!("{}={}", self.name, RonValue::text(text).line())
+                format!("{}={}", self.name, RonValue::text(text).to_line())
             }
             other => format!("{}={other}", self.name),
         }

@@ -8,9 +8,9 @@
 //! `p1` to `p99` and `p999` aggregate the runs of one point, and the assertion is checked at every point. Any assertion
 //! may end with `where EXPR`, a condition on the parameters of the point.
 
-use super::expect::{Comparison, Statistic, statistic};
+use super::expect::{Comparison, Statistic, parse_statistic};
 use crate::reader::expr::{self, ExprError, Lookup, Value};
-use crate::reader::lexemes::{Token, tokens};
+use crate::reader::lexer::{Token, tokenize};
 use sim_core::kernel::time::SimDuration;
 use std::ops::Range;
 
@@ -28,8 +28,8 @@ pub struct SweepAssertion {
 /// The kind of a sweep assertion, with its operands.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SweepAssertionKind {
-    /// A bound on the growth of a metric with a parameter. The exponent is the slope of a line fitted to the means on a
-    /// log-log scale.
+    /// A bound on how fast a metric grows as a parameter increases. The exponent is the slope of a line fitted to the
+    /// metric's means on a log-log scale.
     Exponent {
         /// The dependent metric.
         metric: SweepMetric,
@@ -58,7 +58,8 @@ pub enum SweepAssertionKind {
 pub struct SweepMetric {
     /// The metric name.
     pub name: String,
-    /// The statistic that reduces the samples of one run to a single value, if the metric has many.
+    /// The statistic that reduces the samples of one run to a single value. `None` if the metric has only one value per
+    /// run.
     pub statistic: Option<String>,
 }
 
@@ -78,19 +79,19 @@ impl SweepAssertion {
     /// Returns the byte range of the error and a message.
     pub fn parse(text: &str) -> Result<SweepAssertion, (Range<usize>, String)> {
         let convert_error = |error| match error {
-            ExprError::Wrong(range, message) => (range, message),
-            ExprError::Unknown(range, name) => (range, format!("unknown name `{name}`")),
-            ExprError::Elsewhere => (0..text.len(), String::new()),
+            ExprError::Invalid(range, message) => (range, message),
+            ExprError::UnknownName(range, name) => (range, format!("unknown name `{name}`")),
+            ExprError::AlreadyReported => (0..text.len(), String::new()),
         };
         // The expression lexer cannot tokenize `1.9..2.1`, so replace the dots with spaces.
-        let plain = text.replace("..", "  ");
-        let tokens = tokens(&plain).map_err(convert_error)?;
-        let split = tokens
+        let without_dots = text.replace("..", "  ");
+        let tokens = tokenize(&without_dots).map_err(convert_error)?;
+        let where_range = tokens
             .iter()
             .find(|(token, _)| *token == Token::Name("where"))
             .map(|(_, range)| range.clone());
-        let end = split.as_ref().map_or(text.len(), |word| word.start);
-        let condition = split.map(|word| text[word.end..].trim().to_owned());
+        let end = where_range.as_ref().map_or(text.len(), |word| word.start);
+        let condition = where_range.map(|word| text[word.end..].trim().to_owned());
         let tokens = tokens
             .iter()
             .filter(|(_, range)| range.end <= end)
@@ -102,7 +103,7 @@ impl SweepAssertion {
             tokens,
             position: 0,
         };
-        let kind = parser.assertion()?;
+        let kind = parser.parse_assertion()?;
         Ok(SweepAssertion {
             text: text.trim().to_owned(),
             kind,
@@ -121,38 +122,38 @@ struct SweepAssertionParser<'t> {
 type ParseResult<T> = Result<T, (Range<usize>, String)>;
 
 impl<'t> SweepAssertionParser<'t> {
-    fn next(&mut self, what: &str) -> ParseResult<(&'t str, Range<usize>)> {
-        let found = self.tokens.get(self.position).cloned();
+    fn next(&mut self, expected: &str) -> ParseResult<(&'t str, Range<usize>)> {
+        let token = self.tokens.get(self.position).cloned();
         self.position += 1;
-        found.ok_or_else(|| (self.end..self.end, format!("expected {what}")))
+        token.ok_or_else(|| (self.end..self.end, format!("expected {expected}")))
     }
 
     fn expect(&mut self, symbol: &str) -> ParseResult<()> {
         match self.next(&format!("`{symbol}`"))? {
-            (found, _) if found == symbol => Ok(()),
+            (token, _) if token == symbol => Ok(()),
             (_, range) => Err((range, format!("expected `{symbol}`"))),
         }
     }
 
-    fn name(&mut self, what: &str) -> ParseResult<&'t str> {
-        match self.next(what)? {
-            (name, _) if crate::reader::lexemes::is_name(name) => Ok(name),
-            (_, range) => Err((range, format!("expected {what}"))),
+    fn parse_name(&mut self, expected: &str) -> ParseResult<&'t str> {
+        match self.next(expected)? {
+            (name, _) if crate::reader::lexer::is_identifier(name) => Ok(name),
+            (_, range) => Err((range, format!("expected {expected}"))),
         }
     }
 
-    fn term(&mut self) -> ParseResult<SweepMetric> {
-        let name = self.name("a metric")?.to_owned();
+    fn parse_metric(&mut self) -> ParseResult<SweepMetric> {
+        let name = self.parse_name("a metric")?.to_owned();
         if self
             .tokens
             .get(self.position)
             .is_some_and(|(symbol, _)| *symbol == "(")
         {
             self.position += 1;
-            let of = self.name("a metric")?.to_owned();
+            let inner_name = self.parse_name("a metric")?.to_owned();
             self.expect(")")?;
             return Ok(SweepMetric {
-                name: of,
+                name: inner_name,
                 statistic: Some(name),
             });
         }
@@ -162,13 +163,13 @@ impl<'t> SweepAssertionParser<'t> {
         })
     }
 
-    fn assertion(&mut self) -> ParseResult<SweepAssertionKind> {
+    fn parse_assertion(&mut self) -> ParseResult<SweepAssertionKind> {
         let (word, range) = self.next("`exponent` or a statistic")?;
         self.expect("(")?;
-        let metric = self.term()?;
+        let metric = self.parse_metric()?;
         if word == "exponent" {
             self.expect(",")?;
-            let param = self.name("a parameter")?.to_owned();
+            let param = self.parse_name("a parameter")?.to_owned();
             self.expect(")")?;
             self.expect("in")?;
             let start = self.tokens[self.position - 1].1.end;
@@ -186,7 +187,7 @@ impl<'t> SweepAssertionParser<'t> {
                 high: high.trim_start_matches('=').trim().to_owned(),
             });
         }
-        let Some(statistic) = statistic(word) else {
+        let Some(statistic) = parse_statistic(word) else {
             let message = "expected one of exponent, mean, min, max, p1 .. p99, p999".to_owned();
             return Err((range, message));
         };
@@ -211,22 +212,22 @@ impl<'t> SweepAssertionParser<'t> {
     }
 }
 
-/// Evaluates a threshold to a number, with durations in nanoseconds. `known` resolves the names in the expression.
+/// Evaluates a threshold to a number, with durations in nanoseconds. `resolve` looks up the names in the expression.
 #[must_use]
 #[expect(
     clippy::cast_precision_loss,
     reason = "handwritten thresholds do not need 64-bit precision"
 )]
-pub fn bound(text: &str, known: &dyn Fn(&str) -> Option<Value>) -> Option<f64> {
+pub fn evaluate_threshold(text: &str, resolve: &dyn Fn(&str) -> Option<Value>) -> Option<f64> {
     if let Ok(span) = text.parse::<SimDuration>() {
         return Some(span.as_nanos() as f64);
     }
-    value(text, known)?.number()
+    evaluate_expression(text, resolve)?.as_number()
 }
 
-/// Evaluates an expression. `known` resolves the names in it.
+/// Evaluates an expression. `resolve` looks up the names in the expression.
 #[must_use]
-pub fn value(text: &str, known: &dyn Fn(&str) -> Option<Value>) -> Option<Value> {
-    let mut lookup = |name: &str| known(name).map_or(Lookup::Unknown, Lookup::Value);
+pub fn evaluate_expression(text: &str, resolve: &dyn Fn(&str) -> Option<Value>) -> Option<Value> {
+    let mut lookup = |name: &str| resolve(name).map_or(Lookup::Unknown, Lookup::Value);
     expr::evaluate(text, &mut lookup).ok()
 }

@@ -1,6 +1,6 @@
 //! Fault triggers, as specified in a scenario.
 
-use crate::reader::words::shown;
+use crate::reader::message_text::sanitize_input;
 use sim_core::kernel::time::SimDuration;
 use std::fmt;
 
@@ -9,7 +9,8 @@ use std::fmt;
 pub enum TriggerSpec {
     /// A fixed time.
     At(SimDuration),
-    /// A random time in this range. It is sampled for each target node, or once for a partition.
+    /// A random time between the two bounds. The time is sampled separately for each target node. For a partition, it
+    /// is sampled only once.
     Between(SimDuration, SimDuration),
     /// An event. Each target node reacts to its own events, and a partition reacts to an event on any node.
     When(TriggerEvent),
@@ -57,7 +58,7 @@ impl fmt::Display for TriggerSpec {
             TriggerSpec::When(TriggerEvent::AfterWrites(writes)) => after(*writes, "write"),
             TriggerSpec::When(TriggerEvent::AfterEffects(effects)) => after(*effects, "effect"),
             TriggerSpec::When(TriggerEvent::AfterRecv { kind, count }) => {
-                let noun = format!("receipt of {}", shown(kind));
+                let noun = format!("receipt of {}", sanitize_input(kind));
                 if *count == 1 {
                     write!(f, "after a {noun}")
                 } else {
@@ -69,10 +70,10 @@ impl fmt::Display for TriggerSpec {
                 }
             }
             TriggerSpec::When(TriggerEvent::Mark { name, count: 1 }) => {
-                write!(f, "after the mark {}", shown(name))
+                write!(f, "after the mark {}", sanitize_input(name))
             }
             TriggerSpec::When(TriggerEvent::Mark { name, count }) => {
-                write!(f, "after {count} marks {}", shown(name))
+                write!(f, "after {count} marks {}", sanitize_input(name))
             }
         }
     }

@@ -11,29 +11,29 @@ use serde_json::{Deserializer, Map, Value, json};
 use super::HistoryError;
 
 /// Parses all events and returns them with their line numbers.
-pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, HistoryError> {
+pub(super) fn parse_events(text: &str) -> Result<Vec<(usize, Value)>, HistoryError> {
     let text = text.trim_start_matches('\u{feff}');
     let mut reader = Reader {
         text,
         chars: text.char_indices().peekable(),
         line: 1,
     };
-    let mut all = Vec::new();
+    let mut events = Vec::new();
     // The line on which the enclosing list of events begins.
-    let mut list = None;
+    let mut list_start_line = None;
     let has_edn_keys = text.contains(":process");
     while reader.skip_whitespace() {
         let line = reader.line;
         let begin = reader.offset();
         let rest = &text[begin..];
         if rest.starts_with(char::is_alphanumeric) {
-            all.extend(reader.log_line()?.map(|event| (line, event)));
-        } else if list.is_none() && rest.starts_with(['[', '(']) {
+            events.extend(reader.parse_log_line()?.map(|event| (line, event)));
+        } else if list_start_line.is_none() && rest.starts_with(['[', '(']) {
             // The events of a list are read one by one, so that each has its own line number.
-            list = Some(line);
+            list_start_line = Some(line);
             reader.next();
-        } else if list.is_some() && rest.starts_with([']', ')']) {
-            list = None;
+        } else if list_start_line.is_some() && rest.starts_with([']', ')']) {
+            list_start_line = None;
             reader.next();
         } else {
             // JSON keys are quoted, unlike EDN keywords.
@@ -42,28 +42,28 @@ pub(super) fn events(text: &str) -> Result<Vec<(usize, Value)>, HistoryError> {
                     .strip_prefix('{')
                     .is_some_and(|inside| inside.trim_start().starts_with('"'));
             let event = if is_json {
-                reader.json()?
+                reader.parse_json()?
             } else {
-                reader.value(0)?
+                reader.parse_value(0)?
             };
-            all.push((line, event));
+            events.push((line, event));
         }
     }
-    if let Some(line) = list {
+    if let Some(line) = list_start_line {
         reader.line = line;
         return reader.error("this bracket is never closed");
     }
-    Ok(all)
+    Ok(events)
 }
 
 /// Parses a single EDN value.
-pub(super) fn value(text: &str) -> Result<Value, HistoryError> {
+pub(super) fn parse_value(text: &str) -> Result<Value, HistoryError> {
     let mut reader = Reader {
         text,
         chars: text.char_indices().peekable(),
         line: 1,
     };
-    let value = reader.value(0)?;
+    let value = reader.parse_value(0)?;
     if reader.skip_whitespace() {
         return reader.error("expected a single value");
     }
@@ -76,18 +76,19 @@ struct Reader<'t> {
     line: usize,
 }
 
-/// Maximum nesting depth of a value. Real histories stay within it.
+/// Maximum nesting depth of a value. Real histories are much shallower.
 const DEPTH_MAX: u32 = 32;
 
-/// Maximum ratio of a map key's length as JSON to the length of the map in the input. A key that is itself a map is stored as a
-/// JSON string, so each level of such nesting doubles the number of backslashes.
+/// Maximum size of a map key after conversion to JSON, as a multiple of the map's size in the input. If a key is a map,
+/// it is stored as an escaped JSON string. Each level of such nesting doubles the number of backslashes, so without a
+/// limit the key could grow exponentially.
 const KEY_GROWTH_MAX: usize = 16;
 
 impl Reader<'_> {
-    fn error<T>(&self, problem: &str) -> Result<T, HistoryError> {
+    fn error<T>(&self, message: &str) -> Result<T, HistoryError> {
         Err(HistoryError {
             line: self.line,
-            problem: problem.to_owned(),
+            message: message.to_owned(),
         })
     }
 
@@ -119,7 +120,7 @@ impl Reader<'_> {
     }
 
     /// Parses a log line such as `INFO  jepsen.util - 0 :invoke :read nil`. Returns `None` if the line is not an event.
-    fn log_line(&mut self) -> Result<Option<Value>, HistoryError> {
+    fn parse_log_line(&mut self) -> Result<Option<Value>, HistoryError> {
         let line = self.text[self.offset()..]
             .lines()
             .next()
@@ -135,7 +136,7 @@ impl Reader<'_> {
             let process = process.map(|name| name.trim_start_matches(':'));
             self.advance_to(end - line.len() + kind);
             event = Some(json!({
-                "process": process, "type": self.value(0)?, "f": self.value(0)?, "value": self.value(0)?
+                "process": process, "type": self.parse_value(0)?, "f": self.parse_value(0)?, "value": self.parse_value(0)?
             }));
             if self.offset() > end {
                 return self.error(
@@ -153,7 +154,7 @@ impl Reader<'_> {
         }
     }
 
-    fn json(&mut self) -> Result<Value, HistoryError> {
+    fn parse_json(&mut self) -> Result<Value, HistoryError> {
         let begin = self.offset();
         let mut values = Deserializer::from_str(&self.text[begin..]).into_iter::<Value>();
         let value = match values.next() {
@@ -166,7 +167,7 @@ impl Reader<'_> {
         Ok(value)
     }
 
-    fn value(&mut self, depth: u32) -> Result<Value, HistoryError> {
+    fn parse_value(&mut self, depth: u32) -> Result<Value, HistoryError> {
         if depth > DEPTH_MAX {
             return self.error("values are nested too deeply");
         }
@@ -175,7 +176,7 @@ impl Reader<'_> {
             None => self.error("unexpected end of input"),
             Some('{') => {
                 let start = self.offset();
-                let items = self.items('}', depth)?;
+                let items = self.parse_items('}', depth)?;
                 let key_length_max = (self.offset() - start).saturating_mul(KEY_GROWTH_MAX);
                 if items.len() % 2 != 0 {
                     return self.error("this map has a key without a value");
@@ -194,30 +195,33 @@ impl Reader<'_> {
                 }
                 Ok(Value::Object(fields))
             }
-            Some('[') => Ok(Value::Array(self.items(']', depth)?)),
-            Some('(') => Ok(Value::Array(self.items(')', depth)?)),
-            Some('"') => self.text(),
+            Some('[') => Ok(Value::Array(self.parse_items(']', depth)?)),
+            Some('(') => Ok(Value::Array(self.parse_items(')', depth)?)),
+            Some('"') => self.parse_string(),
             // `#` starts a set or a type tag. Tags are ignored.
             Some('#') => {
                 self.next();
                 if self.chars.peek().is_some_and(|(_, c)| *c == '{') {
-                    // Equal sets must compare equal, whatever the order of their elements.
-                    let mut elements = self.items('}', depth)?;
+                    // Sort the elements, so that their order in the input does not affect comparisons of sets.
+                    let mut elements = self.parse_items('}', depth)?;
                     elements.sort_by_cached_key(Value::to_string);
                     return Ok(Value::Array(elements));
                 }
-                self.word();
-                self.value(depth + 1)
+                self.parse_word();
+                self.parse_value(depth + 1)
             }
             Some('}' | ']' | ')') => self.error("unmatched closing bracket"),
             Some(_) => {
-                let word = self.word();
-                let plain = word.trim_end_matches(['N', 'M']);
+                let word = self.parse_word();
+                let without_suffix = word.trim_end_matches(['N', 'M']);
                 Ok(match word.as_str() {
                     "nil" => Value::Null,
                     "true" => Value::Bool(true),
                     "false" => Value::Bool(false),
-                    word => match plain.trim_start_matches('+').parse::<serde_json::Number>() {
+                    word => match without_suffix
+                        .trim_start_matches('+')
+                        .parse::<serde_json::Number>()
+                    {
                         Ok(number) => number.into(),
                         Err(_) => Value::from(word.trim_start_matches(':')),
                     },
@@ -226,7 +230,7 @@ impl Reader<'_> {
         }
     }
 
-    fn items(&mut self, close: char, depth: u32) -> Result<Vec<Value>, HistoryError> {
+    fn parse_items(&mut self, close: char, depth: u32) -> Result<Vec<Value>, HistoryError> {
         let begin = self.line;
         self.next();
         let mut items = Vec::new();
@@ -235,13 +239,13 @@ impl Reader<'_> {
                 self.next();
                 return Ok(items);
             }
-            items.push(self.value(depth + 1)?);
+            items.push(self.parse_value(depth + 1)?);
         }
         self.line = begin;
         self.error("this bracket is never closed")
     }
 
-    fn text(&mut self) -> Result<Value, HistoryError> {
+    fn parse_string(&mut self) -> Result<Value, HistoryError> {
         let mut text = String::new();
         self.next();
         while let Some(c) = self.next() {
@@ -254,7 +258,7 @@ impl Reader<'_> {
         self.error("this quote is never closed")
     }
 
-    fn word(&mut self) -> String {
+    fn parse_word(&mut self) -> String {
         let mut word = String::new();
         while let Some((_, c)) = self.chars.peek().copied() {
             if c.is_whitespace() || "{}[]()\",;".contains(c) {

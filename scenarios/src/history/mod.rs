@@ -12,7 +12,7 @@ use std::fmt;
 
 use abstractions::rpc::Service;
 use abstractions::rpc::property::{
-    Operation, Response, STEPS, STEPS_PER_CALL, Unexplained, Verdict, check_within,
+    IllegalResponse, Operation, Response, STEPS, STEPS_PER_CALL, Verdict, check_within,
 };
 use serde_json::Value;
 
@@ -20,7 +20,8 @@ pub use models::Model;
 use models::{Function, Mutex, Queue, Register, Set};
 use operations::{Call, CompletionType};
 
-/// Maximum number of search steps per key. The search is exponential, so a fuzzer would report the full budget as a timeout.
+/// Maximum number of search steps per key. The limit is lower when fuzzing, because a fuzzer would report a long search
+/// as a timeout.
 const STEPS_MAX: u64 = if cfg!(fuzzing) { 2_000 } else { 100 * STEPS };
 
 /// Options for interpreting and checking a history.
@@ -28,10 +29,12 @@ const STEPS_MAX: u64 = if cfg!(fuzzing) { 2_000 } else { 100 * STEPS };
 pub struct Options {
     /// The data type.
     pub model: Model,
-    /// The initial value of every register. `None` is `nil`. The other models start empty and ignore it.
+    /// The initial value of every register. `None` means that registers start as `nil`. Queues, mutexes and sets ignore
+    /// this option.
     pub initial: Option<InitialValue>,
-    /// The meaning of two-element values. `None` infers it, and rejects a history that allows both.
-    pub pairs: Option<Pairs>,
+    /// The meaning of two-element values. If `None`, the meaning is inferred from the history, and an ambiguous history
+    /// is rejected.
+    pub pairs: Option<PairMeaning>,
     /// Approximate memory limit of the search, in bytes.
     pub memory: u64,
 }
@@ -57,14 +60,14 @@ impl std::str::FromStr for InitialValue {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let value = edn::value(text).map_err(|error| error.problem)?;
-        Ok(InitialValue(models::canonical(&value)))
+        let value = edn::parse_value(text).map_err(|error| error.message)?;
+        Ok(InitialValue(models::canonical_string(&value)))
     }
 }
 
 /// The meaning of a value with two elements, such as `[1 2]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pairs {
+pub enum PairMeaning {
     /// A key and its value.
     KeyValue,
     /// A single value.
@@ -77,12 +80,12 @@ pub struct HistoryError {
     /// The 1-based line number.
     pub line: usize,
     /// The error message.
-    pub problem: String,
+    pub message: String,
 }
 
 impl fmt::Display for HistoryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.problem)
+        write!(f, "line {}: {}", self.line, self.message)
     }
 }
 
@@ -111,8 +114,8 @@ pub struct Counterexample {
     /// Related operations, one per line: the most recent preceding updates and the concurrent operations, followed by
     /// the violating operation.
     pub context: Vec<String>,
-    /// A value that was read but never written, and so may be the register's initial value.
-    pub unwritten: Option<String>,
+    /// A value that was read but never written. It may be the register's initial value.
+    pub unwritten_value: Option<String>,
 }
 
 /// Checks whether a history is linearizable.
@@ -120,7 +123,7 @@ pub struct Counterexample {
 /// # Errors
 /// Returns an error for the first malformed or ambiguous event.
 pub fn check(text: &str, options: &Options) -> Result<HistoryReport, HistoryError> {
-    let calls = operations::by_key(&edn::events(text)?, options)?;
+    let calls = operations::group_by_key(&edn::parse_events(text)?, options)?;
     let is_ok = |call: &&Call| matches!(call.completion, Some((_, _, CompletionType::Ok, _)));
     let mut report = HistoryReport {
         operations: calls.values().map(Vec::len).sum(),
@@ -139,16 +142,16 @@ pub fn check(text: &str, options: &Options) -> Result<HistoryReport, HistoryErro
             };
             calls.insert(0, write);
         }
-        let (found, decided) = match options.model {
+        let (counterexample, is_conclusive) = match options.model {
             Model::Register => check_key::<Register>(&key, &calls, options),
             Model::Queue => check_key::<Queue>(&key, &calls, options),
             Model::Mutex => check_key::<Mutex>(&key, &calls, options),
             Model::Set => check_key::<Set>(&key, &calls, options),
         }?;
-        if !decided {
+        if !is_conclusive {
             report.inconclusive.push(key);
         }
-        report.violation = report.violation.or(found);
+        report.violation = report.violation.or(counterexample);
     }
     Ok(report)
 }
@@ -158,7 +161,8 @@ const INITIAL_LINE: usize = 0;
 
 type KeyResult = (Option<Counterexample>, bool);
 
-/// Checks the operations on one key. The flag is false if the search reached a limit.
+/// Checks the operations on one key. Returns a counterexample, if any, and whether the search finished within its
+/// limits.
 fn check_key<S: models::SequentialSpec>(
     key: &str,
     calls: &[Call],
@@ -168,22 +172,22 @@ fn check_key<S: models::SequentialSpec>(
         let response = match &call.completion {
             None | Some((_, _, CompletionType::Unknown, _)) => Response::Pending,
             Some((_, _, CompletionType::Failed, _)) => Response::NotExecuted,
-            Some((at, line, CompletionType::Ok, value)) => {
+            Some((time, line, CompletionType::Ok, value)) => {
                 let reply = S::reply(&call.function, value);
                 Response::Returned(
-                    *at,
-                    reply.map_err(|problem| HistoryError {
+                    *time,
+                    reply.map_err(|message| HistoryError {
                         line: *line,
-                        problem,
+                        message,
                     })?,
                 )
             }
         };
         Ok(Operation {
             request: S::request(&call.function),
-            begun: call.invocation.0,
+            invoked_at: call.invocation.0,
             response,
-            guess: Operation::<S>::NO_GUESS,
+            hint: Operation::<S>::NO_HINT,
         })
     };
     let history: Vec<Operation<S>> = calls.iter().map(operation).collect::<Result<_, _>>()?;
@@ -191,11 +195,11 @@ fn check_key<S: models::SequentialSpec>(
     Ok(
         match check_within(&history, steps.min(STEPS_MAX), options.memory) {
             Verdict::Linearizable => (None, true),
-            Verdict::Undecided => (None, false),
-            Verdict::Unexplained(unexplained) => {
+            Verdict::Inconclusive => (None, false),
+            Verdict::NotLinearizable(unexplained) => {
                 let mut violation = counterexample(key, calls, &history, &unexplained);
                 if options.model == Model::Register && options.initial.is_none() {
-                    violation.unwritten = unwritten(calls, &calls[unexplained.place]);
+                    violation.unwritten_value = unwritten_value(calls, &calls[unexplained.index]);
                 }
                 (Some(violation), true)
             }
@@ -203,15 +207,16 @@ fn check_key<S: models::SequentialSpec>(
     )
 }
 
-/// Returns the value that `culprit` observed, if it was never written and no write had completed before.
-fn unwritten(calls: &[Call], culprit: &Call) -> Option<String> {
+/// Returns the value that `culprit` observed, if it could be the register's initial value. That is the case if no
+/// operation wrote the value and no operation completed before `culprit` started.
+fn unwritten_value(calls: &[Call], culprit: &Call) -> Option<String> {
     let observed = match (&culprit.function, &culprit.completion) {
-        (Function::Read, Some((.., value))) => models::canonical(value),
+        (Function::Read, Some((.., value))) => models::canonical_string(value),
         (Function::CompareAndSet(old, _), _) => old.clone(),
         _ => return None,
     };
     let rules_out = |call: &Call| {
-        let precedes = matches!(call.completion, Some((at, _, CompletionType::Ok, _)) if at < culprit.invocation.0);
+        let precedes = matches!(call.completion, Some((time, _, CompletionType::Ok, _)) if time < culprit.invocation.0);
         match &call.function {
             Function::Write(value)
             | Function::CompareAndSet(_, value)
@@ -229,7 +234,7 @@ fn counterexample<S: Service>(
     key: &str,
     calls: &[Call],
     history: &[Operation<S>],
-    violation: &Unexplained<S::Reply>,
+    violation: &IllegalResponse<S::Reply>,
 ) -> Counterexample {
     let line = |index: usize| {
         let (call, operation) = (&calls[index], &history[index]);
@@ -243,43 +248,46 @@ fn counterexample<S: Service>(
             (Response::NotExecuted, Some((_, line, ..))) => ("failed".to_owned(), line.to_string()),
             _ => ("outcome unknown".to_owned(), "..".to_owned()),
         };
-        let begun = call.invocation.1;
+        let invocation_line = call.invocation.1;
         format!(
-            "lines {begun} to {end}  process {}  {} → {outcome}",
+            "lines {invocation_line} to {end}  process {}  {} → {outcome}",
             call.process, operation.request
         )
     };
-    let this = &history[violation.place];
+    let violating = &history[violation.index];
     let end = |operation: &Operation<S>| match &operation.response {
-        Response::Returned(at, _) => *at,
+        Response::Returned(time, _) => *time,
         _ => u64::MAX,
     };
     let is_relevant = |index: &usize| {
         let other = &history[*index];
-        *index != violation.place
+        *index != violation.index
             && other.response != Response::NotExecuted
-            && other.begun < end(this)
-            && (end(other) > this.begun || !S::is_read_only(&other.request))
+            && other.invoked_at < end(violating)
+            && (end(other) > violating.invoked_at || !S::is_read_only(&other.request))
     };
     let mut context: Vec<usize> = (0..history.len()).filter(is_relevant).collect();
     context.sort_by_key(|index| end(&history[*index]));
     let mut context = context.split_off(context.len().saturating_sub(CONTEXT_MAX));
-    context.push(violation.place);
-    let instead: Vec<String> = violation
-        .instead
+    context.push(violation.index);
+    let allowed_replies: Vec<String> = violation
+        .legal_replies
         .iter()
         .take(4)
         .map(ToString::to_string)
         .collect();
-    let reason = match instead.as_slice() {
+    let reason = match allowed_replies.as_slice() {
         [] => "which is not possible in any linearization".to_owned(),
-        some => format!("but the earlier responses only allow {}", some.join(" or ")),
+        replies => format!(
+            "but the earlier responses only allow {}",
+            replies.join(" or ")
+        ),
     };
     Counterexample {
         key: key.to_owned(),
-        description: format!("{}, {reason}", line(violation.place)),
+        description: format!("{}, {reason}", line(violation.index)),
         context: context.into_iter().map(line).collect(),
-        unwritten: None,
+        unwritten_value: None,
     }
 }
 
@@ -347,7 +355,7 @@ mod tests {
 
     #[test]
     fn ambiguous_histories_are_rejected() {
-        for (events, line, problem) in [
+        for (events, line, message) in [
             (
                 "0 invoke write 1; 0 ok write 1; 0 invoke read nil; 0 ok read \"1\"",
                 4,
@@ -381,7 +389,7 @@ mod tests {
         ] {
             let error = check(&history(events), Model::Register).unwrap_err();
             assert!(
-                error.line == line && error.problem.contains(problem),
+                error.line == line && error.message.contains(message),
                 "{events}: {error}"
             );
         }
@@ -416,7 +424,9 @@ mod tests {
             (3, 1, None)
         );
         let stale = check(&STALE.replace("VALUE", "1"), Model::Register).unwrap();
-        let violation = stale.violation.expect("the read is stale");
+        let violation = stale
+            .violation
+            .expect("the stale read should be a violation");
         assert_eq!(
             violation.description,
             "lines 7 to 8  process 2  read → 1, but the earlier responses only allow 2"
@@ -449,8 +459,8 @@ mod tests {
             {"process":0,"type":"invoke","f":"write","value":"x","time":10}
             {"process":0,"type":"ok","f":"write","value":"x","time":20}"#;
         assert_eq!(check(log, Model::Register).unwrap().violation, None);
-        let without = log.replacen(",\"time\":10", "", 1);
-        assert_eq!(check(&without, Model::Register).unwrap_err().line, 3);
+        let missing_time = log.replacen(",\"time\":10", "", 1);
+        assert_eq!(check(&missing_time, Model::Register).unwrap_err().line, 3);
     }
 
     #[test]
@@ -464,7 +474,9 @@ INFO  jepsen.util - 2\t:invoke\t:read\tnil
 INFO  jepsen.util - 1\t:fail\t:read\t:timed-out
 INFO  jepsen.util - 2\t:ok\t:read\tnil";
         let report = check(log, Model::Register).unwrap();
-        let violation = report.violation.expect("the read misses an earlier write");
+        let violation = report
+            .violation
+            .expect("a read that misses an earlier write should be a violation");
         assert!(
             violation
                 .description

@@ -21,7 +21,7 @@ pub enum Model {
     Set,
 }
 
-/// The function of an invocation, with its arguments.
+/// The kind of an invoked operation (Jepsen's `:f` field), with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Function {
     Read,
@@ -39,7 +39,7 @@ pub(super) enum Function {
 }
 
 /// Returns the canonical string form of a value. Null and the empty string both become `nil`.
-pub(super) fn canonical(value: &Value) -> String {
+pub(super) fn canonical_string(value: &Value) -> String {
     match value {
         Value::Null => "nil".to_owned(),
         Value::String(text) if text.is_empty() => "nil".to_owned(),
@@ -52,18 +52,20 @@ impl Function {
     pub(super) fn parse(model: Model, name: &str, value: &Value) -> Result<Function, String> {
         Ok(match (model, name) {
             (Model::Register | Model::Set, "read" | "get") => Function::Read,
-            (Model::Register, "write" | "put" | "set") => Function::Write(canonical(value)),
-            (Model::Register, "append") => Function::Append(canonical(value)),
+            (Model::Register, "write" | "put" | "set") => Function::Write(canonical_string(value)),
+            (Model::Register, "append") => Function::Append(canonical_string(value)),
             (Model::Register, "cas") => match value.as_array().map(Vec::as_slice) {
-                Some([old, new]) => Function::CompareAndSet(canonical(old), canonical(new)),
+                Some([old, new]) => {
+                    Function::CompareAndSet(canonical_string(old), canonical_string(new))
+                }
                 _ => return Err("`cas` takes two values, the old one and the new one".to_owned()),
             },
-            (Model::Queue, "enqueue" | "add") => Function::Enqueue(canonical(value)),
+            (Model::Queue, "enqueue" | "add") => Function::Enqueue(canonical_string(value)),
             (Model::Queue, "dequeue" | "poll") => Function::Dequeue,
             (Model::Mutex, "acquire" | "lock") => Function::Acquire,
             (Model::Mutex, "release" | "unlock") => Function::Release,
-            (Model::Set, "add") => Function::Add(canonical(value)),
-            (Model::Set, "remove") => Function::Remove(canonical(value)),
+            (Model::Set, "add") => Function::Add(canonical_string(value)),
+            (Model::Set, "remove") => Function::Remove(canonical_string(value)),
             _ => {
                 let expected = match model {
                     Model::Register => "read, write, append or cas",
@@ -81,14 +83,14 @@ impl Function {
 
 /// A sequential specification that histories can be checked against.
 pub(super) trait SequentialSpec: Service {
-    /// Converts an operation that [`Function::parse`] accepted for this model.
+    /// Converts `function` to a request. `function` must be one that [`Function::parse`] returned for this model.
     fn request(function: &Function) -> Self::Request;
 
     /// Converts the value of an `ok` completion to a reply.
     fn reply(function: &Function, value: &Value) -> Result<Self::Reply, String>;
 }
 
-macro_rules! shown {
+macro_rules! impl_display {
     ($type:ty { $($pattern:pat => ($($text:tt)+),)+ }) => {
         impl fmt::Display for $type {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -112,7 +114,7 @@ pub(super) enum RegisterRequest {
     CompareAndSet(String, String),
 }
 
-shown!(RegisterRequest {
+impl_display!(RegisterRequest {
     RegisterRequest::Read => ("read"),
     RegisterRequest::Write(value) => ("write {value}"),
     RegisterRequest::Append(value) => ("append {value}"),
@@ -121,16 +123,16 @@ shown!(RegisterRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) enum RegisterReply {
-    Is(String),
+    Value(String),
     Done,
     /// The compare-and-set failed because the register held a different value.
-    Different,
+    Mismatch,
 }
 
-shown!(RegisterReply {
-    RegisterReply::Is(value) => ("{value}"),
+impl_display!(RegisterReply {
+    RegisterReply::Value(value) => ("{value}"),
     RegisterReply::Done => ("ok"),
-    RegisterReply::Different => ("not set"),
+    RegisterReply::Mismatch => ("not set"),
 });
 
 impl Service for Register {
@@ -139,11 +141,11 @@ impl Service for Register {
     type State = Option<String>;
 
     fn apply(state: &mut Self::State, request: &RegisterRequest, _: LocalTime) -> RegisterReply {
-        let held = state.as_deref().unwrap_or("nil");
+        let current = state.as_deref().unwrap_or("nil");
         match request {
-            RegisterRequest::Read => return RegisterReply::Is(held.to_owned()),
-            RegisterRequest::CompareAndSet(old, _) if old != held => {
-                return RegisterReply::Different;
+            RegisterRequest::Read => return RegisterReply::Value(current.to_owned()),
+            RegisterRequest::CompareAndSet(old, _) if old != current => {
+                return RegisterReply::Mismatch;
             }
             RegisterRequest::Write(value) | RegisterRequest::CompareAndSet(_, value) => {
                 *state = Some(value.clone()).filter(|value| value != "nil");
@@ -170,7 +172,7 @@ impl SequentialSpec for Register {
 
     fn reply(function: &Function, value: &Value) -> Result<RegisterReply, String> {
         Ok(match function {
-            Function::Read => RegisterReply::Is(canonical(value)),
+            Function::Read => RegisterReply::Value(canonical_string(value)),
             _ => RegisterReply::Done,
         })
     }
@@ -186,7 +188,7 @@ pub(super) enum QueueRequest {
     Dequeue,
 }
 
-shown!(QueueRequest {
+impl_display!(QueueRequest {
     QueueRequest::Enqueue(value) => ("enqueue {value}"),
     QueueRequest::Dequeue => ("dequeue"),
 });
@@ -194,12 +196,12 @@ shown!(QueueRequest {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) enum QueueReply {
     Enqueued,
-    Is(String),
+    Value(String),
 }
 
-shown!(QueueReply {
+impl_display!(QueueReply {
     QueueReply::Enqueued => ("ok"),
-    QueueReply::Is(value) => ("{value}"),
+    QueueReply::Value(value) => ("{value}"),
 });
 
 impl Service for Queue {
@@ -214,7 +216,7 @@ impl Service for Queue {
                 QueueReply::Enqueued
             }
             QueueRequest::Dequeue => {
-                QueueReply::Is(state.pop_front().unwrap_or_else(|| "nil".to_owned()))
+                QueueReply::Value(state.pop_front().unwrap_or_else(|| "nil".to_owned()))
             }
         }
     }
@@ -225,7 +227,7 @@ impl Service for Queue {
 
     /// Returns false for a dequeue of `nil`, which means that the queue was empty.
     fn took_effect(_: &QueueRequest, reply: &QueueReply) -> bool {
-        !matches!(reply, QueueReply::Is(value) if value == "nil")
+        !matches!(reply, QueueReply::Value(value) if value == "nil")
     }
 }
 
@@ -239,7 +241,7 @@ impl SequentialSpec for Queue {
 
     fn reply(function: &Function, value: &Value) -> Result<QueueReply, String> {
         Ok(match function {
-            Function::Dequeue => QueueReply::Is(canonical(value)),
+            Function::Dequeue => QueueReply::Value(canonical_string(value)),
             _ => QueueReply::Enqueued,
         })
     }
@@ -255,7 +257,7 @@ pub(super) enum MutexRequest {
     Release,
 }
 
-shown!(MutexRequest {
+impl_display!(MutexRequest {
     MutexRequest::Acquire => ("acquire"),
     MutexRequest::Release => ("release"),
 });
@@ -267,7 +269,7 @@ pub(super) enum MutexReply {
     NotHeld,
 }
 
-shown!(MutexReply {
+impl_display!(MutexReply {
     MutexReply::Done => ("ok"),
     MutexReply::AlreadyHeld => ("already held"),
     MutexReply::NotHeld => ("not held"),
@@ -279,9 +281,9 @@ impl Service for Mutex {
     /// Whether the mutex is held.
     type State = bool;
 
-    fn apply(held: &mut bool, request: &MutexRequest, _: LocalTime) -> MutexReply {
+    fn apply(is_locked: &mut bool, request: &MutexRequest, _: LocalTime) -> MutexReply {
         let acquires = *request == MutexRequest::Acquire;
-        match (std::mem::replace(held, acquires), acquires) {
+        match (std::mem::replace(is_locked, acquires), acquires) {
             (true, true) => MutexReply::AlreadyHeld,
             (false, false) => MutexReply::NotHeld,
             _ => MutexReply::Done,
@@ -323,7 +325,7 @@ pub(super) enum SetRequest {
     Read,
 }
 
-shown!(SetRequest {
+impl_display!(SetRequest {
     SetRequest::Add(element) => ("add {element}"),
     SetRequest::Remove(element) => ("remove {element}"),
     SetRequest::Read => ("read"),
@@ -336,7 +338,7 @@ pub(super) enum SetReply {
     Elements(Vec<String>),
 }
 
-shown!(SetReply {
+impl_display!(SetReply {
     SetReply::Done => ("ok"),
     SetReply::Elements(elements) => ("{{{}}}", elements.join(" ")),
 });
@@ -372,11 +374,13 @@ impl SequentialSpec for Set {
     fn reply(function: &Function, value: &Value) -> Result<SetReply, String> {
         let mut elements: Vec<String> = match (function, value) {
             (Function::Read, Value::Null) => Vec::new(),
-            (Function::Read, Value::Array(elements)) => elements.iter().map(canonical).collect(),
+            (Function::Read, Value::Array(elements)) => {
+                elements.iter().map(canonical_string).collect()
+            }
             (Function::Read, _) => return Err("a read of a set returns a set or a list".to_owned()),
             _ => return Ok(SetReply::Done),
         };
-        // Duplicates are kept: a set that returns an element twice is wrong.
+        // Keep duplicates, so that a read that returns an element twice is reported as a violation.
         elements.sort();
         Ok(SetReply::Elements(elements))
     }

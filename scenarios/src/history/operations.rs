@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::models::{Function, canonical};
-use super::{HistoryError, Options, Pairs};
+use super::models::{Function, canonical_string};
+use super::{HistoryError, Options, PairMeaning};
 
-/// An operation. Times are ranks in the order of all events, from 1.
+/// An operation. Its times are ranks rather than timestamps: the earliest event in the history has time 1, the next has
+/// time 2, and so on.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) process: String,
@@ -32,7 +33,7 @@ struct Event<'h> {
     line: usize,
     process: String,
     /// The completion type, or `None` for an invocation.
-    ending: Option<CompletionType>,
+    completion_type: Option<CompletionType>,
     fields: &'h Value,
 }
 
@@ -41,13 +42,13 @@ impl<'h> Event<'h> {
     fn parse(line: usize, fields: &'h Value) -> Result<Option<Self>, HistoryError> {
         let text = |name: &str| match &fields[name] {
             Value::Null => Err(error(line, format!("event is missing `{name}`"))),
-            value => Ok(canonical(value)),
+            value => Ok(canonical_string(value)),
         };
         let process = text("process")?;
         if process == "nemesis" {
             return Ok(None);
         }
-        let ending = match text("type")?.as_str() {
+        let completion_type = match text("type")?.as_str() {
             "invoke" | "call" => {
                 text("f")?;
                 None
@@ -65,7 +66,7 @@ impl<'h> Event<'h> {
         Ok(Some(Event {
             line,
             process,
-            ending,
+            completion_type,
             fields,
         }))
     }
@@ -83,13 +84,13 @@ impl<'h> Event<'h> {
     }
 }
 
-fn error(line: usize, problem: impl Into<String>) -> HistoryError {
-    let problem = problem.into();
-    HistoryError { line, problem }
+fn error(line: usize, message: impl Into<String>) -> HistoryError {
+    let message = message.into();
+    HistoryError { line, message }
 }
 
 /// Returns the operations on each key, in order of invocation.
-pub(super) fn by_key(
+pub(super) fn group_by_key(
     events: &[(usize, Value)],
     options: &Options,
 ) -> Result<BTreeMap<String, Vec<Call>>, HistoryError> {
@@ -99,17 +100,17 @@ pub(super) fn by_key(
     let mut events: Vec<Event<'_>> = events
         .filter_map(Result::transpose)
         .collect::<Result<_, _>>()?;
-    let ranks = sort(&mut events)?;
+    let ranks = sort_and_rank(&mut events)?;
     let pairs = options.pairs.map_or_else(|| infer_pairs(&events), Ok)?;
-    let mut all: BTreeMap<String, Vec<Call>> = BTreeMap::new();
+    let mut calls_by_key: BTreeMap<String, Vec<Call>> = BTreeMap::new();
     let mut pending: BTreeMap<&str, (&Event<'_>, String, usize)> = BTreeMap::new();
     let mut spellings = Spellings::default();
     for (event, rank) in events.iter().zip(ranks) {
         let (line, process) = (event.line, event.process.as_str());
-        let is_significant = matches!(event.ending, None | Some(CompletionType::Ok));
+        let is_significant = matches!(event.completion_type, None | Some(CompletionType::Ok));
         let (key, value) = match (pairs, event.pair()) {
-            (Pairs::KeyValue, Some((key, value))) => (key, value),
-            (Pairs::KeyValue, None) if is_significant => {
+            (PairMeaning::KeyValue, Some((key, value))) => (key, value),
+            (PairMeaning::KeyValue, None) if is_significant => {
                 return Err(error(
                     line,
                     "expected a value of the form `[key value]`, as on the other lines",
@@ -121,24 +122,24 @@ pub(super) fn by_key(
         let key = if key.is_null() {
             String::new()
         } else {
-            canonical(key)
+            canonical_string(key)
         };
-        let Some(ending) = event.ending else {
+        let Some(completion_type) = event.completion_type else {
             let function = Function::parse(options.model, event.function(), value);
-            let function = function.map_err(|problem| error(line, problem))?;
+            let function = function.map_err(|message| error(line, message))?;
             if !matches!(
                 function,
                 Function::Read | Function::Dequeue | Function::Append(_)
             ) {
                 spellings.add(line, value)?;
             }
-            let calls = all.entry(key.clone()).or_default();
+            let calls = calls_by_key.entry(key.clone()).or_default();
             if let Some((previous, ..)) = pending.insert(process, (event, key, calls.len())) {
-                let problem = format!(
+                let message = format!(
                     "process {process} already has a pending operation, from line {}; complete that with `info`, or use another process id",
                     previous.line
                 );
-                return Err(error(line, problem));
+                return Err(error(line, message));
             }
             calls.push(Call {
                 process: process.to_owned(),
@@ -149,7 +150,7 @@ pub(super) fn by_key(
             continue;
         };
         let Some((invocation, invoked_key, index)) = pending.remove(process) else {
-            if ending == CompletionType::Unknown {
+            if completion_type == CompletionType::Unknown {
                 continue;
             }
             return Err(error(
@@ -157,29 +158,29 @@ pub(super) fn by_key(
                 format!("process {process} has no pending operation"),
             ));
         };
-        let differs = |here: &str, there: &str| !here.is_empty() && here != there;
+        let differs = |actual: &str, expected: &str| !actual.is_empty() && actual != expected;
         if differs(event.function(), invocation.function())
             || is_significant && differs(&key, &invoked_key)
         {
-            let problem = format!(
+            let message = format!(
                 "the function or key differs from the invocation on line {}",
                 invocation.line
             );
-            return Err(error(line, problem));
+            return Err(error(line, message));
         }
-        if let Some(call) = all
+        if let Some(call) = calls_by_key
             .get_mut(&invoked_key)
             .and_then(|calls| calls.get_mut(index))
         {
-            if ending == CompletionType::Ok
+            if completion_type == CompletionType::Ok
                 && matches!(call.function, Function::Read | Function::Dequeue)
             {
                 spellings.add(line, value)?;
             }
-            call.completion = Some((rank, line, ending, value.clone()));
+            call.completion = Some((rank, line, completion_type, value.clone()));
         }
     }
-    for calls in all.values() {
+    for calls in calls_by_key.values() {
         let returns_list = |call: &Call| match (&call.function, &call.completion) {
             (Function::Read, Some((_, line, CompletionType::Ok, Value::Array(_)))) => Some(*line),
             _ => None,
@@ -189,39 +190,44 @@ pub(super) fn by_key(
             .any(|call| matches!(call.function, Function::Append(_)))
             && let Some(line) = calls.iter().find_map(returns_list)
         {
-            let problem = "this read returns a list, but `append` concatenates strings; list append is not supported";
-            return Err(error(line, problem.to_owned()));
+            let message = "this read returns a list, but `append` concatenates strings; list append is not supported";
+            return Err(error(line, message.to_owned()));
         }
     }
-    Ok(all)
+    Ok(calls_by_key)
 }
 
-/// Sorts the events by time if they have one, and returns the rank of each.
+/// Sorts the events by time if they have timestamps, and returns the rank of each event.
 ///
-/// Among events with equal times, invocations rank first, which makes their operations concurrent.
-fn sort(events: &mut [Event<'_>]) -> Result<Vec<u64>, HistoryError> {
+/// Among events with equal times, invocations rank before completions. An operation that starts just as another
+/// completes is therefore concurrent with it.
+fn sort_and_rank(events: &mut [Event<'_>]) -> Result<Vec<u64>, HistoryError> {
     let mut ranks: Vec<u64> = (1..).take(events.len()).collect();
-    let Some(timed) = events.iter().find(|event| !event.fields["time"].is_null()) else {
+    let Some(timed_event) = events.iter().find(|event| !event.fields["time"].is_null()) else {
         return Ok(ranks);
     };
-    if let Some(untimed) = events
+    if let Some(untimed_event) = events
         .iter()
         .find(|event| !event.fields["time"].is_number())
     {
-        let problem = format!(
+        let message = format!(
             "expected a number as `time`, since line {} has a time; give all events a time, or none",
-            timed.line
+            timed_event.line
         );
-        return Err(error(untimed.line, problem));
+        return Err(error(untimed_event.line, message));
     }
-    let by_time = |one: &Event<'_>, other: &Event<'_>| {
-        compare_times(&one.fields["time"], &other.fields["time"])
+    let by_time = |left: &Event<'_>, right: &Event<'_>| {
+        compare_times(&left.fields["time"], &right.fields["time"])
     };
     events.sort_by(by_time);
     let mut order: Vec<usize> = (0..events.len()).collect();
-    order.sort_by(|one, other| {
-        let (one, other) = (&events[*one], &events[*other]);
-        by_time(one, other).then(one.ending.is_some().cmp(&other.ending.is_some()))
+    order.sort_by(|left, right| {
+        let (left, right) = (&events[*left], &events[*right]);
+        by_time(left, right).then(
+            left.completion_type
+                .is_some()
+                .cmp(&right.completion_type.is_some()),
+        )
     });
     for (index, rank) in order.into_iter().zip(1..) {
         ranks[index] = rank;
@@ -229,9 +235,10 @@ fn sort(events: &mut [Event<'_>]) -> Result<Vec<u64>, HistoryError> {
     Ok(ranks)
 }
 
-/// Orders timestamps, which may mix integers and floats. Sorting panics unless this is a total order.
-pub(super) fn compare_times(one: &Value, other: &Value) -> Ordering {
-    let real = |time: &Value| time.as_f64().unwrap_or_default();
+/// Compares two timestamps, each of which may be an integer or a float. The comparison must be a total order, because
+/// sorting may panic if it is not.
+pub(super) fn compare_times(left: &Value, right: &Value) -> Ordering {
+    let as_float = |time: &Value| time.as_f64().unwrap_or_default();
     // Breaks ties between large integers that round to the same float.
     #[expect(
         clippy::cast_possible_truncation,
@@ -239,19 +246,23 @@ pub(super) fn compare_times(one: &Value, other: &Value) -> Ordering {
     )]
     let integer = |time: &Value| {
         let exact = time.as_number().and_then(serde_json::Number::as_i128);
-        exact.unwrap_or(real(time) as i128)
+        exact.unwrap_or(as_float(time) as i128)
     };
-    let rounded = real(one).total_cmp(&real(other));
-    rounded.then_with(|| integer(one).cmp(&integer(other)))
+    let rounded = as_float(left).total_cmp(&as_float(right));
+    rounded.then_with(|| integer(left).cmp(&integer(right)))
 }
 
-/// Decides whether two-element values are keys with their values, as `jepsen.independent` writes them.
-fn infer_pairs(events: &[Event<'_>]) -> Result<Pairs, HistoryError> {
-    let invocations = || events.iter().filter(|event| event.ending.is_none());
-    let Some(pair) = invocations().find(|event| event.pair().is_some()) else {
-        return Ok(Pairs::Value);
+/// Infers whether two-element values are key-value pairs, as in the histories that `jepsen.independent` writes.
+fn infer_pairs(events: &[Event<'_>]) -> Result<PairMeaning, HistoryError> {
+    let invocations = || {
+        events
+            .iter()
+            .filter(|event| event.completion_type.is_none())
     };
-    // These functions take no argument, so a pair must contain a key.
+    let Some(pair) = invocations().find(|event| event.pair().is_some()) else {
+        return Ok(PairMeaning::Value);
+    };
+    // These functions take no argument. If one of them is invoked with a pair, the pair must be `[key value]`.
     let has_no_argument = |event: &Event<'_>| {
         matches!(
             event.function(),
@@ -259,34 +270,38 @@ fn infer_pairs(events: &[Event<'_>]) -> Result<Pairs, HistoryError> {
         )
     };
     if invocations().any(|event| !event.fields["key"].is_null()) {
-        Ok(Pairs::Value)
+        Ok(PairMeaning::Value)
     } else if invocations().any(|event| has_no_argument(event) && event.pair().is_some()) {
-        Ok(Pairs::KeyValue)
+        Ok(PairMeaning::KeyValue)
     } else if invocations().any(|event| event.pair().is_none()) {
-        Ok(Pairs::Value)
+        Ok(PairMeaning::Value)
     } else {
-        let problem = "this pair could be a key and a value, or one value; choose with `--pairs key-value` or `--pairs value`";
-        Err(error(pair.line, problem))
+        let message = "this pair could be a key and a value, or one value; choose with `--pairs key-value` or `--pairs value`";
+        Err(error(pair.line, message))
     }
 }
 
-/// Rejects a value that would compare equal to a different one.
+/// Rejects a value that [`canonical_string`] could confuse with a different value.
 fn reject_lossy(line: usize, value: &Value) -> Result<(), HistoryError> {
     /// Above 2^53, a floating-point number no longer represents every integer.
     const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
     let check = |value| reject_lossy(line, value);
-    let problem = match value {
+    let message = match value {
         Value::Array(elements) => return elements.iter().try_for_each(check),
         Value::Object(fields) => return fields.values().try_for_each(check),
         Value::String(text) if text == "nil" => {
             "the string \"nil\" cannot be distinguished from an absent value; use another value"
         }
-        _ if value.is_f64() && value.as_f64().is_some_and(|it| it.abs() >= EXACT_MAX) => {
+        _ if value.is_f64()
+            && value
+                .as_f64()
+                .is_some_and(|number| number.abs() >= EXACT_MAX) =>
+        {
             "this number is too large to compare exactly; write it as a string"
         }
         _ => return Ok(()),
     };
-    Err(error(line, problem.to_owned()))
+    Err(error(line, message.to_owned()))
 }
 
 /// Detects distinct values that the models would confuse, such as `1` and `"1"`.
@@ -299,12 +314,15 @@ impl<'h> Spellings<'h> {
         // The arguments of `cas` and the elements of a set are compared one by one.
         let elements = value.as_array().into_iter().flatten();
         for value in elements.chain([value]) {
-            let (known, first) = *self.0.entry(canonical(value)).or_insert((value, line));
-            if known != value {
-                let problem = format!(
-                    "{value} here and {known} on line {first} may or may not be the same value; write them in the same way"
+            let (first_value, first) = *self
+                .0
+                .entry(canonical_string(value))
+                .or_insert((value, line));
+            if first_value != value {
+                let message = format!(
+                    "{value} here and {first_value} on line {first} may or may not be the same value; write them in the same way"
                 );
-                return Err(error(line, problem));
+                return Err(error(line, message));
             }
         }
         Ok(())

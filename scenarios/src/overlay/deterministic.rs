@@ -6,17 +6,17 @@ use sim_core::kernel::overlay::Overlay;
 use super::{TopologyError, check_link_limit};
 
 fn graph(nodes: u32, edges: impl IntoIterator<Item = (u32, u32)>) -> Overlay {
-    let named = edges.into_iter().map(|(a, b)| (NodeId(a), NodeId(b)));
-    Overlay::from_edges(nodes, named)
+    let node_pairs = edges.into_iter().map(|(a, b)| (NodeId(a), NodeId(b)));
+    Overlay::from_edges(nodes, node_pairs)
 }
 
-pub(super) fn star(nodes: u32, centre: NodeId) -> Result<Overlay, TopologyError> {
-    if centre.0 >= nodes {
-        return Err(TopologyError::InvalidCenter { centre, nodes });
+pub(super) fn star(nodes: u32, center: NodeId) -> Result<Overlay, TopologyError> {
+    if center.0 >= nodes {
+        return Err(TopologyError::InvalidCenter { center, nodes });
     }
     check_link_limit(u64::from(nodes - 1))?;
-    let others = (0..nodes).filter(|node| *node != centre.0);
-    Ok(graph(nodes, others.map(|node| (centre.0, node))))
+    let leaves = (0..nodes).filter(|node| *node != center.0);
+    Ok(graph(nodes, leaves.map(|node| (center.0, node))))
 }
 
 pub(super) fn ring(nodes: u32) -> Result<Overlay, TopologyError> {
@@ -24,8 +24,8 @@ pub(super) fn ring(nodes: u32) -> Result<Overlay, TopologyError> {
         return Err(TopologyError::RingTooSmall { nodes });
     }
     check_link_limit(u64::from(nodes))?;
-    let steps = (1..nodes).map(|node| (node - 1, node));
-    Ok(graph(nodes, steps.chain([(nodes - 1, 0)])))
+    let edges = (1..nodes).map(|node| (node - 1, node));
+    Ok(graph(nodes, edges.chain([(nodes - 1, 0)])))
 }
 
 pub(super) fn line(nodes: u32) -> Result<Overlay, TopologyError> {
@@ -38,14 +38,14 @@ pub(super) fn tree(nodes: u32, arity: u32) -> Result<Overlay, TopologyError> {
         return Err(TopologyError::ZeroArity);
     }
     check_link_limit(u64::from(nodes - 1))?;
-    let upward = (1..nodes).map(|node| ((node - 1) / arity, node));
-    Ok(graph(nodes, upward))
+    let parent_edges = (1..nodes).map(|node| ((node - 1) / arity, node));
+    Ok(graph(nodes, parent_edges))
 }
 
 pub(super) fn grid(nodes: u32) -> Result<Overlay, TopologyError> {
     // Most nodes have one neighbor to the left and one above.
     check_link_limit(2 * u64::from(nodes - 1))?;
-    let columns = columns(nodes);
+    let columns = column_count(nodes);
     let horizontal = (1..nodes)
         .filter(move |node| node % columns != 0)
         .map(|node| (node - 1, node));
@@ -54,7 +54,7 @@ pub(super) fn grid(nodes: u32) -> Result<Overlay, TopologyError> {
 }
 
 /// Returns ⌈√nodes⌉, the column count that makes the grid closest to a square.
-pub(super) fn columns(nodes: u32) -> u32 {
+pub(super) fn column_count(nodes: u32) -> u32 {
     let floor = nodes.isqrt();
     floor + u32::from(floor * floor < nodes)
 }

@@ -19,7 +19,7 @@ pub enum TopologyError {
     /// The center of a star is not one of the nodes.
     InvalidCenter {
         /// The requested center.
-        centre: NodeId,
+        center: NodeId,
         /// Number of nodes.
         nodes: u32,
     },
@@ -72,7 +72,7 @@ pub enum TopologyError {
         /// The 1-based line number, or `None` if the error applies to the whole file.
         line: Option<u32>,
         /// The error message.
-        problem: String,
+        message: String,
     },
 }
 
@@ -85,9 +85,9 @@ impl fmt::Display for TopologyError {
                 "about {links} links exceed the limit of {LINKS_MAX}; use fewer nodes, a lower degree, or the \
                     complete graph, which needs no memory"
             ),
-            TopologyError::InvalidCenter { centre, nodes } => write!(
+            TopologyError::InvalidCenter { center, nodes } => write!(
                 f,
-                "the center {centre} is not one of the nodes n0 to n{}",
+                "the center {center} is not one of the nodes n0 to n{}",
                 nodes - 1
             ),
             TopologyError::RingTooSmall { nodes } => write!(
@@ -98,11 +98,11 @@ impl fmt::Display for TopologyError {
                 f.write_str("tree arity cannot be 0; use 1 (a line), 2 (binary) or more")
             }
             TopologyError::NotAPowerOfTwo { nodes } => {
-                let below = 1_u64 << nodes.ilog2();
+                let lower_power = 1_u64 << nodes.ilog2();
                 write!(
                     f,
-                    "a hypercube needs 2^k nodes, found {nodes}; use {below} or {}",
-                    2 * below
+                    "a hypercube needs 2^k nodes, found {nodes}; use {lower_power} or {}",
+                    2 * lower_power
                 )
             }
             TopologyError::ZeroDegree => f.write_str("the degree must be at least 1"),
@@ -137,12 +137,12 @@ impl fmt::Display for TopologyError {
             }
             TopologyError::File {
                 line: Some(line),
-                problem,
-            } => write!(f, "line {line}: {problem}"),
+                message,
+            } => write!(f, "line {line}: {message}"),
             TopologyError::File {
                 line: None,
-                problem,
-            } => f.write_str(problem),
+                message,
+            } => f.write_str(message),
         }
     }
 }

@@ -1,10 +1,10 @@
 //! Overlay topologies: builds a graph from a shape, a node count and a seed.
 //!
-//! `petgraph` stores a graph during generation and counts its components. A run uses the kernel's sorted adjacency
-//! lists.
+//! Graphs are stored in `petgraph` while they are generated and while their connected components are counted. A
+//! simulation uses an [`Overlay`] instead, which stores sorted adjacency lists.
 //!
-//! Every random draw is keyed by the seed and its position in the graph, so a scenario produces the same edges on every
-//! platform. A golden table of digests checks this.
+//! Every random draw is keyed by the seed and by the part of the graph that it determines, so a scenario produces the
+//! same edges on every platform. A test checks this by comparing digests of the graphs with those in `golden.txt`.
 //!
 //! The generators are implemented here because no library fits. petgraph has none for these models. rustworkx-core
 //! depends on rayon, ndarray, `rand_distr` and the platform's `ln`, whose results differ between platforms.
@@ -12,13 +12,13 @@
 //! releases.
 //!
 //! ```
-//! use scenarios::overlay::{Shape, build, measure};
+//! use scenarios::overlay::{TopologySpec, build, measure};
 //!
-//! let ring = build(&Shape::Ring, 10, 1).expect("ten nodes make a ring");
+//! let ring = build(&TopologySpec::Ring, 10, 1).expect("a ring of ten nodes should be valid");
 //! assert_eq!(measure(&ring).to_string(), "10 links, degree 2, diameter 5, mean distance 2.78");
 //!
-//! let refused = build(&Shape::Hypercube, 10, 1).expect_err("ten is no power of two");
-//! assert_eq!(refused.to_string(), "a hypercube needs 2^k nodes, found 10; use 8 or 16");
+//! let error = build(&TopologySpec::Hypercube, 10, 1).expect_err("a hypercube of ten nodes should be rejected");
+//! assert_eq!(error.to_string(), "a hypercube needs 2^k nodes, found 10; use 8 or 16");
 //! ```
 
 mod deterministic;
@@ -39,22 +39,22 @@ use sim_core::kernel::time::SimDuration;
 
 pub use error::TopologyError;
 pub use file::{GraphFile, Weight, read as read_file};
-pub(crate) use file::{is_round_trip, nanoseconds};
+pub(crate) use file::{duration_from_nanos, is_round_trip};
 pub use stats::{Distances, GraphStats, components, measure};
 
-/// Maximum number of links in a graph that is not complete. Building a graph of this size takes about 1 GB. The limit
-/// admits a grid with the maximum node count.
+/// Maximum number of links in any graph other than a complete graph. Building a graph of this size takes about 1 GB.
+/// The limit is high enough for a grid with the maximum number of nodes.
 pub const LINKS_MAX: u64 = 20_000_000;
 
 /// A graph family. Together with a node count and, for random families, a seed, it determines one graph.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub enum TopologySpec {
     /// A full mesh: every pair of nodes is linked.
     Complete,
     /// A star: every other node is linked only to the center.
     Star {
         /// The center node.
-        centre: NodeId,
+        center: NodeId,
     },
     /// The cycle `0-1-…-(N-1)-0`. Requires at least 3 nodes.
     Ring,
@@ -72,9 +72,10 @@ pub enum Shape {
     Hypercube,
     /// A shared medium. Its graph is complete, and the network model delivers each frame to all nodes.
     Bus,
-    /// A random graph in which every node has `degree` neighbors (Steger and Wormald 1999). The distribution is
-    /// asymptotically uniform over all such graphs, or over the connected ones if the degree is at least 3. Degree 1
-    /// produces pairs, and degree 2 produces one or more rings.
+    /// A random graph in which every node has `degree` neighbors (Steger and Wormald 1999). If the degree is at least
+    /// 3, the graph is always connected, and the distribution is asymptotically uniform over the connected graphs. For
+    /// lower degrees, it is asymptotically uniform over all regular graphs of that degree. Degree 1 produces pairs, and
+    /// degree 2 produces one or more rings.
     RandomRegular {
         /// Number of neighbors per node. Must be at least 1, and `degree × N` must be even.
         degree: u32,
@@ -114,36 +115,36 @@ pub enum Shape {
     },
 }
 
-impl Shape {
+impl TopologySpec {
     /// Returns whether the graph depends on the seed.
     #[must_use]
     pub const fn is_random(&self) -> bool {
         matches!(
             self,
-            Shape::RandomRegular { .. }
-                | Shape::ErdosRenyi { .. }
-                | Shape::SmallWorld { .. }
-                | Shape::ScaleFree { .. }
+            TopologySpec::RandomRegular { .. }
+                | TopologySpec::ErdosRenyi { .. }
+                | TopologySpec::SmallWorld { .. }
+                | TopologySpec::ScaleFree { .. }
         )
     }
 }
 
-impl fmt::Display for Shape {
+impl fmt::Display for TopologySpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Shape::Complete => f.write_str("full mesh"),
-            Shape::Star { centre } => write!(f, "star around {centre}"),
-            Shape::Ring => f.write_str("ring"),
-            Shape::Line => f.write_str("line"),
-            Shape::Tree { arity } => write!(f, "tree of arity {arity}"),
-            Shape::Grid => f.write_str("grid"),
-            Shape::Hypercube => f.write_str("hypercube"),
-            Shape::Bus => f.write_str("bus"),
-            Shape::RandomRegular { degree } => write!(f, "random {degree}-regular graph"),
-            Shape::ErdosRenyi { p } => write!(f, "Erdős–Rényi graph with p = {p}"),
-            Shape::SmallWorld { k, p } => write!(f, "small world with k = {k}, p = {p}"),
-            Shape::ScaleFree { m } => write!(f, "scale-free graph with m = {m}"),
-            Shape::File { .. } => f.write_str("graph from a file"),
+            TopologySpec::Complete => f.write_str("full mesh"),
+            TopologySpec::Star { center } => write!(f, "star around {center}"),
+            TopologySpec::Ring => f.write_str("ring"),
+            TopologySpec::Line => f.write_str("line"),
+            TopologySpec::Tree { arity } => write!(f, "tree of arity {arity}"),
+            TopologySpec::Grid => f.write_str("grid"),
+            TopologySpec::Hypercube => f.write_str("hypercube"),
+            TopologySpec::Bus => f.write_str("bus"),
+            TopologySpec::RandomRegular { degree } => write!(f, "random {degree}-regular graph"),
+            TopologySpec::ErdosRenyi { p } => write!(f, "Erdős–Rényi graph with p = {p}"),
+            TopologySpec::SmallWorld { k, p } => write!(f, "small world with k = {k}, p = {p}"),
+            TopologySpec::ScaleFree { m } => write!(f, "scale-free graph with m = {m}"),
+            TopologySpec::File { .. } => f.write_str("graph from a file"),
         }
     }
 }
@@ -155,30 +156,32 @@ impl fmt::Display for Shape {
 ///
 /// # Errors
 /// Returns a [`TopologyError`] if the graph cannot be built. Its message suggests valid parameters.
-pub fn build(shape: &Shape, nodes: u32, seed: u64) -> Result<Overlay, TopologyError> {
+pub fn build(shape: &TopologySpec, nodes: u32, seed: u64) -> Result<Overlay, TopologyError> {
     if nodes == 0 {
         return Err(TopologyError::NoNodes);
     }
     let key = || DrawKey::new(seed, Purpose::Topology);
     match *shape {
-        Shape::Complete | Shape::Bus => Ok(Overlay::complete(nodes)),
-        Shape::Star { centre } => deterministic::star(nodes, centre),
-        Shape::Ring => deterministic::ring(nodes),
-        Shape::Line => deterministic::line(nodes),
-        Shape::Tree { arity } => deterministic::tree(nodes, arity),
-        Shape::Grid => deterministic::grid(nodes),
-        Shape::Hypercube => deterministic::hypercube(nodes),
-        Shape::RandomRegular { degree } => random::regular(nodes, degree, key()),
-        Shape::ErdosRenyi { p } => random::erdos_renyi(nodes, p, key()),
-        Shape::SmallWorld { k, p } => random::small_world(nodes, k, p, key()),
-        Shape::ScaleFree { m } => random::scale_free(nodes, m, key()),
-        Shape::File { ref text, .. } => file::read(text, Some(nodes)).map(|file| file.overlay),
+        TopologySpec::Complete | TopologySpec::Bus => Ok(Overlay::complete(nodes)),
+        TopologySpec::Star { center } => deterministic::star(nodes, center),
+        TopologySpec::Ring => deterministic::ring(nodes),
+        TopologySpec::Line => deterministic::line(nodes),
+        TopologySpec::Tree { arity } => deterministic::tree(nodes, arity),
+        TopologySpec::Grid => deterministic::grid(nodes),
+        TopologySpec::Hypercube => deterministic::hypercube(nodes),
+        TopologySpec::RandomRegular { degree } => random::regular(nodes, degree, key()),
+        TopologySpec::ErdosRenyi { p } => random::erdos_renyi(nodes, p, key()),
+        TopologySpec::SmallWorld { k, p } => random::small_world(nodes, k, p, key()),
+        TopologySpec::ScaleFree { m } => random::scale_free(nodes, m, key()),
+        TopologySpec::File { ref text, .. } => {
+            file::read(text, Some(nodes)).map(|file| file.overlay)
+        }
     }
 }
 
 /// Converts the overlay to a `petgraph` graph. Node `i` has index `i`.
 ///
-/// A complete overlay stores no links, but the converted graph takes 16 bytes per link.
+/// A complete overlay does not store its links, but the converted graph does, at 16 bytes per link.
 #[must_use]
 pub fn to_petgraph(overlay: &Overlay) -> UnGraph<(), ()> {
     let mut graph = empty_graph(overlay.nodes());
@@ -199,14 +202,14 @@ fn empty_graph(nodes: u32) -> UnGraph<(), ()> {
 
 /// Converts a `petgraph` graph to an overlay.
 fn from_petgraph(graph: &UnGraph<(), ()>) -> Overlay {
-    let number = |index: NodeIndex| {
-        NodeId(u32::try_from(index.index()).expect("petgraph numbers nodes by u32"))
+    let node_id = |index: NodeIndex| {
+        NodeId(u32::try_from(index.index()).expect("node indexes should fit in u32"))
     };
-    let nodes = u32::try_from(graph.node_count()).expect("petgraph numbers nodes by u32");
+    let nodes = u32::try_from(graph.node_count()).expect("the node count should fit in u32");
     let edges = graph
         .raw_edges()
         .iter()
-        .map(|edge| (number(edge.source()), number(edge.target())));
+        .map(|edge| (node_id(edge.source()), node_id(edge.target())));
     Overlay::from_edges(nodes, edges)
 }
 

@@ -1,8 +1,8 @@
 //! Random graph generators.
 //!
-//! Each draw is keyed by its position in the graph: the node whose links are being sampled, and a sequence number. A
-//! larger Erdős–Rényi or scale-free graph therefore contains the smaller one with the same seed. All logarithms use the
-//! kernel's deterministic `ln`.
+//! Each random draw is keyed by the node whose links are being sampled and by a sequence number. Adding nodes does not
+//! change the draws of existing nodes, so a larger Erdős–Rényi or scale-free graph contains the smaller one with the
+//! same seed. All logarithms use the kernel's deterministic `ln`.
 
 use petgraph::algo::connected_components;
 use petgraph::graph::{NodeIndex, UnGraph};
@@ -41,8 +41,8 @@ pub(super) fn regular(nodes: u32, degree: u32, key: DrawKey) -> Result<Overlay, 
             // A graph in which each node is adjacent to at least half of the others is always connected.
             return Ok(complement(&from_petgraph(&graph)));
         }
-        // Graphs of degree 2 or less are rarely connected. With a higher degree they almost always are, and users rely
-        // on that.
+        // Graphs of degree 2 or less are rarely connected, so they are accepted as they are. Graphs of a higher degree
+        // are almost always connected, and users rely on that, so a disconnected one is resampled.
         if degree <= 2 || connected_components(&graph) == 1 {
             return Ok(from_petgraph(&graph));
         }
@@ -70,10 +70,10 @@ fn pair_stubs(nodes: u32, degree: u32, key: DrawKey, attempt: u32) -> Option<UnG
             break;
         }
         let draws = key.at(u64::from(attempt), ordinal);
-        let one = sample_index(draws, 0, stubs.len());
+        let first = sample_index(draws, 0, stubs.len());
         let other = sample_index(draws, 1, stubs.len() - 1);
-        let other = other + usize::from(other >= one);
-        let (a, b) = (NodeIndex::from(stubs[one]), NodeIndex::from(stubs[other]));
+        let other = other + usize::from(other >= first);
+        let (a, b) = (NodeIndex::from(stubs[first]), NodeIndex::from(stubs[other]));
         if a == b || graph.contains_edge(a, b) {
             rejections += 1;
             if rejections >= stubs.len() && !has_valid_pair(&graph, &stubs) {
@@ -83,8 +83,8 @@ fn pair_stubs(nodes: u32, degree: u32, key: DrawKey, attempt: u32) -> Option<UnG
         }
         rejections = 0;
         graph.add_edge(a, b, ());
-        stubs.swap_remove(one.max(other));
-        stubs.swap_remove(one.min(other));
+        stubs.swap_remove(first.max(other));
+        stubs.swap_remove(first.min(other));
     }
     Some(graph)
 }
@@ -120,18 +120,23 @@ pub(super) fn erdos_renyi(
     }
     let pairs = u128::from(nodes) * u128::from(nodes - 1) / 2;
     let expected = (pairs * u128::from(p.threshold())) >> 64;
-    check_link_limit(u64::try_from(expected).expect("fewer than the pairs of 2^32 nodes"))?;
+    check_link_limit(
+        u64::try_from(expected).expect("the expected number of links should fit in u64"),
+    )?;
     let mut edges = Vec::new();
     if !p.is_never() {
         let ln_absent = ln_of_complement(p);
         for node in 1..nodes {
             let mut other = 0_u64;
             for ordinal in 0.. {
-                other += geometric(key.at(u64::from(node), ordinal), ln_absent);
-                let Some(found) = u32::try_from(other).ok().filter(|found| *found < node) else {
+                other += sample_geometric(key.at(u64::from(node), ordinal), ln_absent);
+                let Some(neighbor) = u32::try_from(other)
+                    .ok()
+                    .filter(|neighbor| *neighbor < node)
+                else {
                     break;
                 };
-                edges.push((NodeId(found), NodeId(node)));
+                edges.push((NodeId(neighbor), NodeId(node)));
                 other += 1;
             }
         }
@@ -150,14 +155,14 @@ fn ln_of_complement(p: Probability) -> f64 {
     }
 }
 
-/// Samples the number of absent links before the next link. The result is rounded down and capped at `u32::MAX`, which
-/// is beyond every node ID.
+/// Samples how many candidate neighbors to skip before the next link. The result is rounded down and capped at
+/// `u32::MAX`, which is greater than every node ID.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "not negative, and the cast saturates"
+    reason = "the value is not negative, and the cast saturates"
 )]
-fn geometric(draws: Draws, ln_absent: f64) -> u64 {
+fn sample_geometric(draws: Draws, ln_absent: f64) -> u64 {
     let skipped = detmath::ln(draws.unit(0)) / ln_absent;
     (skipped as u64).min(u64::from(u32::MAX))
 }
@@ -182,13 +187,17 @@ pub(super) fn small_world(
     check_link_limit(u64::from(nodes) * u64::from(k / 2))?;
     let mut graph = empty_graph(nodes);
     let mut degrees = vec![k; nodes as usize];
-    let after = |node: u32, lap: u32| {
-        let far = u64::from(node) + u64::from(lap);
-        u32::try_from(far % u64::from(nodes)).expect("a node")
+    let successor = |node: u32, lap: u32| {
+        let unwrapped = u64::from(node) + u64::from(lap);
+        u32::try_from(unwrapped % u64::from(nodes)).expect("the node ID should fit in u32")
     };
     for lap in 1..=k / 2 {
         for node in 0..nodes {
-            graph.add_edge(NodeIndex::from(node), NodeIndex::from(after(node, lap)), ());
+            graph.add_edge(
+                NodeIndex::from(node),
+                NodeIndex::from(successor(node, lap)),
+                (),
+            );
         }
     }
     for lap in 1..=k / 2 {
@@ -198,18 +207,18 @@ pub(super) fn small_world(
             if !draws.chance(0, p) || degrees[node as usize] == nodes - 1 {
                 continue;
             }
-            let here = NodeIndex::from(node);
+            let source = NodeIndex::from(node);
             let new_target = (1..)
                 .map(|lane| sample_index(draws, lane, nodes as usize))
                 .map(NodeIndex::new)
-                .find(|other| *other != here && !graph.contains_edge(here, *other))
-                .expect("the node has at least one non-neighbor");
-            let old_target = NodeIndex::from(after(node, lap));
+                .find(|other| *other != source && !graph.contains_edge(source, *other))
+                .expect("the node should have at least one non-neighbor");
+            let old_target = NodeIndex::from(successor(node, lap));
             let link = graph
-                .find_edge(here, old_target)
-                .expect("each edge is rewired at most once");
+                .find_edge(source, old_target)
+                .expect("the lattice edge should not have been rewired yet");
             graph.remove_edge(link);
-            graph.add_edge(here, new_target, ());
+            graph.add_edge(source, new_target, ());
             degrees[old_target.index()] -= 1;
             degrees[new_target.index()] += 1;
         }
@@ -235,14 +244,14 @@ pub(super) fn scale_free(nodes: u32, m: u32, key: DrawKey) -> Result<Overlay, To
     // For each node, the most recent node that linked to it.
     let mut linked_by = vec![0; nodes as usize];
     for node in m + 1..nodes {
-        let before = endpoints.len();
+        let endpoint_count = endpoints.len();
         let mut draws = (0..).map(|ordinal| key.at(u64::from(node), ordinal));
         for _ in 0..m {
             let target = draws
                 .by_ref()
-                .map(|draws| endpoints[sample_index(draws, 0, before)])
+                .map(|draws| endpoints[sample_index(draws, 0, endpoint_count)])
                 .find(|target| linked_by[*target as usize] != node)
-                .expect("more than m nodes have links");
+                .expect("an unlinked target should exist, because more than m nodes have links");
             linked_by[target as usize] = node;
             endpoints.extend([target, node]);
         }
@@ -255,5 +264,5 @@ pub(super) fn scale_free(nodes: u32, m: u32, key: DrawKey) -> Result<Overlay, To
 
 /// Samples an index uniformly from `0..length`.
 fn sample_index(draws: Draws, lane: u32, length: usize) -> usize {
-    usize::try_from(draws.below(lane, length as u64)).expect("the value fits in usize")
+    usize::try_from(draws.below(lane, length as u64)).expect("the index should fit in usize")
 }

@@ -73,7 +73,7 @@ pub fn components(overlay: &Overlay) -> u32 {
         return u32::from(overlay.nodes() > 0);
     }
     let count = connected_components(&to_petgraph(overlay));
-    u32::try_from(count).expect("there are at most as many components as nodes")
+    u32::try_from(count).expect("the component count should fit in u32")
 }
 
 fn complete_graph_distances(nodes: u32) -> Distances {
@@ -123,8 +123,12 @@ fn all_pairs_bfs(overlay: &Overlay) -> Distances {
 /// Formats a summary such as `10 links, degree 2, diameter 5, mean distance 2.78`.
 impl fmt::Display for GraphStats {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let s = if self.links == 1 { "" } else { "s" };
-        write!(f, "{} link{s}, degree {}", self.links, self.degree_min)?;
+        let plural_suffix = if self.links == 1 { "" } else { "s" };
+        write!(
+            f,
+            "{} link{plural_suffix}, degree {}",
+            self.links, self.degree_min
+        )?;
         if self.degree_min < self.degree_max {
             write!(f, " to {}", self.degree_max)?;
         }

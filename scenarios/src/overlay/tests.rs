@@ -10,36 +10,47 @@ fn probability(text: &str) -> Probability {
     Probability::parse(text).unwrap()
 }
 
-fn build_ok(shape: &Shape, nodes: u32, seed: u64) -> Overlay {
-    build(shape, nodes, seed).unwrap_or_else(|error| panic!("{shape} of {nodes}: {error}"))
+fn build_ok(shape: &TopologySpec, nodes: u32, seed: u64) -> Overlay {
+    build(shape, nodes, seed).unwrap_or_else(|error| panic!("{shape} with {nodes} nodes: {error}"))
 }
 
-fn stats(shape: &Shape, nodes: u32) -> GraphStats {
+fn stats(shape: &TopologySpec, nodes: u32) -> GraphStats {
     measure(&build_ok(shape, nodes, 0))
 }
 
-fn build_error(shape: &Shape, nodes: u32) -> String {
+fn build_error(shape: &TopologySpec, nodes: u32) -> String {
     match build(shape, nodes, 0) {
-        Ok(overlay) => panic!("{shape} of {nodes}: {}", measure(&overlay)),
+        Ok(overlay) => panic!(
+            "{shape} with {nodes} nodes should be rejected, but built: {}",
+            measure(&overlay)
+        ),
         Err(error) => error.to_string(),
     }
 }
 
 /// Asserts the link count, the diameter and the mean distance, which is given as a fraction.
 #[track_caller]
-fn assert_exact(shape: &Shape, nodes: u32, links: u32, diameter: u32, (num, den): (u64, u64)) {
-    let facts = stats(shape, nodes);
-    let distances = facts.distances.expect("connected and small");
+fn assert_exact(
+    shape: &TopologySpec,
+    nodes: u32,
+    links: u32,
+    diameter: u32,
+    (num, den): (u64, u64),
+) {
+    let graph_stats = stats(shape, nodes);
+    let distances = graph_stats
+        .distances
+        .expect("distances should be available for a small connected graph");
     assert_eq!(
-        (facts.links, distances.diameter),
+        (graph_stats.links, distances.diameter),
         (u64::from(links), diameter),
-        "{shape} of {nodes}"
+        "{shape} with {nodes} nodes"
     );
     assert_eq!(distances.pairs, u64::from(nodes) * u64::from(nodes - 1) / 2);
     assert_eq!(
         distances.sum * den,
         num * distances.pairs,
-        "{shape} of {nodes}: the mean is not {num}/{den}"
+        "{shape} with {nodes} nodes: the mean distance should be {num}/{den}"
     );
 }
 
@@ -47,31 +58,37 @@ fn assert_exact(shape: &Shape, nodes: u32, links: u32, diameter: u32, (num, den)
 #[test]
 fn links_and_distances_match_formulas() {
     for n in [3_u32, 4, 5, 10, 33, 100] {
-        let wide = u64::from(n);
-        let star = Shape::Star {
-            centre: NodeId(n / 2),
+        let n_u64 = u64::from(n);
+        let star = TopologySpec::Star {
+            center: NodeId(n / 2),
         };
-        assert_exact(&star, n, n - 1, 2, (2 * wide - 2, wide));
-        for shape in [Shape::Complete, Shape::Bus] {
+        assert_exact(&star, n, n - 1, 2, (2 * n_u64 - 2, n_u64));
+        for shape in [TopologySpec::Complete, TopologySpec::Bus] {
             assert_exact(&shape, n, n * (n - 1) / 2, 1, (1, 1));
         }
-        assert_exact(&Shape::Line, n, n - 1, n - 1, (wide + 1, 3));
+        assert_exact(&TopologySpec::Line, n, n - 1, n - 1, (n_u64 + 1, 3));
         let mean = if n % 2 == 0 {
-            (wide * wide, 4 * (wide - 1))
+            (n_u64 * n_u64, 4 * (n_u64 - 1))
         } else {
-            (wide + 1, 4)
+            (n_u64 + 1, 4)
         };
-        assert_exact(&Shape::Ring, n, n, n / 2, mean);
+        assert_exact(&TopologySpec::Ring, n, n, n / 2, mean);
     }
     for k in [2_u32, 3, 4, 7, 10] {
         let mean = (2 * u64::from(k), 3);
-        assert_exact(&Shape::Grid, k * k, 2 * k * (k - 1), 2 * (k - 1), mean);
+        assert_exact(
+            &TopologySpec::Grid,
+            k * k,
+            2 * k * (k - 1),
+            2 * (k - 1),
+            mean,
+        );
     }
     for bits in 1..=8 {
         let n = 1_u32 << bits;
-        let wide = u64::from(n);
-        let mean = (wide * u64::from(bits), 2 * (wide - 1));
-        assert_exact(&Shape::Hypercube, n, n * bits / 2, bits, mean);
+        let n_u64 = u64::from(n);
+        let mean = (n_u64 * u64::from(bits), 2 * (n_u64 - 1));
+        assert_exact(&TopologySpec::Hypercube, n, n * bits / 2, bits, mean);
     }
 }
 
@@ -80,15 +97,21 @@ fn links_and_distances_match_formulas() {
 fn tree_distances_match_formula() {
     for arity in [1, 2, 3] {
         for n in 1..=64 {
-            let mut below = vec![1_u64; n as usize];
+            let mut subtree_sizes = vec![1_u64; n as usize];
             for node in (1..n as usize).rev() {
-                below[(node - 1) / arity as usize] += below[node];
+                subtree_sizes[(node - 1) / arity as usize] += subtree_sizes[node];
             }
-            let parted = |s: &u64| s * (u64::from(n) - s);
-            let facts = stats(&Shape::Tree { arity }, n);
-            let distances = facts.distances.unwrap();
-            assert_eq!(facts.links, u64::from(n - 1));
-            assert_eq!(distances.sum, below[1..].iter().map(parted).sum::<u64>());
+            let paths_through_edge = |s: &u64| s * (u64::from(n) - s);
+            let graph_stats = stats(&TopologySpec::Tree { arity }, n);
+            let distances = graph_stats.distances.unwrap();
+            assert_eq!(graph_stats.links, u64::from(n - 1));
+            assert_eq!(
+                distances.sum,
+                subtree_sizes[1..]
+                    .iter()
+                    .map(paths_through_edge)
+                    .sum::<u64>()
+            );
             if arity == 2 {
                 assert!(distances.diameter <= 2 * n.ilog2(), "{n}");
                 if (n + 1).is_power_of_two() {
@@ -98,17 +121,19 @@ fn tree_distances_match_formula() {
         }
     }
     // The mean distance is about 2 log2 N - c, where c tends to 6.
-    let distances = stats(&Shape::Tree { arity: 2 }, 4095).distances.unwrap();
+    let distances = stats(&TopologySpec::Tree { arity: 2 }, 4095)
+        .distances
+        .unwrap();
     let mean = distances.sum as f64 / distances.pairs as f64;
     assert!((mean - (24.0 - 6.0)).abs() < 0.05, "{mean}");
 }
 
 #[test]
 fn grid_is_nearly_square() {
-    let columns = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 15, 16, 17].map(deterministic::columns);
+    let columns = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 15, 16, 17].map(deterministic::column_count);
     assert_eq!(columns, [1, 2, 2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5]);
     // Three columns: 0 1 2 / 3 4 5 / 6 7.
-    let edges: Vec<_> = build_ok(&Shape::Grid, 8, 0)
+    let edges: Vec<_> = build_ok(&TopologySpec::Grid, 8, 0)
         .edges()
         .map(|(a, b)| (a.0, b.0))
         .collect();
@@ -132,14 +157,14 @@ fn grid_is_nearly_square() {
 #[test]
 fn single_node_is_accepted_and_zero_nodes_rejected() {
     let shapes = [
-        Shape::Complete,
-        Shape::Star { centre: NodeId(0) },
-        Shape::Line,
-        Shape::Tree { arity: 2 },
-        Shape::Grid,
-        Shape::Hypercube,
-        Shape::Bus,
-        Shape::ErdosRenyi {
+        TopologySpec::Complete,
+        TopologySpec::Star { center: NodeId(0) },
+        TopologySpec::Line,
+        TopologySpec::Tree { arity: 2 },
+        TopologySpec::Grid,
+        TopologySpec::Hypercube,
+        TopologySpec::Bus,
+        TopologySpec::ErdosRenyi {
             p: probability("0.5"),
         },
         file("0".to_owned()),
@@ -152,46 +177,46 @@ fn single_node_is_accepted_and_zero_nodes_rejected() {
 
 #[test]
 fn invalid_parameters_are_rejected_with_suggestions() {
-    let regular = |degree| Shape::RandomRegular { degree };
-    let small_world = |k| Shape::SmallWorld {
+    let regular = |degree| TopologySpec::RandomRegular { degree };
+    let small_world = |k| TopologySpec::SmallWorld {
         k,
         p: Probability::NEVER,
     };
     for (shape, nodes, expected) in [
         (
-            Shape::Hypercube,
+            TopologySpec::Hypercube,
             10,
             "a hypercube needs 2^k nodes, found 10; use 8 or 16",
         ),
         (
-            Shape::Hypercube,
+            TopologySpec::Hypercube,
             u32::MAX,
             "a hypercube needs 2^k nodes, found 4294967295; use 2147483648 or 4294967296",
         ),
         (
-            Shape::Hypercube,
+            TopologySpec::Hypercube,
             1 << 31,
             "about 33285996544 links exceed the limit of 20000000; use fewer nodes, a lower degree, or the \
                 complete graph, which needs no memory",
         ),
         (
-            Shape::Line,
+            TopologySpec::Line,
             20_000_002,
             "about 20000001 links exceed the limit of 20000000; use fewer nodes, a lower degree, or the complete \
                 graph, which needs no memory",
         ),
         (
-            Shape::Tree { arity: 0 },
+            TopologySpec::Tree { arity: 0 },
             8,
             "tree arity cannot be 0; use 1 (a line), 2 (binary) or more",
         ),
         (
-            Shape::Ring,
+            TopologySpec::Ring,
             2,
             "a ring needs at least 3 nodes, found 2; use a line instead",
         ),
         (
-            Shape::Star { centre: NodeId(10) },
+            TopologySpec::Star { center: NodeId(10) },
             10,
             "the center n10 is not one of the nodes n0 to n9",
         ),
@@ -222,17 +247,17 @@ fn invalid_parameters_are_rejected_with_suggestions() {
             "4 neighbors per node require at least 5 nodes, found 4",
         ),
         (
-            Shape::ScaleFree { m: 0 },
+            TopologySpec::ScaleFree { m: 0 },
             9,
             "m (the number of links per new node) must be at least 1",
         ),
         (
-            Shape::ScaleFree { m: 9 },
+            TopologySpec::ScaleFree { m: 9 },
             9,
             "9 neighbors per node require at least 10 nodes, found 9",
         ),
         (
-            Shape::ErdosRenyi {
+            TopologySpec::ErdosRenyi {
                 p: probability("0.5"),
             },
             1_000_000,
@@ -248,11 +273,11 @@ fn invalid_parameters_are_rejected_with_suggestions() {
 fn stats_are_formatted_as_summary() {
     let summary = |shape, nodes| stats(&shape, nodes).to_string();
     assert_eq!(
-        summary(Shape::Ring, 10),
+        summary(TopologySpec::Ring, 10),
         "10 links, degree 2, diameter 5, mean distance 2.78"
     );
     assert_eq!(
-        summary(Shape::Line, 2),
+        summary(TopologySpec::Line, 2),
         "1 link, degree 1, diameter 1, mean distance 1.00"
     );
     assert_eq!(
@@ -260,16 +285,19 @@ fn stats_are_formatted_as_summary() {
         "2 links, degree 0 to 1, 3 connected components"
     );
     assert_eq!(
-        summary(Shape::Complete, 1_000_000),
+        summary(TopologySpec::Complete, 1_000_000),
         "499999500000 links, degree 999999, diameter 1, mean distance 1.00"
     );
-    assert_eq!(summary(Shape::Ring, 100_000), "100000 links, degree 2");
+    assert_eq!(
+        summary(TopologySpec::Ring, 100_000),
+        "100000 links, degree 2"
+    );
 }
 
 /// Compares the all-pairs breadth-first search with petgraph's Dijkstra.
 #[test]
 fn distances_agree_with_petgraph() {
-    let shape = Shape::SmallWorld {
+    let shape = TopologySpec::SmallWorld {
         k: 4,
         p: probability("0.2"),
     };
@@ -296,19 +324,19 @@ fn regular_graphs_are_regular() {
     for nodes in 2..=13_u32 {
         for degree in (1..nodes).filter(|degree| degree * nodes % 2 == 0) {
             for seed in 0..20 {
-                let overlay = build_ok(&Shape::RandomRegular { degree }, nodes, seed);
+                let overlay = build_ok(&TopologySpec::RandomRegular { degree }, nodes, seed);
                 assert!(
-                    degrees(&overlay).all(|found| found == degree),
-                    "{degree} of {nodes}"
+                    degrees(&overlay).all(|actual| actual == degree),
+                    "degree {degree}, {nodes} nodes: every node should have that degree"
                 );
                 assert!(
                     degree < 3 || components(&overlay) == 1,
-                    "{degree} of {nodes}"
+                    "degree {degree}, {nodes} nodes: the graph should be connected"
                 );
             }
         }
     }
-    let large = build_ok(&Shape::RandomRegular { degree: 4 }, 10_000, 1);
+    let large = build_ok(&TopologySpec::RandomRegular { degree: 4 }, 10_000, 1);
     assert!(degrees(&large).all(|degree| degree == 4));
 }
 
@@ -318,17 +346,23 @@ fn regular_graphs_are_regular() {
 #[test]
 fn regular_graphs_are_equally_likely() {
     let triangles = |nodes, seed| {
-        let overlay = build_ok(&Shape::RandomRegular { degree: 3 }, nodes, seed);
-        let third = |(a, b)| {
-            let closes = |c: &NodeId| *c > b && overlay.neighbor_index(b, *c).is_some();
-            overlay.neighbors(a).filter(closes).count()
+        let overlay = build_ok(&TopologySpec::RandomRegular { degree: 3 }, nodes, seed);
+        let triangles_on_edge = |(a, b)| {
+            let closes_triangle = |c: &NodeId| *c > b && overlay.neighbor_index(b, *c).is_some();
+            overlay.neighbors(a).filter(closes_triangle).count()
         };
-        overlay.edges().map(third).sum::<usize>()
+        overlay.edges().map(triangles_on_edge).sum::<usize>()
     };
-    let without = (0..2000).filter(|seed| triangles(6, *seed) == 0).count();
-    assert!(without.abs_diff(286) < 63, "{without} of 2000");
+    let triangle_free = (0..2000).filter(|seed| triangles(6, *seed) == 0).count();
+    assert!(
+        triangle_free.abs_diff(286) < 63,
+        "{triangle_free} of 2000 graphs have no triangle"
+    );
     let total: usize = (0..2000).map(|seed| triangles(50, seed)).sum();
-    assert!(total.abs_diff(2774) < 250, "{total} in 2000 graphs");
+    assert!(
+        total.abs_diff(2774) < 250,
+        "{total} triangles in 2000 graphs"
+    );
 }
 
 /// Link counts must be within 4 standard deviations of the mean, both in total and for each pair.
@@ -340,7 +374,7 @@ fn erdos_renyi_links_each_pair_with_its_probability() {
         (100_000, "0.0000002", 2e-7),
     ] {
         let seeds = if nodes > 1000 { 10 } else { 100 };
-        let shape = Shape::ErdosRenyi {
+        let shape = TopologySpec::ErdosRenyi {
             p: probability(text),
         };
         let links: usize = (0..seeds)
@@ -348,10 +382,13 @@ fn erdos_renyi_links_each_pair_with_its_probability() {
             .sum();
         let pairs = f64::from(nodes) * f64::from(nodes - 1) / 2.0 * seeds as f64;
         let sigma = (pairs * p * (1.0 - p)).sqrt();
-        let off = (links as f64 - pairs * p) / sigma;
-        assert!(off.abs() < 4.0, "G({nodes}, {text}): {off} sigma");
+        let deviation = (links as f64 - pairs * p) / sigma;
+        assert!(
+            deviation.abs() < 4.0,
+            "G({nodes}, {text}): {deviation} sigma"
+        );
     }
-    let shape = Shape::ErdosRenyi {
+    let shape = TopologySpec::ErdosRenyi {
         p: probability("0.3"),
     };
     let mut linked = [[0_u32; 6]; 6];
@@ -366,25 +403,33 @@ fn erdos_renyi_links_each_pair_with_its_probability() {
             assert!(count.abs_diff(600) < 82, "{a}: {row:?}");
         }
     }
-    let certain = |p| build_ok(&Shape::ErdosRenyi { p }, 7, 3).edges().count();
+    let link_count = |p| {
+        build_ok(&TopologySpec::ErdosRenyi { p }, 7, 3)
+            .edges()
+            .count()
+    };
     assert_eq!(
-        (certain(Probability::NEVER), certain(Probability::ALWAYS)),
+        (
+            link_count(Probability::NEVER),
+            link_count(Probability::ALWAYS)
+        ),
         (0, 21)
     );
 }
 
-/// In the growth models, a smaller graph is a subgraph of a larger one with the same seed.
+/// Erdős–Rényi and scale-free graphs are built node by node, so a smaller graph is a subgraph of a larger one with the
+/// same seed.
 #[test]
 fn a_larger_graph_contains_the_smaller_one() {
     for shape in [
-        Shape::ErdosRenyi {
+        TopologySpec::ErdosRenyi {
             p: probability("0.2"),
         },
-        Shape::ScaleFree { m: 2 },
+        TopologySpec::ScaleFree { m: 2 },
     ] {
         let (small, large) = (build_ok(&shape, 40, 9), build_ok(&shape, 50, 9));
-        let within = large.edges().filter(|(_, high)| high.0 < 40);
-        assert!(small.edges().eq(within), "{shape}");
+        let induced_edges = large.edges().filter(|(_, high)| high.0 < 40);
+        assert!(small.edges().eq(induced_edges), "{shape}");
     }
 }
 
@@ -393,7 +438,7 @@ fn a_larger_graph_contains_the_smaller_one() {
 fn small_world_preserves_link_count() {
     for (k, p) in [(2, "1"), (4, "0.1"), (6, "0.5"), (8, "1"), (98, "1")] {
         for seed in 0..10 {
-            let shape = Shape::SmallWorld {
+            let shape = TopologySpec::SmallWorld {
                 k,
                 p: probability(p),
             };
@@ -402,7 +447,7 @@ fn small_world_preserves_link_count() {
             assert!(degrees(&overlay).all(|degree| degree >= k / 2), "{shape}");
         }
     }
-    let lattice = Shape::SmallWorld {
+    let lattice = TopologySpec::SmallWorld {
         k: 4,
         p: Probability::NEVER,
     };
@@ -413,36 +458,39 @@ fn small_world_preserves_link_count() {
     );
     assert_eq!(overlay, expected);
     // Rewiring 10% of the links sharply reduces the mean distance (Watts and Strogatz 1998, Figure 2).
-    let far = |p| {
-        let shape = Shape::SmallWorld {
+    let mean_distance = |p| {
+        let shape = TopologySpec::SmallWorld {
             k: 10,
             p: probability(p),
         };
         let distances = measure(&build_ok(&shape, 1000, 1)).distances.unwrap();
         distances.sum as f64 / distances.pairs as f64
     };
-    let (before, after) = (far("0"), far("0.1"));
-    assert!(after / before < 0.1, "{after} of {before}");
+    let (before, after) = (mean_distance("0"), mean_distance("0.1"));
+    assert!(
+        after / before < 0.1,
+        "rewiring changed the mean distance from {before} to {after}"
+    );
 }
 
-/// The procedure in Figure 1 of the paper rewires p kN/2 links on average. The test counts the links outside the
-/// lattice.
+/// The procedure in Figure 1 of Watts and Strogatz (1998) rewires p kN/2 links on average. The test counts the links
+/// that are not part of the original ring lattice.
 #[test]
 fn small_world_rewires_expected_fraction() {
-    let shape = Shape::SmallWorld {
+    let shape = TopologySpec::SmallWorld {
         k: 6,
         p: probability("0.25"),
     };
-    let mut moved = 0_u32;
+    let mut rewired = 0_u32;
     for seed in 0..20 {
         for (a, b) in build_ok(&shape, 1000, seed).edges() {
-            let apart = (b.0 - a.0).min(1000 - (b.0 - a.0));
-            moved += u32::from(apart > 3);
+            let ring_distance = (b.0 - a.0).min(1000 - (b.0 - a.0));
+            rewired += u32::from(ring_distance > 3);
         }
     }
-    // The expected count is 15,000, minus the links that are rewired into the lattice (under 1%). The standard
-    // deviation is 106.
-    assert!((14_400..=15_430).contains(&moved), "{moved}");
+    // The expected count is 15,000, minus the rewired links that happen to land on a lattice position (under 1%). The
+    // standard deviation is 106.
+    assert!((14_400..=15_430).contains(&rewired), "{rewired}");
 }
 
 /// A Barabási–Albert graph is connected and has m(N-m) links. Every added node has degree at least m, and some nodes
@@ -450,7 +498,7 @@ fn small_world_rewires_expected_fraction() {
 #[test]
 fn a_scale_free_graph_has_its_links_and_hubs() {
     for m in [1, 2, 5] {
-        let overlay = build_ok(&Shape::ScaleFree { m }, 2000, 4);
+        let overlay = build_ok(&TopologySpec::ScaleFree { m }, 2000, 4);
         let stats = measure(&overlay);
         assert_eq!(
             (stats.links, stats.components),
@@ -466,24 +514,27 @@ fn a_scale_free_graph_has_its_links_and_hubs() {
     }
     // The fraction of nodes with degree k tends to 2m(m+1)/(k(k+1)(k+2)) (Bollobás et al. 2001). For m = 2, half of
     // the nodes have degree 2.
-    let overlay = build_ok(&Shape::ScaleFree { m: 2 }, 20_000, 1);
-    let least = degrees(&overlay).filter(|degree| *degree == 2).count();
-    assert!((9_700..=10_300).contains(&least), "{least}");
+    let overlay = build_ok(&TopologySpec::ScaleFree { m: 2 }, 20_000, 1);
+    let min_degree_nodes = degrees(&overlay).filter(|degree| *degree == 2).count();
+    assert!(
+        (9_700..=10_300).contains(&min_degree_nodes),
+        "{min_degree_nodes}"
+    );
     assert_eq!(
-        build_ok(&Shape::ScaleFree { m: 4 }, 5, 0),
-        build_ok(&Shape::Star { centre: NodeId(0) }, 5, 0)
+        build_ok(&TopologySpec::ScaleFree { m: 4 }, 5, 0),
+        build_ok(&TopologySpec::Star { center: NodeId(0) }, 5, 0)
     );
 }
 
-fn file(text: impl Into<String>) -> Shape {
-    Shape::File {
+fn file(text: impl Into<String>) -> TopologySpec {
+    TopologySpec::File {
         text: text.into(),
         per_weight: None,
     }
 }
 
 /// Returns the edges of a file as node IDs, and the notes about ignored edges.
-fn edges_of(text: &str) -> (Vec<(u32, u32)>, Vec<String>) {
+fn parse_edges(text: &str) -> (Vec<(u32, u32)>, Vec<String>) {
     let file = read_file(text, None).unwrap_or_else(|error| panic!("{error}: {text}"));
     let edges = file.overlay.edges().map(|(a, b)| (a.0, b.0));
     (edges.collect(), file.notes)
@@ -492,13 +543,13 @@ fn edges_of(text: &str) -> (Vec<(u32, u32)>, Vec<String>) {
 #[test]
 fn edge_lists_are_read() {
     let text = "# a triangle and a tail\n0 1\n 1\t2 # here too\n\n2 0\n0 2\n3 2\r\n4\n1 1\n";
-    let (edges, notes) = edges_of(text);
+    let (edges, notes) = parse_edges(text);
     assert_eq!(edges, [(0, 1), (0, 2), (1, 2), (2, 3)]);
     assert_eq!(
         notes,
         ["ignored a self-loop: 1", "ignored a duplicate edge: 0-2"]
     );
-    let few =
+    let too_few_nodes =
         "the file has 2 nodes, but `nodes` is 3: omit `nodes` to use the node count from the file";
     for (text, expected) in [
         (
@@ -513,7 +564,7 @@ fn edge_lists_are_read() {
             "0 1 \u{1b}[2J",
             "line 1: invalid weight `?[2J`, expected a non-negative number or duration",
         ),
-        ("0 1", few),
+        ("0 1", too_few_nodes),
     ] {
         assert_eq!(build_error(&file(text), 3), expected, "{text:?}");
     }
@@ -532,7 +583,7 @@ fn first_row_is_header_only_if_names_do_not_recur() {
         "graph { a -- {b c}; {b} -- c }",
         "graph { subgraph s { a -- b; {a b} -- c } }",
     ] {
-        assert_eq!(edges_of(text), (triangle.to_vec(), vec![]), "{text}");
+        assert_eq!(parse_edges(text), (triangle.to_vec(), vec![]), "{text}");
     }
     let ms = SimDuration::from_millis;
     for (text, length) in [
@@ -563,8 +614,12 @@ fn all_file_formats_produce_same_graph() {
         let edges: Vec<_> = file.overlay.edges().map(|(a, b)| (a.0, b.0)).collect();
         assert_eq!(edges, [(0, 1), (1, 2)], "{text}");
         let lengths = file.latencies(Some(ms(1)));
-        let of = |a, b| lengths.get(&(NodeId(a), NodeId(b))).copied();
-        assert_eq!([of(0, 1), of(2, 1)], [Some(ms(3)), Some(ms(12))], "{text}");
+        let latency = |a, b| lengths.get(&(NodeId(a), NodeId(b))).copied();
+        assert_eq!(
+            [latency(0, 1), latency(2, 1)],
+            [Some(ms(3)), Some(ms(12))],
+            "{text}"
+        );
     }
     let digraph = read_file("digraph { a -> b -> c; subgraph s { d } }", None).unwrap();
     let has_arc = |a, b| {
@@ -582,18 +637,18 @@ fn all_file_formats_produce_same_graph() {
     assert_eq!(open, "line 1: unterminated graph, expected `}`");
 }
 
-/// Returns a GraphML file shape with the given nodes and edges.
-fn graphml(inside: &str) -> Shape {
+/// Returns a topology whose GraphML file has `body` as the content of its `<graph>` element.
+fn graphml(body: &str) -> TopologySpec {
     file(format!(
         "<?xml version=\"1.0\"?>\n<graphml xmlns=\"http://graphml.graphdrawing.org/xmlns\">\n<key id=\"d0\" for=\"node\"/>\n\
-         <graph edgedefault=\"undirected\">\n{inside}\n</graph>\n</graphml>\n"
+         <graph edgedefault=\"undirected\">\n{body}\n</graph>\n</graphml>\n"
     ))
 }
 
 #[test]
 fn graphml_is_read() {
-    let edges = |inside| -> Vec<(u32, u32)> {
-        let overlay = build_ok(&graphml(inside), 3, 0);
+    let edges = |body| -> Vec<(u32, u32)> {
+        let overlay = build_ok(&graphml(body), 3, 0);
         overlay.edges().map(|(a, b)| (a.0, b.0)).collect()
     };
     let by_number = "<node id=\"n2\"/><node id=\"n0\"/><node id=\"n1\"><data key=\"d0\">x</data></node>\n\
@@ -602,38 +657,38 @@ fn graphml_is_read() {
     let in_order =
         "<edge source=\"b\" target=\"a\"/><node id=\"c\"/><node id=\"a\"/><node id=\"b\"/>";
     assert_eq!(edges(in_order), [(1, 2)]);
-    let three = "<node id=\"0\"/><node id=\"1\"/><node id=\"2\"/>\n";
-    for (inside, expected) in [
+    let three_nodes = "<node id=\"0\"/><node id=\"1\"/><node id=\"2\"/>\n";
+    for (body, expected) in [
         (
             "<node id=\"0\"/>".to_owned(),
             "the file has 1 node, but `nodes` is 3: omit `nodes` to use the node count from the file",
         ),
         (
-            format!("{three}<node id=\"1\"/>"),
+            format!("{three_nodes}<node id=\"1\"/>"),
             "line 6: duplicate node `1`",
         ),
         (
-            format!("{three}<edge source=\"0\"/>"),
+            format!("{three_nodes}<edge source=\"0\"/>"),
             "line 6: `<edge>` is missing the `target` attribute",
         ),
         (
-            format!("{three}<edge source=\"0\" target=\"n1\"/>"),
+            format!("{three_nodes}<edge source=\"0\" target=\"n1\"/>"),
             "line 6: target `n1`, expected the id of a `<node>`",
         ),
         (
-            format!("{three}<hyperedge/>"),
+            format!("{three_nodes}<hyperedge/>"),
             "line 6: `<hyperedge>` is not supported; use `<edge>`",
         ),
         (
-            format!("{three}<graph/>"),
+            format!("{three_nodes}<graph/>"),
             "line 6: more than one `<graph>` element",
         ),
         (
-            format!("{three}<edge"),
+            format!("{three_nodes}<edge"),
             "line 7: malformed XML: invalid name token",
         ),
     ] {
-        assert_eq!(build_error(&graphml(&inside), 3), expected);
+        assert_eq!(build_error(&graphml(&body), 3), expected);
     }
     for (text, expected) in [
         ("<graphml/>", "line 1: missing `<graph>` element"),
@@ -663,51 +718,59 @@ fn digest(overlay: &Overlay) -> u64 {
 }
 
 /// Returns every shape in up to three sizes, with two seeds for each random shape.
-fn golden_cases() -> Vec<(Shape, u32, u64)> {
+fn golden_cases() -> Vec<(TopologySpec, u32, u64)> {
     let p = probability;
     let list = "0 1\n1 2\n2 0\n3 1\n".to_owned();
-    let plain = [
-        (Shape::Complete, [2, 5, 10]),
-        (Shape::Star { centre: NodeId(1) }, [2, 5, 10]),
-        (Shape::Ring, [3, 10, 101]),
-        (Shape::Line, [2, 10, 101]),
-        (Shape::Tree { arity: 2 }, [2, 10, 101]),
-        (Shape::Tree { arity: 5 }, [2, 10, 101]),
-        (Shape::Grid, [2, 10, 100]),
-        (Shape::Hypercube, [2, 16, 128]),
-        (Shape::Bus, [2, 5, 10]),
+    let deterministic_shapes = [
+        (TopologySpec::Complete, [2, 5, 10]),
+        (TopologySpec::Star { center: NodeId(1) }, [2, 5, 10]),
+        (TopologySpec::Ring, [3, 10, 101]),
+        (TopologySpec::Line, [2, 10, 101]),
+        (TopologySpec::Tree { arity: 2 }, [2, 10, 101]),
+        (TopologySpec::Tree { arity: 5 }, [2, 10, 101]),
+        (TopologySpec::Grid, [2, 10, 100]),
+        (TopologySpec::Hypercube, [2, 16, 128]),
+        (TopologySpec::Bus, [2, 5, 10]),
         (file(list), [4, 4, 4]),
     ];
     let random = [
-        (Shape::RandomRegular { degree: 2 }, [4, 10, 100]),
-        (Shape::RandomRegular { degree: 3 }, [4, 10, 1000]),
-        (Shape::RandomRegular { degree: 8 }, [10, 50, 1000]),
-        (Shape::ErdosRenyi { p: p("0.5") }, [4, 10, 100]),
-        (Shape::ErdosRenyi { p: p("0.01") }, [10, 100, 1000]),
+        (TopologySpec::RandomRegular { degree: 2 }, [4, 10, 100]),
+        (TopologySpec::RandomRegular { degree: 3 }, [4, 10, 1000]),
+        (TopologySpec::RandomRegular { degree: 8 }, [10, 50, 1000]),
+        (TopologySpec::ErdosRenyi { p: p("0.5") }, [4, 10, 100]),
+        (TopologySpec::ErdosRenyi { p: p("0.01") }, [10, 100, 1000]),
         (
-            Shape::ErdosRenyi { p: p("0.0000001") },
+            TopologySpec::ErdosRenyi { p: p("0.0000001") },
             [100, 10_000, 30_000],
         ),
-        (Shape::SmallWorld { k: 2, p: p("0.5") }, [4, 10, 100]),
-        (Shape::SmallWorld { k: 6, p: p("0.1") }, [10, 100, 1000]),
-        (Shape::SmallWorld { k: 8, p: p("1") }, [10, 100, 1000]),
-        (Shape::ScaleFree { m: 1 }, [2, 10, 100]),
-        (Shape::ScaleFree { m: 3 }, [10, 100, 1000]),
+        (TopologySpec::SmallWorld { k: 2, p: p("0.5") }, [4, 10, 100]),
+        (
+            TopologySpec::SmallWorld { k: 6, p: p("0.1") },
+            [10, 100, 1000],
+        ),
+        (
+            TopologySpec::SmallWorld { k: 8, p: p("1") },
+            [10, 100, 1000],
+        ),
+        (TopologySpec::ScaleFree { m: 1 }, [2, 10, 100]),
+        (TopologySpec::ScaleFree { m: 3 }, [10, 100, 1000]),
     ];
-    let plain = plain.into_iter().map(|(shape, sizes)| (shape, sizes, 1));
+    let deterministic_shapes = deterministic_shapes
+        .into_iter()
+        .map(|(shape, sizes)| (shape, sizes, 1));
     let random = random.into_iter().map(|(shape, sizes)| (shape, sizes, 2));
-    let mut all = Vec::new();
-    for (shape, mut sizes, seeds) in plain.chain(random) {
+    let mut cases = Vec::new();
+    for (shape, mut sizes, seeds) in deterministic_shapes.chain(random) {
         sizes.sort();
         let mut sizes = sizes.to_vec();
         sizes.dedup();
         for size in sizes {
             for seed in 1..=seeds {
-                all.push((shape.clone(), size, seed));
+                cases.push((shape.clone(), size, seed));
             }
         }
     }
-    all
+    cases
 }
 
 /// A changed digest means that the simulation model changed, so the model version must be incremented.
@@ -717,22 +780,26 @@ fn generated_overlays_match_golden_digests() {
     for (shape, nodes, seed) in golden_cases() {
         let overlay = build_ok(&shape, nodes, seed);
         let (links, digest) = (overlay.edges().count(), digest(&overlay));
-        let of_seed = if shape.is_random() {
+        let seed_suffix = if shape.is_random() {
             format!(" seed {seed}")
         } else {
             String::new()
         };
-        table += &format!("{shape}, {nodes} nodes{of_seed}: links {links}, digest {digest:016x}\n");
+        table +=
+            &format!("{shape}, {nodes} nodes{seed_suffix}: links {links}, digest {digest:016x}\n");
     }
     let golden = include_str!("golden.txt").replace("\r\n", "\n");
-    for (found, golden) in table.lines().zip(golden.lines()) {
-        assert_eq!(found, golden);
+    for (actual, golden) in table.lines().zip(golden.lines()) {
+        assert_eq!(actual, golden);
     }
-    assert!(table == golden, "the whole table:\n{table}");
+    assert!(
+        table == golden,
+        "the generated table differs from golden.txt:\n{table}"
+    );
 }
 
-/// Concatenates `piece(0)` to `piece(count - 1)`.
-fn repeated(count: usize, fragment: impl Fn(usize) -> String) -> String {
+/// Concatenates `fragment(0)` to `fragment(count - 1)`.
+fn concat_fragments(count: usize, fragment: impl Fn(usize) -> String) -> String {
     (0..count).map(fragment).collect()
 }
 
@@ -756,17 +823,22 @@ fn gml_nesting_is_limited() {
 fn deeply_nested_dot_and_graphml_are_read() {
     let nested = |open: &str, close: &str| open.repeat(200_000) + &close.repeat(200_000);
     let dot = format!("graph {{ {} a -- b }}", nested("{", "}"));
-    assert_eq!(edges_of(&dot).0, [(0, 1)]);
+    assert_eq!(parse_edges(&dot).0, [(0, 1)]);
     let graphml = format!(
         "<graphml><graph>{}</graph></graphml>",
         nested("<a>", "</a>")
     );
-    assert_eq!(edges_of(&graphml).0, []);
+    assert_eq!(parse_edges(&graphml).0, []);
 }
 
 #[test]
 fn dot_group_expansion_is_limited() {
-    let group = |size| format!("{{{}}}", repeated(size, |index| format!("n{index} ")));
+    let group = |size| {
+        format!(
+            "{{{}}}",
+            concat_fragments(size, |index| format!("n{index} "))
+        )
+    };
     assert_eq!(
         file_error(&format!("graph {{\n{0} -- {0} }}", group(15_000))),
         "line 2: edges between groups (here 15000 × 15000 nodes) expand to more than 1000000 edges; \
@@ -782,43 +854,46 @@ fn dot_group_expansion_is_limited() {
 #[test]
 fn dot_groups_number_nodes_like_individual_edges() {
     assert_eq!(
-        edges_of("digraph { {a b} -> {c d}; {} -> e }"),
-        edges_of("digraph { a -> c; a -> d; b -> c; b -> d }")
+        parse_edges("digraph { {a b} -> {c d}; {} -> e }"),
+        parse_edges("digraph { a -> c; a -> d; b -> c; b -> d }")
     );
 }
 
 #[test]
 fn long_names_are_not_processed_once_per_edge() {
-    let (long, count) = ("x".repeat(1 << 20), 50_000);
-    let targets = repeated(count, |index| format!("{index} "));
-    let dot = format!("graph {{ {long} -- {{{targets}}} }}");
-    assert_eq!(edges_of(&dot).0.len(), count);
+    let (long_name, count) = ("x".repeat(1 << 20), 50_000);
+    let targets = concat_fragments(count, |index| format!("{index} "));
+    let dot = format!("graph {{ {long_name} -- {{{targets}}} }}");
+    assert_eq!(parse_edges(&dot).0.len(), count);
 
-    let rows = repeated(count, |index| format!("hub,{index},1\n"));
-    assert_eq!(edges_of(&format!("from,to,{long}\n{rows}")).0.len(), count);
+    let rows = concat_fragments(count, |index| format!("hub,{index},1\n"));
+    assert_eq!(
+        parse_edges(&format!("from,to,{long_name}\n{rows}")).0.len(),
+        count
+    );
 
     let edges = "<edge source='a' target='b'><data key='k'>1</data></edge>".repeat(count);
     let graphml = format!(
-        "<graphml><key id='k' attr.name='weight{long}'/><graph><node id='a'/><node id='b'/>{edges}</graph></graphml>"
+        "<graphml><key id='k' attr.name='weight{long_name}'/><graph><node id='a'/><node id='b'/>{edges}</graph></graphml>"
     );
-    assert_eq!(edges_of(&graphml).0, [(0, 1)]);
+    assert_eq!(parse_edges(&graphml).0, [(0, 1)]);
 }
 
 #[test]
 fn a_wide_header_is_not_searched_once_per_cell() {
-    let header = repeated(200_000, |index| format!(",c{index}"));
+    let header = concat_fragments(200_000, |index| format!(",c{index}"));
     let text = format!("from,to{header}\n{}", "0,1\n".repeat(200_000));
-    assert_eq!(edges_of(&text).0, [(0, 1)]);
+    assert_eq!(parse_edges(&text).0, [(0, 1)]);
 }
 
 #[test]
 fn graphml_attributes_namespaces_and_entities_are_limited() {
-    let attributes = repeated(200_000, |index| format!(" a{index}='>'"));
+    let attributes = concat_fragments(200_000, |index| format!(" a{index}='>'"));
     assert_eq!(
         file_error(&format!("<graphml>\n<graph{attributes}/></graphml>")),
         "line 2: an element has more than 256 attributes; move the values into `<data>` elements"
     );
-    let elements = repeated(50_000, |index| format!("<a xmlns:p{index} = \"u\">\n"));
+    let elements = concat_fragments(50_000, |index| format!("<a xmlns:p{index} = \"u\">\n"));
     assert_eq!(
         file_error(&format!("<graphml>{elements}")),
         "line 65: more than 64 namespace prefixes are declared; remove the unused `xmlns:` attributes"

@@ -1,11 +1,11 @@
 //! Scenario bindings for atomic commit.
 
-use abstractions::atomic_commit::property::{ASKABLE, checker};
+use abstractions::atomic_commit::property::{ASSERTABLE, checker};
 use abstractions::atomic_commit::{AtomicCommit, TransactionOutcome};
 use abstractions::consensus::Propose;
-use abstractions::consensus::property::Measures;
+use abstractions::consensus::property::ConsensusMetrics;
 
-use super::judges;
+use super::build_property_specs;
 use crate::format::{Fields, Variation, one_of};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
@@ -13,7 +13,8 @@ impl PortSpec for AtomicCommit {
     const OPERATIONS: &'static [&'static str] = &["Propose"];
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&["Propose(Commit)", "Propose(Abort)"])];
-    const BETWEEN_PROCESSES: &'static [&'static str] = &["uniform_agreement", "commit_validity"];
+    const CROSS_NODE_PROPERTIES: &'static [&'static str] =
+        &["uniform_agreement", "commit_validity"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Propose<TransactionOutcome>> {
         if operation.name() != "Propose" {
@@ -26,15 +27,15 @@ impl PortSpec for AtomicCommit {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(ASKABLE.iter().copied(), |name, overlay| {
+        build_property_specs(ASSERTABLE.iter().copied(), |name, overlay| {
             checker(name, overlay.nodes())
         })
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {
         vec![MetricSpec {
-            metrics: Measures::METRICS,
-            observer: |_, _| Box::new(Measures::default()),
+            metrics: ConsensusMetrics::METRICS,
+            observer: |_, _| Box::new(ConsensusMetrics::default()),
         }]
     }
 }

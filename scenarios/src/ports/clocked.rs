@@ -1,11 +1,11 @@
 //! Scenario bindings for multicast with clock timestamps on sends and deliveries.
 
-use abstractions::clock::property::{askable, checker};
+use abstractions::clock::property::{assertable, checker};
 use abstractions::clock::{AnyTime, Clocked};
 use abstractions::multicast::{BestEffort, Broadcast, Multicast};
 use sim_core::kernel::text::Text;
 
-use super::judges;
+use super::build_property_specs;
 use crate::format::{Fields, Variation};
 use crate::port_spec::{PortSpec, PropertySpec};
 
@@ -14,7 +14,7 @@ type Unclocked = Multicast<Text, BestEffort>;
 impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
     const OPERATIONS: &'static [&'static str] = Unclocked::OPERATIONS;
     const SAMPLE_OPERATIONS: &'static [Variation] = Unclocked::SAMPLE_OPERATIONS;
-    const BETWEEN_PROCESSES: &'static [&'static str] = &[
+    const CROSS_NODE_PROPERTIES: &'static [&'static str] = &[
         "consistent_with_causality",
         "characterizes_causality",
         "total_order",
@@ -25,17 +25,17 @@ impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
         Unclocked::read(operation)
     }
 
-    fn again(request: &Broadcast<Text>, n: u64) -> Broadcast<Text> {
-        Unclocked::again(request, n)
+    fn nth_request(request: &Broadcast<Text>, n: u64) -> Broadcast<Text> {
+        Unclocked::nth_request(request, n)
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(askable::<BestEffort>(), |name, overlay| {
+        build_property_specs(assertable::<BestEffort>(), |name, overlay| {
             checker(name, overlay.nodes())
         })
     }
 
-    fn promises(property: &str) -> bool {
-        Unclocked::promises(property)
+    fn guarantees(property: &str) -> bool {
+        Unclocked::guarantees(property)
     }
 }

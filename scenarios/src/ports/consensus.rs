@@ -1,40 +1,40 @@
 //! Scenario bindings for consensus on strings and binary consensus.
 
-use abstractions::consensus::property::{Measures, Promises, askable, checker};
+use abstractions::consensus::property::{ConsensusMetrics, Guarantees, assertable, checker};
 use abstractions::consensus::{Bit, Consensus, Propose, Randomized, Uniform};
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::text::Text;
 
-use super::{is_promised, judges};
+use super::{build_property_specs, is_guaranteed};
 use crate::format::{Fields, Variation, one_of, text};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-const VALUE: &str = "Value to propose";
+const VALUE_DOC: &str = "Value to propose";
 
-fn properties<V: Payload, G: Promises>() -> Vec<PropertySpec<Consensus<V, G>>> {
-    judges(askable::<G>(), |name, overlay| {
+fn properties<V: Payload, G: Guarantees>() -> Vec<PropertySpec<Consensus<V, G>>> {
+    build_property_specs(assertable::<G>(), |name, overlay| {
         checker(name, overlay.nodes())
     })
 }
 
-fn observers<V: Payload, G: Promises>() -> Vec<MetricSpec<Consensus<V, G>>> {
+fn observers<V: Payload, G: Guarantees>() -> Vec<MetricSpec<Consensus<V, G>>> {
     vec![MetricSpec {
-        metrics: Measures::METRICS,
-        observer: |_, _| Box::new(Measures::default()),
+        metrics: ConsensusMetrics::METRICS,
+        observer: |_, _| Box::new(ConsensusMetrics::default()),
     }]
 }
 
 impl PortSpec for Consensus<Text, Uniform> {
     const OPERATIONS: &'static [&'static str] = &["Propose"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[r#"Propose("extra {n}")"#])];
-    const BETWEEN_PROCESSES: &'static [&'static str] = &["agreement", "uniform_agreement"];
+    const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["agreement", "uniform_agreement"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Propose<Text>> {
         if operation.name() != "Propose" {
             return None;
         }
         operation.positional();
-        let value = operation.field("value", text(), VALUE);
+        let value = operation.field("value", text(), VALUE_DOC);
         Some(Propose(Text::from(value.as_str())))
     }
 
@@ -42,8 +42,8 @@ impl PortSpec for Consensus<Text, Uniform> {
         properties()
     }
 
-    fn promises(property: &str) -> bool {
-        is_promised(property, Uniform::PROMISED, askable::<Uniform>())
+    fn guarantees(property: &str) -> bool {
+        is_guaranteed(property, Uniform::GUARANTEED, assertable::<Uniform>())
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {
@@ -55,7 +55,7 @@ impl PortSpec for Consensus<Bit, Randomized> {
     const OPERATIONS: &'static [&'static str] = &["Propose"];
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&["Propose(Zero)", "Propose(One)"])];
-    const BETWEEN_PROCESSES: &'static [&'static str] = &["agreement", "uniform_agreement"];
+    const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["agreement", "uniform_agreement"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Propose<Bit>> {
         if operation.name() != "Propose" {
@@ -63,15 +63,15 @@ impl PortSpec for Consensus<Bit, Randomized> {
         }
         operation.positional();
         let bit = one_of([Bit::Zero, Bit::One]);
-        Some(Propose(operation.field("value", bit, VALUE)))
+        Some(Propose(operation.field("value", bit, VALUE_DOC)))
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
         properties()
     }
 
-    fn promises(property: &str) -> bool {
-        is_promised(property, Randomized::PROMISED, askable::<Randomized>())
+    fn guarantees(property: &str) -> bool {
+        is_guaranteed(property, Randomized::GUARANTEED, assertable::<Randomized>())
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {

@@ -1,14 +1,14 @@
 //! Scenario bindings for failure detectors. They accept no requests, so there are no workload operations.
 
 use abstractions::detector::Detector;
-use abstractions::detector::property::{DetectorMetrics, Promises, askable, checker};
+use abstractions::detector::property::{DetectorMetrics, Guarantees, assertable, checker};
 use sim_core::kernel::either::Never;
 
-use super::{is_promised, judges};
+use super::{build_property_specs, is_guaranteed};
 use crate::format::Fields;
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-impl<G: Promises> PortSpec for Detector<G> {
+impl<G: Guarantees> PortSpec for Detector<G> {
     const OPERATIONS: &'static [&'static str] = &[];
 
     fn read(_: &mut Fields<'_>) -> Option<Never> {
@@ -16,13 +16,13 @@ impl<G: Promises> PortSpec for Detector<G> {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(askable::<G>(), |name, overlay| {
+        build_property_specs(assertable::<G>(), |name, overlay| {
             checker(name, overlay.nodes())
         })
     }
 
-    fn promises(property: &str) -> bool {
-        is_promised(property, G::PROMISED, askable::<G>())
+    fn guarantees(property: &str) -> bool {
+        is_guaranteed(property, G::GUARANTEED, assertable::<G>())
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {

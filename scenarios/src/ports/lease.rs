@@ -1,16 +1,16 @@
 //! Scenario bindings for leases.
 
-use abstractions::lease::property::{ASKABLE, checker};
+use abstractions::lease::property::{ASSERTABLE, checker};
 use abstractions::lease::{Lease, Request};
 
-use super::judges;
+use super::build_property_specs;
 use crate::format::{Fields, Variation};
 use crate::port_spec::{PortSpec, PropertySpec};
 
 impl PortSpec for Lease {
     const OPERATIONS: &'static [&'static str] = &["Acquire", "Release"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Acquire", "Release"])];
-    const BETWEEN_PROCESSES: &'static [&'static str] = &["mutual_exclusion"];
+    const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["mutual_exclusion"];
 
     fn read(operation: &mut Fields<'_>) -> Option<Request> {
         match operation.name() {
@@ -21,6 +21,6 @@ impl PortSpec for Lease {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(ASKABLE.iter().copied(), |name, _| checker(name))
+        build_property_specs(ASSERTABLE.iter().copied(), |name, _| checker(name))
     }
 }

@@ -1,20 +1,20 @@
 //! Scenario bindings for links that carry strings.
 
-use abstractions::link::property::{Promises, askable, checker};
+use abstractions::link::property::{Guarantees, assertable, checker};
 use sim_core::kernel::port::{Group, Link, Transmit};
 use sim_core::kernel::text::Text;
 
-use super::{is_promised, judges};
+use super::{build_property_specs, is_guaranteed};
 use crate::format::{Fields, Variation, node, text};
 use crate::port_spec::{PortSpec, PropertySpec};
 
-impl<Q: Promises> PortSpec for Link<Text, Q> {
+impl<Q: Guarantees> PortSpec for Link<Text, Q> {
     const OPERATIONS: &'static [&'static str] = &["Send", "SendToAll"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[
         r#"Send({node}, "extra {n}")"#,
         r#"SendToAll("extra {n}")"#,
     ])];
-    const DELIVERS: bool = true;
+    const HAS_DELIVERY_METRIC: bool = true;
 
     fn read(operation: &mut Fields<'_>) -> Option<Transmit<Text>> {
         operation.positional();
@@ -30,16 +30,16 @@ impl<Q: Promises> PortSpec for Link<Text, Q> {
         })
     }
 
-    fn again(Transmit { to, msg }: &Transmit<Text>, n: u64) -> Transmit<Text> {
+    fn nth_request(Transmit { to, msg }: &Transmit<Text>, n: u64) -> Transmit<Text> {
         let msg = Text::from(format!("{} {}", msg.as_str(), n + 1).as_str());
         Transmit { to: *to, msg }
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(askable::<Q>(), checker)
+        build_property_specs(assertable::<Q>(), checker)
     }
 
-    fn promises(property: &str) -> bool {
-        is_promised(property, Q::PROMISED, askable::<Q>())
+    fn guarantees(property: &str) -> bool {
+        is_guaranteed(property, Q::GUARANTEED, assertable::<Q>())
     }
 }

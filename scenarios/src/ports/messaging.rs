@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use abstractions::messaging::property::{ASKABLE, Acceptance, Measures, checker};
+use abstractions::messaging::property::{ASSERTABLE, AcceptanceMetrics, MessageMetrics, checker};
 use abstractions::messaging::{
     MessageBody, MessageProperties, Messaging, MessagingCluster, MessagingRequest, Publish, Replay,
     adapt_to_cluster,
@@ -12,17 +12,17 @@ use sim_core::kernel::port::Req;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 
-use super::judges;
+use super::build_property_specs;
 use crate::format::{
-    Code, Diagnostic, Fields, Variation, bytes_text, flag, list, size, text, time, whole,
+    Code, Diagnostic, Fields, Variation, flag, format_size, integer, list, size, text, time,
 };
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-fn publish(f: &mut Fields<'_>) -> Publish {
+fn parse_publish(f: &mut Fields<'_>) -> Publish {
     let doc = "Message key. Messages with the same key can be kept in order.";
     let key = f.field("key", text().or(String::new()), doc);
     let doc = "Message priority. A queue delivers higher priorities first.";
-    let priority = f.field("priority", whole(0..=u8::MAX).or(0), doc);
+    let priority = f.field("priority", integer(0..=u8::MAX).or(0), doc);
     let doc = "Whether this is a poison message, which queue consumers always fail to process";
     let poison = f.field("poison", flag().or(false), doc);
     let properties = properties(f);
@@ -34,16 +34,20 @@ fn publish(f: &mut Fields<'_>) -> Publish {
     }
 }
 
-/// Maximum size of a message body in bytes. Real networks do not carry larger ones.
+/// Maximum size of a message body in bytes. Real networks do not carry larger messages.
 const BODY_MAX: u32 = 1 << 20;
 
 /// Parses the size of an opaque message body.
-pub fn body(f: &mut Fields<'_>, name: &'static str, doc: &'static str) -> MessageBody {
+pub fn parse_message_body(
+    f: &mut Fields<'_>,
+    name: &'static str,
+    doc: &'static str,
+) -> MessageBody {
     let bytes = f.optional(name, size(), doc).unwrap_or(0);
     let body = u32::try_from(bytes).ok().filter(|bytes| *bytes <= BODY_MAX);
     if body.is_none() {
-        let title = format!("`{name}` must be at most {}", bytes_text(BODY_MAX.into()));
-        f.report(Diagnostic::error(Code::S105, f.place_of(name), title).label("too large"));
+        let title = format!("`{name}` must be at most {}", format_size(BODY_MAX.into()));
+        f.report(Diagnostic::error(Code::S105, f.span_of(name), title).label("too large"));
     }
     MessageBody(body.unwrap_or(0))
 }
@@ -69,7 +73,7 @@ fn properties(f: &mut Fields<'_>) -> MessageProperties {
         mandatory,
         delay,
         reply_to: Text::from(reply_to.as_str()),
-        body: body(f, "size", "Additional payload size. Default: none."),
+        body: parse_message_body(f, "size", "Additional payload size. Default: none."),
     }
 }
 
@@ -86,22 +90,25 @@ impl PortSpec for MessagingCluster<Messaging> {
 
     fn read(operation: &mut Fields<'_>) -> Option<Req<Self>> {
         Some(Either::Left(match operation.name() {
-            "Publish" => MessagingRequest::Publish(publish(operation)),
-            "Change" => MessagingRequest::Change(publish(operation)),
+            "Publish" => MessagingRequest::Publish(parse_publish(operation)),
+            "Change" => MessagingRequest::Change(parse_publish(operation)),
             "Replay" => {
                 let doc = "Offset from which to replay retained messages: the dead letters of a queue, or the records in each partition of a log";
-                let from = operation.field("from", whole(0..=u64::MAX).or(0), doc);
+                let start_offset = operation.field("from", integer(0..=u64::MAX).or(0), doc);
                 let doc = "Consumer group to replay to, as a 1-based index into `groups`. Default: all groups.";
-                let group = operation.optional("group", whole(1..=u8::MAX), doc);
+                let group = operation.optional("group", integer(1..=u8::MAX), doc);
                 let group = group.unwrap_or(0);
-                MessagingRequest::Replay(Replay { from, group })
+                MessagingRequest::Replay(Replay {
+                    start_offset,
+                    group,
+                })
             }
             _ => return None,
         }))
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(ASKABLE.iter().copied(), |name, _| {
+        build_property_specs(ASSERTABLE.iter().copied(), |name, _| {
             checker(name).map(adapt_to_cluster)
         })
     }
@@ -109,12 +116,12 @@ impl PortSpec for MessagingCluster<Messaging> {
     fn observers() -> Vec<MetricSpec<Self>> {
         vec![
             MetricSpec {
-                metrics: Measures::METRICS,
-                observer: |_, _| adapt_to_cluster(Box::new(Measures::default())),
+                metrics: MessageMetrics::METRICS,
+                observer: |_, _| adapt_to_cluster(Box::new(MessageMetrics::default())),
             },
             MetricSpec {
-                metrics: Acceptance::METRICS,
-                observer: |_, _| adapt_to_cluster(Box::new(Acceptance::default())),
+                metrics: AcceptanceMetrics::METRICS,
+                observer: |_, _| adapt_to_cluster(Box::new(AcceptanceMetrics::default())),
             },
         ]
     }

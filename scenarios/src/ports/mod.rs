@@ -20,33 +20,33 @@ use sim_core::kernel::port::Port;
 use sim_core::kernel::property::{Property, PropertyInfo};
 
 use crate::port_spec::PropertySpec;
-pub use messaging::body;
-pub use publish_subscribe::conditions;
+pub use messaging::parse_message_body;
+pub use publish_subscribe::parse_header_filters;
 pub use rpc::Services;
 
-/// Returns whether the property `name` is guaranteed rather than only assertable. Properties common to all ports are
-/// guaranteed.
-fn is_promised(
+/// Returns whether the property `name` is guaranteed rather than only assertable. A property that is not listed in
+/// `assertable`, such as `quiescent`, is common to all ports and counts as guaranteed.
+fn is_guaranteed(
     name: &str,
-    promised: &[PropertyInfo],
-    mut askable: impl Iterator<Item = PropertyInfo>,
+    guaranteed: &[PropertyInfo],
+    mut assertable: impl Iterator<Item = PropertyInfo>,
 ) -> bool {
-    promised.iter().any(|about| about.name == name) || !askable.any(|about| about.name == name)
+    guaranteed.iter().any(|info| info.name == name) || !assertable.any(|info| info.name == name)
 }
 
 /// A function that creates a property's checker by name.
-type ByName<P> = fn(&str, &Overlay) -> Option<Box<dyn Property<P>>>;
+type CheckerByName<P> = fn(&str, &Overlay) -> Option<Box<dyn Property<P>>>;
 
-/// Returns the specs for the properties in `all`, using a function that creates their checkers by name.
-fn judges<P: Port>(
-    all: impl Iterator<Item = PropertyInfo>,
-    checker: ByName<P>,
+/// Returns a spec for each of `properties`. `checker` creates a property's checker from its name.
+fn build_property_specs<P: Port>(
+    properties: impl Iterator<Item = PropertyInfo>,
+    checker: CheckerByName<P>,
 ) -> Vec<PropertySpec<P>> {
-    let judge = |about: PropertyInfo| PropertySpec {
-        about,
+    let to_spec = |info: PropertyInfo| PropertySpec {
+        info,
         checker: Box::new(move |overlay| {
-            checker(about.name, overlay).expect("every listed property has a checker")
+            checker(info.name, overlay).expect("every listed property should have a checker")
         }),
     };
-    all.map(judge).collect()
+    properties.map(to_spec).collect()
 }

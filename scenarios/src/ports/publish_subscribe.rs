@@ -1,7 +1,7 @@
 //! Scenario bindings for publish-subscribe.
 
 use abstractions::messaging::HeaderCondition;
-use abstractions::publish_subscribe::property::{ASKABLE, Latency, checker};
+use abstractions::publish_subscribe::property::{ASSERTABLE, NotificationLatency, checker};
 use abstractions::publish_subscribe::{
     PubSubCluster, Request, Topic, TopicFilter, Watch, adapt_to_cluster,
 };
@@ -9,25 +9,25 @@ use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Req;
 use sim_core::kernel::text::Text;
 
-use super::judges;
+use super::build_property_specs;
 use crate::format::{
-    Code, Diagnostic, Fields, Form, Variation, list, text, time_above_zero, whole,
+    Code, Diagnostic, Fields, Form, Variation, integer, list, positive_time, text,
 };
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-/// Parses the header filters and returns each one as written and as parsed.
-pub fn conditions(f: &mut Fields<'_>, doc: &'static str) -> Vec<(Text, HeaderCondition)> {
-    let headers = f.field("headers", list(text().placed()), doc);
-    let read = headers.iter().filter_map(|(place, header)| {
+/// Parses the header filters. Returns the source text and the parsed condition of each filter.
+pub fn parse_header_filters(f: &mut Fields<'_>, doc: &'static str) -> Vec<(Text, HeaderCondition)> {
+    let headers = f.field("headers", list(text().spanned()), doc);
+    let filters = headers.iter().filter_map(|(span, header)| {
         let condition = HeaderCondition::parse(header);
-        if condition.is_none() && !f.describing() {
+        if condition.is_none() && !f.is_describing() {
             let title = format!("`{header}` compares with a non-numeric value");
-            let problem = Diagnostic::error(Code::S104, *place, title);
-            f.report(problem.label("for example, `total>=100`"));
+            let diagnostic = Diagnostic::error(Code::S104, *span, title);
+            f.report(diagnostic.label("for example, `total>=100`"));
         }
         Some((Text::from(header.as_str()), condition?))
     });
-    read.collect()
+    filters.collect()
 }
 
 impl PortSpec for PubSubCluster {
@@ -57,17 +57,17 @@ impl PortSpec for PubSubCluster {
                 Request::Publish { topic, retain }
             }
             name @ ("Subscribe" | "Unsubscribe") => {
-                let subscribes = name == "Subscribe";
+                let is_subscribe = name == "Subscribe";
                 let doc =
                     "Topic filter: `+` matches one level, and `#` matches any number of levels";
                 let pattern = operation.field("pattern", text(), doc);
                 let doc =
                     "Header filters that an event must match, such as `format=pdf` or `total>=100`";
-                let headers = conditions(operation, doc).into_iter();
+                let headers = parse_header_filters(operation, doc).into_iter();
                 let headers = headers.map(|(header, _)| header).collect();
                 let name = Text::from(pattern.as_str());
                 let pattern = TopicFilter(Topic { name, headers });
-                match subscribes {
+                match is_subscribe {
                     true => Request::Subscribe(pattern),
                     false => Request::Unsubscribe(pattern),
                 }
@@ -77,12 +77,9 @@ impl PortSpec for PubSubCluster {
                 let pattern = operation.field("pattern", text(), doc);
                 let pattern = TopicFilter(pattern.as_str().into());
                 let doc = "Number of events required on one topic";
-                let threshold = operation.field("times", whole(1..=1_000_000), doc);
-                let window = operation.field(
-                    "within",
-                    time_above_zero(),
-                    "Time window for counting events",
-                );
+                let threshold = operation.field("times", integer(1..=1_000_000), doc);
+                let window =
+                    operation.field("within", positive_time(), "Time window for counting events");
                 Request::Watch(Watch {
                     pattern,
                     threshold,
@@ -94,15 +91,15 @@ impl PortSpec for PubSubCluster {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(ASKABLE.iter().copied(), |name, _| {
+        build_property_specs(ASSERTABLE.iter().copied(), |name, _| {
             checker(name).map(adapt_to_cluster)
         })
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {
         vec![MetricSpec {
-            metrics: Latency::METRICS,
-            observer: |_, _| adapt_to_cluster(Box::new(Latency::default())),
+            metrics: NotificationLatency::METRICS,
+            observer: |_, _| adapt_to_cluster(Box::new(NotificationLatency::default())),
         }]
     }
 }

@@ -1,18 +1,18 @@
 //! Scenario bindings for replicated string registers.
 
-use abstractions::register::property::{Measures, Promises, askable, checker};
+use abstractions::register::property::{Guarantees, RegisterMetrics, assertable, checker};
 use abstractions::register::{Register, RegisterOperation};
 use sim_core::kernel::text::Text;
 
-use super::{is_promised, judges};
+use super::{build_property_specs, is_guaranteed};
 use crate::format::{Fields, Variation, text};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-impl<G: Promises> PortSpec for Register<Text, G> {
+impl<G: Guarantees> PortSpec for Register<Text, G> {
     const OPERATIONS: &'static [&'static str] = &["Write", "Read"];
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&[r#"Write("extra {n}")"#, "Read"])];
-    const BETWEEN_PROCESSES: &'static [&'static str] = &["linearizability", "read_order"];
+    const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["linearizability", "read_order"];
 
     fn read(operation: &mut Fields<'_>) -> Option<RegisterOperation<Text>> {
         match operation.name() {
@@ -26,7 +26,7 @@ impl<G: Promises> PortSpec for Register<Text, G> {
         }
     }
 
-    fn again(operation: &RegisterOperation<Text>, n: u64) -> RegisterOperation<Text> {
+    fn nth_request(operation: &RegisterOperation<Text>, n: u64) -> RegisterOperation<Text> {
         match operation {
             RegisterOperation::Write(value) => {
                 let value = format!("{} {}", value.as_str(), n + 1);
@@ -37,19 +37,19 @@ impl<G: Promises> PortSpec for Register<Text, G> {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(askable::<G>(), |name, overlay| {
+        build_property_specs(assertable::<G>(), |name, overlay| {
             checker(name, overlay.nodes())
         })
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {
         vec![MetricSpec {
-            metrics: Measures::<Text>::METRICS,
-            observer: |_, _| Box::new(Measures::<Text>::new()),
+            metrics: RegisterMetrics::<Text>::METRICS,
+            observer: |_, _| Box::new(RegisterMetrics::<Text>::new()),
         }]
     }
 
-    fn promises(property: &str) -> bool {
-        is_promised(property, G::PROMISED, askable::<G>())
+    fn guarantees(property: &str) -> bool {
+        is_guaranteed(property, G::GUARANTEED, assertable::<G>())
     }
 }

@@ -1,10 +1,10 @@
 //! Scenario bindings for replicated logs of strings.
 
-use abstractions::replicated_log::property::{ASKABLE, Measures, checker};
+use abstractions::replicated_log::property::{ASSERTABLE, LogMetrics, checker};
 use abstractions::replicated_log::{LogRequest, ReplicatedLog};
 use sim_core::kernel::text::Text;
 
-use super::judges;
+use super::build_property_specs;
 use crate::format::{Fields, Variation, node, text};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
@@ -12,7 +12,7 @@ impl PortSpec for ReplicatedLog<Text> {
     const OPERATIONS: &'static [&'static str] = &["Append", "Compact", "Add", "Remove"];
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&[r#"Append("extra {n}")"#, "Compact"])];
-    const BETWEEN_PROCESSES: &'static [&'static str] = &["log_agreement", "single_leader"];
+    const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["log_agreement", "single_leader"];
 
     fn read(operation: &mut Fields<'_>) -> Option<LogRequest<Text>> {
         operation.positional();
@@ -39,8 +39,8 @@ impl PortSpec for ReplicatedLog<Text> {
         }
     }
 
-    fn again(demand: &LogRequest<Text>, n: u64) -> LogRequest<Text> {
-        match demand {
+    fn nth_request(request: &LogRequest<Text>, n: u64) -> LogRequest<Text> {
+        match request {
             LogRequest::Append(command) => {
                 let command = format!("{} {}", command.as_str(), n + 1);
                 LogRequest::Append(Text::from(command.as_str()))
@@ -50,13 +50,13 @@ impl PortSpec for ReplicatedLog<Text> {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(ASKABLE.iter().copied(), |name, _| checker(name))
+        build_property_specs(ASSERTABLE.iter().copied(), |name, _| checker(name))
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {
         vec![MetricSpec {
-            metrics: Measures::<Text>::METRICS,
-            observer: |_, _| Box::new(Measures::<Text>::new()),
+            metrics: LogMetrics::<Text>::METRICS,
+            observer: |_, _| Box::new(LogMetrics::<Text>::new()),
         }]
     }
 }

@@ -1,6 +1,6 @@
 //! Scenario bindings for remote procedure calls.
 
-use abstractions::rpc::property::{ASKABLE, Availability, CallMetrics, Latency, checker};
+use abstractions::rpc::property::{ASSERTABLE, Availability, CallMetrics, Latency, checker};
 use abstractions::rpc::{
     Bank, BankRequest, Call, Combined, Counter, CounterRequest, FencedRegister, FencedRequest,
     KeyValue, KeyValueRequest, Rpc, Service,
@@ -8,8 +8,8 @@ use abstractions::rpc::{
 use sim_core::kernel::either::{Either, Never};
 use sim_core::kernel::text::Text;
 
-use super::judges;
-use crate::format::{Fields, Variation, built, flag, signed, text, time, whole};
+use super::build_property_specs;
+use crate::format::{Fields, Variation, constructor, flag, integer, signed_integer, text, time};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
 /// The built-in services, all of which run on every server.
@@ -30,74 +30,74 @@ const CALLS: [&str; 12] = [
     "Transfer",
     "Balance",
     "Guarded",
-    "Look",
+    "ReadRegister",
 ];
 
-const fn counter(request: CounterRequest) -> Request {
+const fn counter_request(request: CounterRequest) -> Request {
     Either::Left(request)
 }
 
-const fn key_value(request: KeyValueRequest) -> Request {
+const fn key_value_request(request: KeyValueRequest) -> Request {
     Either::Right(Either::Left(request))
 }
 
-const fn bank(request: BankRequest) -> Request {
+const fn bank_request(request: BankRequest) -> Request {
     Either::Right(Either::Right(Either::Left(request)))
 }
 
-const fn fenced(request: FencedRequest) -> Request {
+const fn fenced_request(request: FencedRequest) -> Request {
     Either::Right(Either::Right(Either::Right(request)))
 }
 
-fn string(f: &mut Fields<'_>, name: &'static str, doc: &'static str) -> Text {
+fn string_field(f: &mut Fields<'_>, name: &'static str, doc: &'static str) -> Text {
     Text::from(f.field(name, text(), doc).as_str())
 }
 
-fn call(f: &mut Fields<'_>) -> Request {
+fn parse_call(f: &mut Fields<'_>) -> Request {
     const KEY: &str = "Key of the register";
     const VALUE: &str = "Value to store";
     const ACCOUNT: &str = "Account name";
     const AMOUNT: &str = "Amount of money";
-    let amount = |f: &mut Fields<'_>, name, doc| f.field(name, whole(0..=1 << 62), doc);
+    let amount = |f: &mut Fields<'_>, name, doc| f.field(name, integer(0..=1 << 62), doc);
     if !matches!(f.name(), "Guarded" | "CompareAndSet") {
         f.positional();
     }
     match f.name() {
         "Add" => {
-            let by = signed(i32::MIN..=i32::MAX);
+            let by = signed_integer(i32::MIN..=i32::MAX);
             let by = f.optional("by", by, "Amount to add. Default: 1.");
-            counter(CounterRequest::Add(by.unwrap_or(1).into()))
+            counter_request(CounterRequest::Add(by.unwrap_or(1).into()))
         }
-        "Get" => key_value(KeyValueRequest::Get(string(f, "key", KEY))),
-        "Put" => key_value(KeyValueRequest::Put(
-            string(f, "key", KEY),
-            string(f, "value", VALUE),
+        "Get" => key_value_request(KeyValueRequest::Get(string_field(f, "key", KEY))),
+        "Put" => key_value_request(KeyValueRequest::Put(
+            string_field(f, "key", KEY),
+            string_field(f, "value", VALUE),
         )),
-        "CompareAndSet" => key_value(KeyValueRequest::CompareAndSet {
-            key: string(f, "key", KEY),
+        "CompareAndSet" => key_value_request(KeyValueRequest::CompareAndSet {
+            key: string_field(f, "key", KEY),
             version: amount(f, "version", "Expected version"),
-            value: string(f, "value", VALUE),
+            value: string_field(f, "value", VALUE),
         }),
-        "Update" => key_value(KeyValueRequest::Update(
-            string(f, "key", KEY),
-            string(f, "value", VALUE),
+        "Update" => key_value_request(KeyValueRequest::Update(
+            string_field(f, "key", KEY),
+            string_field(f, "value", VALUE),
         )),
-        "Deposit" => bank(BankRequest::Deposit(
-            string(f, "account", ACCOUNT),
+        "Deposit" => bank_request(BankRequest::Deposit(
+            string_field(f, "account", ACCOUNT),
             amount(f, "amount", AMOUNT),
         )),
-        "Withdraw" => bank(BankRequest::Withdraw(
-            string(f, "account", ACCOUNT),
+        "Withdraw" => bank_request(BankRequest::Withdraw(
+            string_field(f, "account", ACCOUNT),
             amount(f, "amount", AMOUNT),
         )),
-        "Transfer" => bank(BankRequest::Transfer(
-            string(f, "from", "Account to debit"),
-            string(f, "to", "Account to credit"),
+        "Transfer" => bank_request(BankRequest::Transfer(
+            string_field(f, "from", "Account to debit"),
+            string_field(f, "to", "Account to credit"),
             amount(f, "amount", AMOUNT),
         )),
-        "Balance" => bank(BankRequest::Balance(string(f, "account", ACCOUNT))),
-        "Guarded" => fenced(FencedRequest::Guarded {
-            value: string(f, "value", "Value to write while holding the lease"),
+        "Balance" => bank_request(BankRequest::Balance(string_field(f, "account", ACCOUNT))),
+        "Guarded" => fenced_request(FencedRequest::Guarded {
+            value: string_field(f, "value", "Value to write while holding the lease"),
             term: f.field(
                 "term",
                 time(),
@@ -109,29 +109,30 @@ fn call(f: &mut Fields<'_>) -> Request {
                 "Whether the store rejects stale fencing tokens",
             ),
         }),
-        "Look" => fenced(FencedRequest::Look),
-        _ => counter(CounterRequest::Read),
+        "ReadRegister" => fenced_request(FencedRequest::ReadRegister),
+        _ => counter_request(CounterRequest::Read),
     }
 }
 
-/// Returns the request with a value that is unique to repetition `n`, if the request stores a value.
-fn numbered(request: &Request, n: u64) -> Request {
-    let next = |value: &Text| Text::from(format!("{} {}", value.as_str(), n + 1).as_str());
+/// Returns a copy of `request` for repetition `n`. `Put`, `Update` and `Guarded` get a number appended to their value,
+/// which makes the value unique. Other requests are unchanged.
+fn numbered_request(request: &Request, n: u64) -> Request {
+    let with_number = |value: &Text| Text::from(format!("{} {}", value.as_str(), n + 1).as_str());
     match request.clone() {
         Either::Right(Either::Left(KeyValueRequest::Put(key, value))) => {
-            key_value(KeyValueRequest::Put(key, next(&value)))
+            key_value_request(KeyValueRequest::Put(key, with_number(&value)))
         }
         Either::Right(Either::Left(KeyValueRequest::Update(key, value))) => {
-            key_value(KeyValueRequest::Update(key, next(&value)))
+            key_value_request(KeyValueRequest::Update(key, with_number(&value)))
         }
         Either::Right(Either::Right(Either::Right(FencedRequest::Guarded {
             value,
             term,
-            fenced: looks,
-        }))) => fenced(FencedRequest::Guarded {
-            value: next(&value),
+            fenced: checks_token,
+        }))) => fenced_request(FencedRequest::Guarded {
+            value: with_number(&value),
             term,
-            fenced: looks,
+            fenced: checks_token,
         }),
         other => other,
     }
@@ -151,9 +152,9 @@ impl PortSpec for Rpc<Services> {
         r#"Call(Transfer("ann", "bob", 5))"#,
         r#"Call(Balance("ann"))"#,
         r#"Call(Guarded(value: "extra {n}", term: "300ms"))"#,
-        "Call(Look)",
+        "Call(ReadRegister)",
     ])];
-    const BETWEEN_PROCESSES: &'static [&'static str] = &[
+    const CROSS_NODE_PROPERTIES: &'static [&'static str] = &[
         "at_most_once_effect",
         "honest_outcome",
         "single_writer",
@@ -165,19 +166,23 @@ impl PortSpec for Rpc<Services> {
             return None;
         }
         operation.positional();
-        let request = operation.field("request", built(&CALLS, call), "Procedure to call");
+        let request = operation.field(
+            "request",
+            constructor(&CALLS, parse_call),
+            "Procedure to call",
+        );
         Some(Either::Left(Call(request)))
     }
 
-    fn again(request: &Self::Request, n: u64) -> Self::Request {
+    fn nth_request(request: &Self::Request, n: u64) -> Self::Request {
         match request {
-            Either::Left(Call(request)) => Either::Left(Call(numbered(request, n))),
+            Either::Left(Call(request)) => Either::Left(Call(numbered_request(request, n))),
             Either::Right(never) => match *never {},
         }
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(ASKABLE.iter().copied(), |name, overlay| {
+        build_property_specs(ASSERTABLE.iter().copied(), |name, overlay| {
             checker(name, overlay.nodes())
         })
     }

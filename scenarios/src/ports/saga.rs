@@ -1,11 +1,11 @@
 //! Scenario bindings for sagas.
 
-use abstractions::saga::property::{ASKABLE, Measures, checker};
+use abstractions::saga::property::{ASSERTABLE, SagaMetrics, checker};
 use abstractions::saga::{Begin, SagaCluster, adapt_to_cluster};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Req;
 
-use super::judges;
+use super::build_property_specs;
 use crate::format::{Fields, Variation};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
@@ -18,20 +18,20 @@ impl PortSpec for SagaCluster {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        judges(ASKABLE.iter().copied(), |name, _| {
+        build_property_specs(ASSERTABLE.iter().copied(), |name, _| {
             checker(name).map(adapt_to_cluster)
         })
     }
 
     /// Sagas do not guarantee isolation: the effects of each step are visible immediately.
-    fn promises(property: &str) -> bool {
+    fn guarantees(property: &str) -> bool {
         property != "isolation"
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {
         vec![MetricSpec {
-            metrics: Measures::METRICS,
-            observer: |_, _| adapt_to_cluster(Box::new(Measures::default())),
+            metrics: SagaMetrics::METRICS,
+            observer: |_, _| adapt_to_cluster(Box::new(SagaMetrics::default())),
         }]
     }
 }

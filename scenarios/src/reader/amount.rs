@@ -1,7 +1,7 @@
 //! Quantities with units in expressions: `10s / rate`, `2 * timeout`, `spread * 1ms`.
 
 use super::rate::{RATE_UNITS, Rate};
-use super::units::{BYTE_UNITS, TIME_UNITS, bytes_text, read_bytes};
+use super::units::{BYTE_UNITS, TIME_UNITS, format_size, read_bytes};
 use sim_core::kernel::time::SimDuration;
 use std::fmt;
 
@@ -17,8 +17,8 @@ pub enum Dimension {
 }
 
 impl Dimension {
-    /// Returns the name with its article, for use in messages.
-    pub(crate) const fn words(self) -> &'static str {
+    /// Returns the dimension's name with an article, such as `a duration`, for use in diagnostics.
+    pub(crate) const fn description(self) -> &'static str {
         match self {
             Dimension::Time => "a duration",
             Dimension::Size => "a size",
@@ -37,13 +37,16 @@ pub struct Amount {
     pub dimension: Dimension,
 }
 
-const NANOS: f64 = 1e9;
-const BITS: f64 = 8.0;
+const NANOS_PER_SECOND: f64 = 1e9;
+const BITS_PER_BYTE: f64 = 8.0;
 
 impl Amount {
     /// Parses a literal such as `5ms`, `2GiB` or `10Mbit/s`.
-    pub(crate) fn read(text: &str) -> Option<Amount> {
-        #[expect(clippy::cast_precision_loss, reason = "see `Amount::value`")]
+    pub(crate) fn parse(text: &str) -> Option<Amount> {
+        #[expect(
+            clippy::cast_precision_loss,
+            reason = "the precision limit is documented on `Amount::value`"
+        )]
         let amount = |value: u64, dimension| Amount {
             value: value as f64,
             dimension,
@@ -58,12 +61,12 @@ impl Amount {
     }
 
     /// Returns the amount as an integer in its base unit, or `None` if it is out of range.
-    pub(crate) fn whole(self) -> Option<u64> {
+    pub(crate) fn to_u64(self) -> Option<u64> {
         let rounded = self.value.round();
         #[expect(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
-            reason = "within the range"
+            reason = "the range check precedes the use of the result"
         )]
         (0.0..18_446_744_073_709_551_616.0)
             .contains(&rounded)
@@ -75,13 +78,13 @@ impl Amount {
 impl fmt::Display for Amount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let value = self.value.abs();
-        let whole = Amount { value, ..*self }.whole().unwrap_or(u64::MAX);
-        if self.value < 0.0 && whole > 0 {
+        let integer = Amount { value, ..*self }.to_u64().unwrap_or(u64::MAX);
+        if self.value < 0.0 && integer > 0 {
             f.write_str("-")?;
         }
-        match (self.dimension, Rate::new(whole)) {
-            (Dimension::Time, _) => write!(f, "{}", SimDuration::from_nanos(whole)),
-            (Dimension::Size, _) => f.write_str(&bytes_text(whole)),
+        match (self.dimension, Rate::new(integer)) {
+            (Dimension::Time, _) => write!(f, "{}", SimDuration::from_nanos(integer)),
+            (Dimension::Size, _) => f.write_str(&format_size(integer)),
             (Dimension::Rate, Some(rate)) => write!(f, "{rate}"),
             (Dimension::Rate, None) => f.write_str("0bit/s"),
         }
@@ -91,35 +94,35 @@ impl fmt::Display for Amount {
 /// A number and its dimension, if it has a unit.
 pub(crate) type Quantity = (f64, Option<Dimension>);
 
-/// Computes `left sign right`, where `sign` is one of `+ - * / %`. Returns `None` if the dimensions are incompatible,
+/// Applies an arithmetic operator (`+ - * / %`) to two quantities. Returns `None` if the dimensions are incompatible,
 /// as in `5ms + 3`.
-pub(crate) fn combine(sign: &str, left: Quantity, right: Quantity) -> Option<Quantity> {
+pub(crate) fn apply_operator(operator: &str, left: Quantity, right: Quantity) -> Option<Quantity> {
     use Dimension::{Rate, Size, Time};
-    let ((a, of_a), (b, of_b)) = (left, right);
-    Some(match (sign, of_a, of_b) {
-        ("+", ..) if of_a == of_b => (a + b, of_a),
-        ("-", ..) if of_a == of_b => (a - b, of_a),
-        ("%", ..) if of_a == of_b => (a % b, of_a),
-        ("*", _, None) => (a * b, of_a),
-        ("*", None, _) => (a * b, of_b),
-        ("/", _, None) => (a / b, of_a),
-        ("/", ..) if of_a == of_b => (a / b, None),
+    let ((a, left_dimension), (b, right_dimension)) = (left, right);
+    Some(match (operator, left_dimension, right_dimension) {
+        ("+", ..) if left_dimension == right_dimension => (a + b, left_dimension),
+        ("-", ..) if left_dimension == right_dimension => (a - b, left_dimension),
+        ("%", ..) if left_dimension == right_dimension => (a % b, left_dimension),
+        ("*", _, None) => (a * b, left_dimension),
+        ("*", None, _) => (a * b, right_dimension),
+        ("/", _, None) => (a / b, left_dimension),
+        ("/", ..) if left_dimension == right_dimension => (a / b, None),
         ("*", Some(Rate), Some(Time)) | ("*", Some(Time), Some(Rate)) => {
-            (a * b / NANOS / BITS, Some(Size))
+            (a * b / NANOS_PER_SECOND / BITS_PER_BYTE, Some(Size))
         }
-        ("/", Some(Size), Some(Rate)) => (a * BITS / b * NANOS, Some(Time)),
-        ("/", Some(Size), Some(Time)) => (a * BITS / b * NANOS, Some(Rate)),
+        ("/", Some(Size), Some(Rate)) => (a * BITS_PER_BYTE / b * NANOS_PER_SECOND, Some(Time)),
+        ("/", Some(Size), Some(Time)) => (a * BITS_PER_BYTE / b * NANOS_PER_SECOND, Some(Rate)),
         _ => return None,
     })
 }
 
-/// Returns the type of a quantity with its article, for use in messages.
-pub(crate) fn kind((_, dimension): Quantity) -> &'static str {
-    dimension.map_or("a number", Dimension::words)
+/// Returns the type of a quantity with an article, such as `a number` or `a size`, for use in diagnostics.
+pub(crate) fn describe_type((_, dimension): Quantity) -> &'static str {
+    dimension.map_or("a number", Dimension::description)
 }
 
 /// Returns all valid units, for the unknown-unit diagnostic.
-pub(crate) fn units() -> impl Iterator<Item = &'static str> {
+pub(crate) fn all_units() -> impl Iterator<Item = &'static str> {
     let sizes = BYTE_UNITS.iter().map(|(unit, _)| *unit);
     let rates = RATE_UNITS.iter().map(|(unit, _)| *unit);
     TIME_UNITS.into_iter().chain(sizes).chain(rates)
@@ -130,20 +133,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn literals_read_back() {
-        for (text, shown) in [
+    fn literals_round_trip() {
+        for (text, formatted) in [
             ("1.5ms", "1500us"),
             ("2GiB", "2GiB"),
             ("10Mbit/s", "10Mbit/s"),
             ("125kB/s", "1Mbit/s"),
             ("3000h", "3000h"),
         ] {
-            let amount = Amount::read(text).unwrap();
-            assert_eq!(amount.to_string(), shown);
-            assert_eq!(Amount::read(shown), Some(amount));
+            let amount = Amount::parse(text).unwrap();
+            assert_eq!(amount.to_string(), formatted);
+            assert_eq!(Amount::parse(formatted), Some(amount));
         }
         for text in ["5", "ms", "5 apples", ""] {
-            assert_eq!(Amount::read(text), None, "{text}");
+            assert_eq!(Amount::parse(text), None, "{text}");
         }
     }
 }

@@ -80,7 +80,7 @@ codes! {
     S103:
         "missing required field",
         "Most fields have a default. A scenario requires a name, nodes and a protocol. A fault requires a target \
-            and a trigger. A job requires a start time, a node and an operation.",
+            and a trigger. A workload entry requires a start time, a node and an operation.",
         "faults: [Crash(at: \"1ms\")],",
         "faults: [Crash(node: 0, at: \"1ms\")],",
     S104:
@@ -188,9 +188,9 @@ codes! {
         "sweep: (seeds: 20, expect: [\"messages <= 20\"]),",
         "sweep: (seeds: 20, expect: [\"mean(messages) <= 20\"]),",
     W201:
-        "fault or job never runs",
-        "A fault or job is scheduled after the end of the run, or a job targets nodes that accept no requests. The \
-            scenario therefore does not test what it appears to test.",
+        "fault or workload entry never runs",
+        "A fault or workload entry is scheduled after the end of the run, or a workload entry targets nodes that \
+            accept no requests. The scenario therefore does not test what it appears to test.",
         "faults: [Crash(node: 0, at: \"50s\")], stop: (at: \"10s\"),",
         "faults: [Crash(node: 0, at: \"5s\")], stop: (at: \"10s\"),",
     W202:
@@ -221,7 +221,7 @@ impl FromStr for Code {
     type Err = UnknownCode;
 
     fn from_str(text: &str) -> Result<Code, UnknownCode> {
-        let same = |code: &Code| code.to_string().eq_ignore_ascii_case(text);
-        Code::ALL.into_iter().find(same).ok_or(UnknownCode)
+        let matches_text = |code: &Code| code.to_string().eq_ignore_ascii_case(text);
+        Code::ALL.into_iter().find(matches_text).ok_or(UnknownCode)
     }
 }

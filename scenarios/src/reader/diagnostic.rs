@@ -1,8 +1,8 @@
 //! Structured errors and warnings about a scenario.
 
 pub use super::codes::Code;
+use super::message_text::closest_match;
 use super::source_span::SourceSpan;
-use super::words::similar;
 use std::ops::Range;
 
 /// The severity of a diagnostic.
@@ -38,12 +38,12 @@ pub struct Diagnostic {
     /// One-line message without a final period.
     pub title: String,
     /// The primary span.
-    pub place: SourceSpan,
+    pub span: SourceSpan,
     /// The label shown at the primary span.
     pub label: String,
     /// Secondary spans and their labels.
-    pub also: Vec<(SourceSpan, String)>,
-    /// A help message, with suggested edits to the source of `place`.
+    pub secondary_labels: Vec<(SourceSpan, String)>,
+    /// A help message, with suggested edits to the source that contains the primary span.
     pub help: Option<(String, Edits)>,
     /// Additional notes.
     pub notes: Vec<String>,
@@ -52,15 +52,15 @@ pub struct Diagnostic {
 impl Diagnostic {
     /// Creates an error with no label, help or notes.
     #[must_use]
-    pub fn error(code: Code, place: SourceSpan, title: impl Into<String>) -> Diagnostic {
-        let (label, also, notes) = (String::new(), Vec::new(), Vec::new());
+    pub fn error(code: Code, span: SourceSpan, title: impl Into<String>) -> Diagnostic {
+        let (label, secondary_labels, notes) = (String::new(), Vec::new(), Vec::new());
         Diagnostic {
             severity: Severity::Error,
             code,
             title: title.into(),
-            place,
+            span,
             label,
-            also,
+            secondary_labels,
             help: None,
             notes,
         }
@@ -68,18 +68,18 @@ impl Diagnostic {
 
     /// Creates a warning with no label, help or notes.
     #[must_use]
-    pub fn warning(code: Code, place: SourceSpan, title: impl Into<String>) -> Diagnostic {
+    pub fn warning(code: Code, span: SourceSpan, title: impl Into<String>) -> Diagnostic {
         Diagnostic {
             severity: Severity::Warning,
-            ..Diagnostic::error(code, place, title)
+            ..Diagnostic::error(code, span, title)
         }
     }
 
-    /// Creates an error for `what`, which is specified at `first` and again at `place`.
-    pub(crate) fn twice(what: &str, place: SourceSpan, first: SourceSpan) -> Diagnostic {
-        Diagnostic::error(Code::S106, place, format!("{what} is specified twice"))
+    /// Creates an error for `subject`, which is specified at `first` and again at `span`.
+    pub(crate) fn duplicate(subject: &str, span: SourceSpan, first: SourceSpan) -> Diagnostic {
+        Diagnostic::error(Code::S106, span, format!("{subject} is specified twice"))
             .label("duplicate")
-            .also(first, "first specified here")
+            .secondary_label(first, "first specified here")
     }
 
     /// Suggests replacing `name` with the most similar of `names`, if there is a close match.
@@ -88,19 +88,19 @@ impl Diagnostic {
         name: &str,
         names: impl IntoIterator<Item = &'a str>,
     ) -> Diagnostic {
-        match similar(name, names) {
-            Some(near) => {
-                let edits = vec![(self.place.range(), near.to_owned())];
-                self.help(format!("did you mean `{near}`?"), edits)
+        match closest_match(name, names) {
+            Some(suggestion) => {
+                let edits = vec![(self.span.range(), suggestion.to_owned())];
+                self.help(format!("did you mean `{suggestion}`?"), edits)
             }
             None => self,
         }
     }
 
-    /// Quotes the suggested replacement, for a span that covers a string including its quotes.
-    pub(crate) fn in_quotes(mut self) -> Diagnostic {
-        for (_, near) in self.help.iter_mut().flat_map(|(_, edits)| edits) {
-            *near = format!("\"{near}\"");
+    /// Adds quotes around the suggested replacement. Use this if the span to be replaced includes a string's quotes.
+    pub(crate) fn quote_suggestion(mut self) -> Diagnostic {
+        for (_, suggestion) in self.help.iter_mut().flat_map(|(_, edits)| edits) {
+            *suggestion = format!("\"{suggestion}\"");
         }
         self
     }
@@ -114,8 +114,8 @@ impl Diagnostic {
 
     /// Adds a secondary span.
     #[must_use]
-    pub fn also(mut self, place: SourceSpan, label: impl Into<String>) -> Diagnostic {
-        self.also.push((place, label.into()));
+    pub fn secondary_label(mut self, span: SourceSpan, label: impl Into<String>) -> Diagnostic {
+        self.secondary_labels.push((span, label.into()));
         self
     }
 

@@ -3,9 +3,9 @@
 //! Numbers are `f64`. For determinism, evaluation uses only operations that IEEE 754 specifies exactly, plus the
 //! simulator's own `log2` and `ln`. Non-finite results are errors, as are integers that `f64` cannot represent exactly.
 
-use super::amount::{Amount, Quantity, combine, kind, units};
-pub(crate) use super::lexemes::{ExprError, WHOLE_LITERAL_MAX, WHOLE_MAX};
-use super::lexemes::{Token, tokens};
+use super::amount::{Amount, Quantity, all_units, apply_operator, describe_type};
+pub(crate) use super::lexer::{EXACT_INTEGER_MAX, ExprError, INTEGER_LITERAL_MAX};
+use super::lexer::{Token, tokenize};
 use sim_core::kernel::random::detmath;
 use std::fmt;
 use std::ops::Range;
@@ -26,8 +26,8 @@ pub enum Value {
 impl Value {
     /// Parses a parameter value from its displayed form.
     #[must_use]
-    pub fn told(text: &str) -> Value {
-        match (text, text.parse::<f64>(), Amount::read(text)) {
+    pub fn parse(text: &str) -> Value {
+        match (text, text.parse::<f64>(), Amount::parse(text)) {
             ("true", ..) => Value::Bool(true),
             ("false", ..) => Value::Bool(false),
             (_, Ok(number), _) => Value::Number(number),
@@ -38,7 +38,7 @@ impl Value {
 
     /// Returns the number, or the amount in nanoseconds, bytes or bits per second.
     #[must_use]
-    pub const fn number(&self) -> Option<f64> {
+    pub const fn as_number(&self) -> Option<f64> {
         match self {
             Value::Number(number) => Some(*number),
             Value::Amount(amount) => Some(amount.value),
@@ -48,11 +48,11 @@ impl Value {
 }
 
 /// Formats a number for a resolved scenario. The result parses back to the same number.
-pub(crate) fn number_text(number: f64) -> String {
+pub(crate) fn format_number(number: f64) -> String {
     if number == 0.0 {
         // Normalize negative zero.
         "0".to_owned()
-    } else if number.fract() == 0.0 && number.abs() <= WHOLE_MAX {
+    } else if number.fract() == 0.0 && number.abs() <= EXACT_INTEGER_MAX {
         format!("{number:.0}")
     } else {
         format!("{number:?}")
@@ -62,7 +62,7 @@ pub(crate) fn number_text(number: f64) -> String {
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Value::Number(number) => f.write_str(&number_text(*number)),
+            Value::Number(number) => f.write_str(&format_number(*number)),
             Value::Amount(amount) => write!(f, "{amount}"),
             Value::Bool(value) => write!(f, "{value}"),
             Value::Text(text) => f.write_str(text),
@@ -83,32 +83,32 @@ pub(crate) fn evaluate(
     text: &str,
     lookup: &mut dyn FnMut(&str) -> Lookup,
 ) -> Result<Value, ExprError> {
-    let tokens = tokens(text)?;
+    let tokens = tokenize(text)?;
     let mut parser = Parser {
         tokens: &tokens,
-        at: 0,
+        position: 0,
         end: text.len(),
         depth: 0,
-        idle: 0,
+        skip_depth: 0,
         lookup,
     };
-    let value = parser.any()?;
+    let value = parser.parse_expression()?;
     match parser.peek() {
         None => Ok(value),
-        Some((Token::Sign("<" | "<=" | ">" | ">=" | "==" | "!="), range)) => {
+        Some((Token::Symbol("<" | "<=" | ">" | ">=" | "==" | "!="), range)) => {
             let message = "comparisons cannot be chained: write `a < b and b < c`".to_owned();
-            Err(ExprError::Wrong(range, message))
+            Err(ExprError::Invalid(range, message))
         }
-        Some((_, range)) => Err(ExprError::Wrong(
+        Some((_, range)) => Err(ExprError::Invalid(
             range,
             "unexpected token after the expression".to_owned(),
         )),
     }
 }
 
-/// Evaluates `text` to a number, resolving names with `known`. Returns `None` on any error.
+/// Evaluates `text` to a number. `known` looks up the names in it. Returns `None` on any error.
 #[must_use]
-pub fn formula(text: &str, known: &dyn Fn(&str) -> Option<f64>) -> Option<f64> {
+pub fn evaluate_formula(text: &str, known: &dyn Fn(&str) -> Option<f64>) -> Option<f64> {
     let mut lookup = |name: &str| match known(name) {
         Some(number) => Lookup::Value(Value::Number(number)),
         None => Lookup::Unknown,
@@ -129,118 +129,122 @@ const DEPTH_MAX: u32 = 64;
 
 struct Parser<'p> {
     tokens: &'p [(Token<'p>, Range<usize>)],
-    at: usize,
+    position: usize,
     end: usize,
     depth: u32,
     /// Nonzero inside the short-circuited operand of `and` or `or`, which is parsed but not evaluated.
-    idle: u32,
+    skip_depth: u32,
     lookup: &'p mut dyn FnMut(&str) -> Lookup,
 }
 
-type Valued = Result<Value, ExprError>;
+type EvalResult = Result<Value, ExprError>;
 
 impl<'p> Parser<'p> {
     fn peek(&self) -> Option<(Token<'p>, Range<usize>)> {
-        self.tokens.get(self.at).cloned()
+        self.tokens.get(self.position).cloned()
     }
 
-    /// Consumes the next token if it is one of these operators or keywords.
-    fn accept(&mut self, any: &[&'static str]) -> Option<(&'static str, Range<usize>)> {
+    /// Consumes the next token if it is one of the operators or keywords in `candidates`.
+    fn accept(&mut self, candidates: &[&'static str]) -> Option<(&'static str, Range<usize>)> {
         let (token, range) = self.peek()?;
-        let (Token::Sign(text) | Token::Name(text)) = token else {
+        let (Token::Symbol(text) | Token::Name(text)) = token else {
             return None;
         };
-        let found = any.iter().find(|sign| **sign == text)?;
-        self.at += 1;
+        let found = candidates.iter().find(|operator| **operator == text)?;
+        self.position += 1;
         Some((found, range))
     }
 
-    fn any(&mut self) -> Valued {
+    fn parse_expression(&mut self) -> EvalResult {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(ExprError::Wrong(
-                self.here(),
+            return Err(ExprError::Invalid(
+                self.current_range(),
                 format!("nested more than {DEPTH_MAX} levels deep"),
             ));
         }
-        let value = self.either();
+        let value = self.parse_or();
         self.depth -= 1;
         value
     }
 
-    /// Returns the range of the next token, or the end of the input.
-    fn here(&self) -> Range<usize> {
+    /// Returns the byte range of the next token. If no token remains, returns an empty range at the end of the input.
+    fn current_range(&self) -> Range<usize> {
         self.peek().map_or(self.end..self.end, |(_, range)| range)
     }
 
-    fn either(&mut self) -> Valued {
-        let mut left = self.both()?;
+    fn parse_or(&mut self) -> EvalResult {
+        let mut left = self.parse_and()?;
         while let Some((_, range)) = self.accept(&["or"]) {
-            let known = self.truth(&left, &range)?;
-            let right = self.idly(known, Self::both)?;
-            left = Value::Bool(self.truth(&right, &range)? || known);
+            let known = self.expect_bool(&left, &range)?;
+            let right = self.parse_operand(known, Self::parse_and)?;
+            left = Value::Bool(self.expect_bool(&right, &range)? || known);
         }
         Ok(left)
     }
 
-    fn both(&mut self) -> Valued {
-        let mut left = self.negation()?;
+    fn parse_and(&mut self) -> EvalResult {
+        let mut left = self.parse_not()?;
         while let Some((_, range)) = self.accept(&["and"]) {
-            let known = self.truth(&left, &range)?;
-            let right = self.idly(!known, Self::negation)?;
-            left = Value::Bool(self.truth(&right, &range)? && known);
+            let known = self.expect_bool(&left, &range)?;
+            let right = self.parse_operand(!known, Self::parse_not)?;
+            left = Value::Bool(self.expect_bool(&right, &range)? && known);
         }
         Ok(left)
     }
 
-    fn idly(&mut self, idle: bool, read: impl FnOnce(&mut Self) -> Valued) -> Valued {
-        self.idle += u32::from(idle);
+    fn parse_operand(
+        &mut self,
+        is_short_circuited: bool,
+        read: impl FnOnce(&mut Self) -> EvalResult,
+    ) -> EvalResult {
+        self.skip_depth += u32::from(is_short_circuited);
         let value = read(self);
-        self.idle -= u32::from(idle);
+        self.skip_depth -= u32::from(is_short_circuited);
         value
     }
 
-    fn negation(&mut self) -> Valued {
-        let mut flip = false;
+    fn parse_not(&mut self) -> EvalResult {
+        let mut is_negated = false;
         let mut last = None;
         while let Some((_, range)) = self.accept(&["not"]) {
-            (flip, last) = (!flip, Some(range));
+            (is_negated, last) = (!is_negated, Some(range));
         }
-        let value = self.comparison()?;
+        let value = self.parse_comparison()?;
         match last {
-            Some(range) => Ok(Value::Bool(self.truth(&value, &range)? != flip)),
+            Some(range) => Ok(Value::Bool(self.expect_bool(&value, &range)? != is_negated)),
             None => Ok(value),
         }
     }
 
-    fn comparison(&mut self) -> Valued {
-        let left = self.sum()?;
-        let Some((sign, range)) = self.accept(&["<=", ">=", "==", "!=", "<", ">"]) else {
+    fn parse_comparison(&mut self) -> EvalResult {
+        let left = self.parse_sum()?;
+        let Some((operator, range)) = self.accept(&["<=", ">=", "==", "!=", "<", ">"]) else {
             return Ok(left);
         };
-        let right = self.sum()?;
+        let right = self.parse_sum()?;
         let equal = match (&left, &right) {
-            _ if self.idle > 0 => false,
+            _ if self.skip_depth > 0 => false,
             (Value::Number(a), Value::Number(b)) => a == b,
             (Value::Bool(a), Value::Bool(b)) => a == b,
             (Value::Text(a), Value::Text(b)) => a == b,
             (Value::Amount(a), Value::Amount(b)) if a.dimension == b.dimension => a == b,
             _ => {
-                return Err(ExprError::Wrong(
+                return Err(ExprError::Invalid(
                     range,
-                    format!("`{sign}` cannot compare values of different types"),
+                    format!("`{operator}` cannot compare values of different types"),
                 ));
             }
         };
-        Ok(Value::Bool(match sign {
+        Ok(Value::Bool(match operator {
             "==" => equal,
             "!=" => !equal,
             _ => {
                 let ((a, _), (b, _)) = (
-                    self.quantity(&left, &range)?,
-                    self.quantity(&right, &range)?,
+                    self.expect_quantity(&left, &range)?,
+                    self.expect_quantity(&right, &range)?,
                 );
-                match sign {
+                match operator {
                     "<" => a < b,
                     "<=" => a <= b,
                     ">" => a > b,
@@ -250,121 +254,127 @@ impl<'p> Parser<'p> {
         }))
     }
 
-    fn sum(&mut self) -> Valued {
-        let mut left = self.product()?;
-        while let Some((sign, range)) = self.accept(&["+", "-"]) {
-            let right = self.product()?;
-            left = self.arithmetic(sign, &left, &right, range)?;
+    fn parse_sum(&mut self) -> EvalResult {
+        let mut left = self.parse_product()?;
+        while let Some((operator, range)) = self.accept(&["+", "-"]) {
+            let right = self.parse_product()?;
+            left = self.apply_arithmetic(operator, &left, &right, range)?;
         }
         Ok(left)
     }
 
-    fn product(&mut self) -> Valued {
-        let mut left = self.signed()?;
-        while let Some((sign, range)) = self.accept(&["*", "/", "%"]) {
-            let right = self.signed()?;
-            left = self.arithmetic(sign, &left, &right, range)?;
+    fn parse_product(&mut self) -> EvalResult {
+        let mut left = self.parse_unary()?;
+        while let Some((operator, range)) = self.accept(&["*", "/", "%"]) {
+            let right = self.parse_unary()?;
+            left = self.apply_arithmetic(operator, &left, &right, range)?;
         }
         Ok(left)
     }
 
-    fn signed(&mut self) -> Valued {
+    fn parse_unary(&mut self) -> EvalResult {
         let mut minus = None;
         let mut negative = false;
         while let Some((_, range)) = self.accept(&["-"]) {
             (negative, minus) = (!negative, Some(range));
         }
-        let value = self.atom()?;
+        let value = self.parse_atom()?;
         match minus {
             Some(range) => {
-                let (number, unit) = self.quantity(&value, &range)?;
-                Ok(valued((if negative { 0.0 - number } else { number }, unit)))
+                let (number, unit) = self.expect_quantity(&value, &range)?;
+                Ok(quantity_to_value((
+                    if negative { 0.0 - number } else { number },
+                    unit,
+                )))
             }
             None => Ok(value),
         }
     }
 
-    fn atom(&mut self) -> Valued {
+    fn parse_atom(&mut self) -> EvalResult {
         let Some((token, range)) = self.peek() else {
-            return Err(ExprError::Wrong(self.here(), "expected a value".to_owned()));
+            return Err(ExprError::Invalid(
+                self.current_range(),
+                "expected a value".to_owned(),
+            ));
         };
-        self.at += 1;
+        self.position += 1;
         match token {
             Token::Number(number) => Ok(Value::Number(number)),
-            Token::Measure(text) => match Amount::read(text) {
+            Token::Quantity(text) => match Amount::parse(text) {
                 Some(amount) => Ok(Value::Amount(amount)),
                 None => {
-                    let units = super::words::listed(units());
+                    let units = super::message_text::join_names(all_units());
                     let message = format!("expected one of the units {units}");
-                    Err(ExprError::Wrong(range, message))
+                    Err(ExprError::Invalid(range, message))
                 }
             },
             Token::Name("true") => Ok(Value::Bool(true)),
             Token::Name("false") => Ok(Value::Bool(false)),
-            Token::Name(name @ ("and" | "or" | "not")) => Err(ExprError::Wrong(
+            Token::Name(name @ ("and" | "or" | "not")) => Err(ExprError::Invalid(
                 range,
                 format!("`{name}` requires two operands"),
             )),
             Token::Name(name) => match self.accept(&["("]) {
-                Some(_) => self.call(name, range),
+                Some(_) => self.parse_call(name, range),
                 None => match (self.lookup)(name) {
                     Lookup::Value(value) => Ok(value),
-                    Lookup::Unknown => Err(ExprError::Unknown(range, name.to_owned())),
-                    Lookup::Failed => Err(ExprError::Elsewhere),
+                    Lookup::Unknown => Err(ExprError::UnknownName(range, name.to_owned())),
+                    Lookup::Failed => Err(ExprError::AlreadyReported),
                 },
             },
-            Token::Sign("(") => {
-                let value = self.any()?;
-                self.close(range)?;
+            Token::Symbol("(") => {
+                let value = self.parse_expression()?;
+                self.expect_closing_paren(range)?;
                 Ok(value)
             }
-            Token::Sign(sign) => {
-                self.at -= 1;
-                Err(ExprError::Wrong(
+            Token::Symbol(operator) => {
+                self.position -= 1;
+                Err(ExprError::Invalid(
                     range,
-                    format!("expected a value before `{sign}`"),
+                    format!("expected a value before `{operator}`"),
                 ))
             }
         }
     }
 
-    fn close(&mut self, open: Range<usize>) -> Result<(), ExprError> {
+    fn expect_closing_paren(&mut self, open: Range<usize>) -> Result<(), ExprError> {
         match self.accept(&[")"]) {
             Some(_) => Ok(()),
-            None => Err(ExprError::Wrong(open, "unclosed parenthesis".to_owned())),
+            None => Err(ExprError::Invalid(open, "unclosed parenthesis".to_owned())),
         }
     }
 
-    fn call(&mut self, name: &str, range: Range<usize>) -> Valued {
+    fn parse_call(&mut self, name: &str, range: Range<usize>) -> EvalResult {
         if !FUNCTIONS.contains(&name) {
-            return Err(ExprError::Unknown(range, name.to_owned()));
+            return Err(ExprError::UnknownName(range, name.to_owned()));
         }
         let mut arguments = Vec::new();
         let mut unit = None;
         loop {
-            let value = self.any()?;
-            let (number, of) = self.quantity(&value, &range)?;
+            let value = self.parse_expression()?;
+            let (number, dimension) = self.expect_quantity(&value, &range)?;
             if arguments.is_empty() {
-                unit = of;
-            } else if of != unit && self.idle == 0 {
+                unit = dimension;
+            } else if dimension != unit && self.skip_depth == 0 {
                 let message = format!("the arguments of `{name}` must have the same type");
-                return Err(ExprError::Wrong(range, message));
+                return Err(ExprError::Invalid(range, message));
             }
             arguments.push(number);
             if self.accept(&[","]).is_none() {
                 break;
             }
         }
-        self.close(range.clone())?;
-        if self.idle > 0 {
+        self.expect_closing_paren(range.clone())?;
+        if self.skip_depth > 0 {
             return Ok(Value::Number(0.0));
         }
-        let wrong = |message: String| Err(ExprError::Wrong(range.clone(), message));
+        let error = |message: String| Err(ExprError::Invalid(range.clone(), message));
         if unit.is_some() && !matches!(name, "min" | "max" | "abs") {
             let message = format!(
                 "`{name}` takes a number without a unit: divide by the unit, as in `x / 1ms`"
             );
-            return wrong(message);
+            return error(message);
         }
         let value = match (name, arguments.as_slice()) {
             ("min", [first, rest @ ..]) if !rest.is_empty() => {
@@ -373,7 +383,7 @@ impl<'p> Parser<'p> {
             ("max", [first, rest @ ..]) if !rest.is_empty() => {
                 rest.iter().fold(*first, |a, b| if *b > a { *b } else { a })
             }
-            ("min" | "max", _) => return wrong(format!("`{name}` takes at least two numbers")),
+            ("min" | "max", _) => return error(format!("`{name}` takes at least two numbers")),
             ("abs", [x]) => x.abs(),
             ("floor", [x]) => x.floor(),
             ("ceil", [x]) => x.ceil(),
@@ -382,71 +392,83 @@ impl<'p> Parser<'p> {
             ("log2", [x]) if *x > 0.0 => detmath::log2(*x),
             ("ln", [x]) if *x > 0.0 => detmath::ln(*x),
             ("sqrt", [x]) => {
-                return wrong(format!(
+                return error(format!(
                     "the square root of {} is undefined",
-                    number_text(*x)
+                    format_number(*x)
                 ));
             }
             ("log2" | "ln", [x]) => {
-                return wrong(format!("the logarithm of {} is undefined", number_text(*x)));
+                return error(format!(
+                    "the logarithm of {} is undefined",
+                    format_number(*x)
+                ));
             }
-            _ => return wrong(format!("`{name}` takes one number")),
+            _ => return error(format!("`{name}` takes one number")),
         };
-        Ok(valued((value, unit)))
+        Ok(quantity_to_value((value, unit)))
     }
 
-    fn arithmetic(&self, sign: &str, left: &Value, right: &Value, range: Range<usize>) -> Valued {
-        let (a, b) = (self.quantity(left, &range)?, self.quantity(right, &range)?);
-        if self.idle > 0 {
+    fn apply_arithmetic(
+        &self,
+        operator: &str,
+        left: &Value,
+        right: &Value,
+        range: Range<usize>,
+    ) -> EvalResult {
+        let (a, b) = (
+            self.expect_quantity(left, &range)?,
+            self.expect_quantity(right, &range)?,
+        );
+        if self.skip_depth > 0 {
             return Ok(Value::Number(0.0));
         }
-        let wrong = |message: &str| Err(ExprError::Wrong(range, message.to_owned()));
-        if matches!(sign, "/" | "%") && b.0 == 0.0 {
-            return wrong("division by zero");
+        let error = |message: &str| Err(ExprError::Invalid(range, message.to_owned()));
+        if matches!(operator, "/" | "%") && b.0 == 0.0 {
+            return error("division by zero");
         }
-        match combine(sign, a, b) {
-            None => wrong(&format!(
-                "cannot apply `{sign}` to {} and {}",
-                kind(a),
-                kind(b)
+        match apply_operator(operator, a, b) {
+            None => error(&format!(
+                "cannot apply `{operator}` to {} and {}",
+                describe_type(a),
+                describe_type(b)
             )),
-            Some((number, _)) if !number.is_finite() => wrong("the result is too large"),
-            Some(result) => Ok(valued(result)),
+            Some((number, _)) if !number.is_finite() => error("the result is too large"),
+            Some(result) => Ok(quantity_to_value(result)),
         }
     }
 
     /// Converts a value to a number and its dimension, or fails if the value is not numeric.
-    fn quantity(&self, value: &Value, range: &Range<usize>) -> Result<Quantity, ExprError> {
+    fn expect_quantity(&self, value: &Value, range: &Range<usize>) -> Result<Quantity, ExprError> {
         match value {
             Value::Number(number) => Ok((*number, None)),
             Value::Amount(amount) => Ok((amount.value, Some(amount.dimension))),
-            _ if self.idle > 0 => Ok((0.0, None)),
-            other => Err(ExprError::Wrong(
+            _ if self.skip_depth > 0 => Ok((0.0, None)),
+            other => Err(ExprError::Invalid(
                 range.clone(),
                 format!(
                     "expected a number, found `{}`",
-                    super::words::shown(&other.to_string())
+                    super::message_text::sanitize_input(&other.to_string())
                 ),
             )),
         }
     }
 
-    fn truth(&self, value: &Value, range: &Range<usize>) -> Result<bool, ExprError> {
+    fn expect_bool(&self, value: &Value, range: &Range<usize>) -> Result<bool, ExprError> {
         match value {
             Value::Bool(value) => Ok(*value),
-            _ if self.idle > 0 => Ok(false),
-            other => Err(ExprError::Wrong(
+            _ if self.skip_depth > 0 => Ok(false),
+            other => Err(ExprError::Invalid(
                 range.clone(),
                 format!(
                     "expected true or false, found `{}`",
-                    super::words::shown(&other.to_string())
+                    super::message_text::sanitize_input(&other.to_string())
                 ),
             )),
         }
     }
 }
 
-fn valued((value, dimension): Quantity) -> Value {
+fn quantity_to_value((value, dimension): Quantity) -> Value {
     match dimension {
         Some(dimension) => Value::Amount(Amount { value, dimension }),
         None => Value::Number(value),
@@ -467,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn computes_what_scenarios_ask_for() {
+    fn evaluates_arithmetic_and_logic() {
         for (text, expected) in [
             ("ceil(log2(n)) + 4", 18.0),
             ("floor((7 - 1) / 3)", 2.0),
@@ -517,12 +539,12 @@ mod tests {
             "max(1, 2ms)",
             "5xs",
         ] {
-            assert!(matches!(value(text), Err(ExprError::Wrong(..))), "{text}");
+            assert!(matches!(value(text), Err(ExprError::Invalid(..))), "{text}");
         }
     }
 
     #[test]
-    fn says_what_is_wrong_and_where() {
+    fn errors_point_at_the_offending_token() {
         for (text, range) in [
             ("n / k", 2..3),
             ("1 +", 3..3),
@@ -542,30 +564,32 @@ mod tests {
             ("3 and 4", 2..5),
         ] {
             match value(text) {
-                Err(ExprError::Wrong(at, _)) => assert_eq!(at, range, "{text}"),
+                Err(ExprError::Invalid(actual_range, _)) => {
+                    assert_eq!(actual_range, range, "{text}")
+                }
                 other => panic!("{text}: {other:?}"),
             }
         }
         assert_eq!(
             value("2 * fanuot"),
-            Err(ExprError::Unknown(4..10, "fanuot".to_owned()))
+            Err(ExprError::UnknownName(4..10, "fanuot".to_owned()))
         );
         assert_eq!(
             value("sin(1)"),
-            Err(ExprError::Unknown(0..3, "sin".to_owned()))
+            Err(ExprError::UnknownName(0..3, "sin".to_owned()))
         );
         assert!(matches!(
             value(&"(".repeat(100_000)),
-            Err(ExprError::Wrong(..))
+            Err(ExprError::Invalid(..))
         ));
         assert!(matches!(
             value(&"-".repeat(100_000)),
-            Err(ExprError::Wrong(..))
+            Err(ExprError::Invalid(..))
         ));
     }
 
     #[test]
-    fn numbers_read_back() {
+    fn numbers_round_trip() {
         for number in [
             0.0,
             -0.0,
@@ -574,13 +598,13 @@ mod tests {
             0.1,
             1e300,
             5e-324,
-            WHOLE_MAX,
+            EXACT_INTEGER_MAX,
             1.0 / 3.0,
         ] {
-            let text = number_text(number);
+            let text = format_number(number);
             assert_eq!(text.parse::<f64>().unwrap(), number, "{text}");
         }
-        assert_eq!(number_text(-0.0), "0");
-        assert_eq!(number_text(-30.0), "-30");
+        assert_eq!(format_number(-0.0), "0");
+        assert_eq!(format_number(-30.0), "-30");
     }
 }

@@ -1,72 +1,73 @@
 //! Struct parsing. A single call declares a field's name, type, default and documentation, then validates and records
 //! its value.
 
-mod complaints;
+mod errors;
 mod items;
 
 use super::context::Context;
 use super::diagnostic::{Code, Diagnostic};
-use super::raw::{Entry, Opened, Origin, Raw};
+use super::message_text::{join_names, sanitize_input};
+use super::overrides::{Node, RelativeOverride};
+use super::raw::{Entry, Origin, RawRon, ShallowValue};
 use super::resolved::RonValue;
-use super::sets::{Node, Set};
 use super::source_span::SourceSpan;
 use super::syntax;
 use super::variation::{FreeSetting, Variation};
 use super::vocabulary::{FieldDoc, Vocabulary};
-use super::words::{listed, shown};
 
-/// A struct whose fields are being parsed, or only documented (describe mode).
+/// A struct whose fields are being parsed. In describe mode, there is no input, and declaring a field only collects its
+/// documentation.
 ///
 /// [`Fields::field`] declares a field with its name, accepted values and description.
 pub struct Fields<'r> {
     pub(crate) cx: &'r Context<'r>,
     pub(crate) path: String,
     pub(crate) name: String,
-    /// The name used for the struct in diagnostics, if not its own name: `a scenario`.
-    called: String,
-    pub(crate) place: SourceSpan,
+    /// The name that diagnostics use for the struct, such as `a scenario`. If empty, they use the struct's own name.
+    display_name: String,
+    pub(crate) span: SourceSpan,
     /// The span at which missing fields are reported.
-    pub(crate) opening: SourceSpan,
-    pub(crate) shape: Shape<'r>,
-    pub(crate) sets: Vec<Set<'r>>,
+    pub(crate) opening_span: SourceSpan,
+    pub(crate) shape: StructBody<'r>,
+    pub(crate) overrides: Vec<RelativeOverride<'r>>,
     pub(crate) positional: bool,
     /// Whether the value was already reported as not being a struct. Suppresses missing-field errors.
-    pub(crate) muted: bool,
-    pub(crate) known: Vec<&'static str>,
-    /// Commonly guessed field names, each with the actual name to suggest: `heal` and `restart`.
-    pub(crate) meant: Vec<(&'static str, &'static str)>,
+    pub(crate) suppress_errors: bool,
+    pub(crate) declared_fields: Vec<&'static str>,
+    /// Common wrong field names, each with the correct name to suggest. For example, `heal` maps to `restart`.
+    pub(crate) aliases: Vec<(&'static str, &'static str)>,
     pub(crate) resolved: Vec<(&'static str, RonValue)>,
 }
 
-pub(crate) enum Shape<'r> {
+pub(crate) enum StructBody<'r> {
     Named(Vec<Entry<'r>>),
-    Items(Vec<Raw<'r>>),
+    Positional(Vec<RawRon<'r>>),
 }
 
 /// The behavior of a field when it is omitted.
 #[derive(Clone, Debug)]
-pub(crate) enum Absent {
+pub(crate) enum WhenOmitted {
     Required,
     Default(String),
-    Nothing,
+    Unset,
 }
 
 /// The values that a field accepts, as shown in the documentation.
 #[derive(Clone, Debug)]
-pub struct Notation {
+pub struct FieldType {
     pub(crate) kind: String,
-    pub(crate) absent: Absent,
+    pub(crate) when_omitted: WhenOmitted,
     pub(crate) options: Vec<String>,
     pub(crate) vocabulary: Option<&'static Vocabulary>,
     pub(crate) variation: Option<Variation>,
 }
 
-impl Notation {
-    /// Creates the notation of a required field with no named options.
-    pub(crate) fn required(kind: impl Into<String>) -> Notation {
-        Notation {
+impl FieldType {
+    /// Creates the type of a required field that has no named options.
+    pub(crate) fn required(kind: impl Into<String>) -> FieldType {
+        FieldType {
             kind: kind.into(),
-            absent: Absent::Required,
+            when_omitted: WhenOmitted::Required,
             options: Vec::new(),
             vocabulary: None,
             variation: None,
@@ -74,9 +75,12 @@ impl Notation {
     }
 
     /// Makes the field optional, with the given default.
-    pub(crate) fn or(self, default: impl Into<String>) -> Notation {
-        let absent = Absent::Default(default.into());
-        Notation { absent, ..self }
+    pub(crate) fn or(self, default: impl Into<String>) -> FieldType {
+        let when_omitted = WhenOmitted::Default(default.into());
+        FieldType {
+            when_omitted,
+            ..self
+        }
     }
 }
 
@@ -90,34 +94,41 @@ impl<'r> Fields<'r> {
 
     /// Returns the span of the whole struct.
     #[must_use]
-    pub fn place(&self) -> SourceSpan {
-        self.place
+    pub fn span(&self) -> SourceSpan {
+        self.span
     }
 
-    /// Returns the span of a field from its name to the end of its value, or the start of the struct if the field is
-    /// omitted.
+    /// Returns the span of a field, from its name to the end of its value. If the field is omitted, returns the span of
+    /// the start of the struct.
     #[must_use]
-    pub fn place_of(&self, name: &str) -> SourceSpan {
-        let set = self.sets.iter().rev().find(|set| set.begins_with(name));
-        match (set, self.entry(name)) {
-            (Some(set), _) => set.place(),
-            (None, Some(entry)) => entry.place(),
-            (None, None) => self.opening,
+    pub fn span_of(&self, name: &str) -> SourceSpan {
+        let field_override = self
+            .overrides
+            .iter()
+            .rev()
+            .find(|field_override| field_override.starts_with(name));
+        match (field_override, self.entry(name)) {
+            (Some(field_override), _) => field_override.span(),
+            (None, Some(entry)) => entry.span(),
+            (None, None) => self.opening_span,
         }
     }
 
     /// Returns whether the field is present in the file or set by an override. Always true in describe mode.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
-        self.cx.describing()
+        self.cx.is_describing()
             || self.entry(name).is_some()
-            || self.sets.iter().any(|set| set.begins_with(name))
+            || self
+                .overrides
+                .iter()
+                .any(|field_override| field_override.starts_with(name))
     }
 
     /// Returns whether the fields are only being documented, in which case every value is a placeholder.
     #[must_use]
-    pub fn describing(&self) -> bool {
-        self.cx.describing()
+    pub fn is_describing(&self) -> bool {
+        self.cx.is_describing()
     }
 
     /// Declares that the arguments are positional, as in `Uniform("1ms", "5ms")`. They are matched in declaration
@@ -126,65 +137,65 @@ impl<'r> Fields<'r> {
         self.positional = true;
     }
 
-    /// Suggests `name` when the input uses the unknown field `other`.
-    pub(crate) fn meant(&mut self, other: &'static str, name: &'static str) {
-        self.meant.push((other, name));
+    /// Registers `name` as the field to suggest if the input uses the unknown field `other`.
+    pub(crate) fn suggest_for_alias(&mut self, other: &'static str, name: &'static str) {
+        self.aliases.push((other, name));
     }
 
     /// Reports a diagnostic from the caller's own validation.
-    pub fn report(&self, problem: Diagnostic) {
-        if !self.muted {
-            self.cx.report(problem);
+    pub fn report(&self, diagnostic: Diagnostic) {
+        if !self.suppress_errors {
+            self.cx.report(diagnostic);
         }
     }
 
     /// Creates a struct with no input.
-    fn blank(cx: &'r Context<'r>, path: String, opening: SourceSpan) -> Fields<'r> {
+    fn empty(cx: &'r Context<'r>, path: String, opening_span: SourceSpan) -> Fields<'r> {
         Fields {
             cx,
             path,
             name: String::new(),
-            called: String::new(),
-            place: opening,
-            opening,
-            shape: Shape::Named(Vec::new()),
-            sets: Vec::new(),
+            display_name: String::new(),
+            span: opening_span,
+            opening_span,
+            shape: StructBody::Named(Vec::new()),
+            overrides: Vec::new(),
             positional: false,
-            muted: false,
-            known: Vec::new(),
-            meant: Vec::new(),
+            suppress_errors: false,
+            declared_fields: Vec::new(),
+            aliases: Vec::new(),
             resolved: Vec::new(),
         }
     }
 
-    /// Opens the top-level struct, which may be named: `Scenario`.
-    pub(crate) fn top(
+    /// Opens the top-level struct, which may have a name such as `Scenario`.
+    pub(crate) fn open_top_level(
         cx: &'r Context<'r>,
         node: Node<'r>,
-        place: SourceSpan,
+        span: SourceSpan,
         name: &str,
     ) -> Fields<'r> {
-        let base = Fields::blank(cx, String::new(), place);
+        let base = Fields::empty(cx, String::new(), span);
         let field = name.to_lowercase();
         // If the value is not a struct, report only that and suppress missing-field errors.
         let mut fields = base
             .open(&field, node, &["", name], None)
             .unwrap_or(Fields {
-                muted: true,
+                suppress_errors: true,
                 ..base
             });
-        fields.called = format!("a {field}");
+        fields.display_name = format!("a {field}");
         fields
     }
 
-    /// Returns the fields of `option`, one of the options of field `name`, with no input.
-    pub(crate) fn blank_option(&self, name: &str, option: &str) -> Fields<'r> {
+    /// Returns an empty struct for `option`, which is an option of the field `name`.
+    pub(crate) fn empty_option(&self, name: &str, option: &str) -> Fields<'r> {
         Fields {
             name: option.to_owned(),
-            ..Fields::blank(
+            ..Fields::empty(
                 self.cx,
-                format!("{}.{option}", self.below(name)),
-                self.opening,
+                format!("{}.{option}", self.child_path(name)),
+                self.opening_span,
             )
         }
     }
@@ -193,19 +204,19 @@ impl<'r> Fields<'r> {
     pub(crate) fn take(
         &mut self,
         name: &'static str,
-        notation: Notation,
+        notation: FieldType,
         doc: &'static str,
     ) -> Node<'r> {
-        let index = self.known.len();
-        self.known.push(name);
+        let index = self.declared_fields.len();
+        self.declared_fields.push(name);
         if let Some(docs) = &self.cx.docs {
             docs.borrow_mut().push(FieldDoc {
-                path: self.below(name),
+                path: self.child_path(name),
                 kind: notation.kind,
-                default: match notation.absent {
-                    Absent::Required => None,
-                    Absent::Default(text) => Some(text),
-                    Absent::Nothing => Some(String::new()),
+                default: match notation.when_omitted {
+                    WhenOmitted::Required => None,
+                    WhenOmitted::Default(text) => Some(text),
+                    WhenOmitted::Unset => Some(String::new()),
                 },
                 doc,
                 options: notation.options,
@@ -216,37 +227,44 @@ impl<'r> Fields<'r> {
         }
         let mut node = Node::default();
         match &self.shape {
-            Shape::Named(entries) if !self.positional => {
+            StructBody::Named(entries) if !self.positional => {
                 node.raw = entries
                     .iter()
                     .find(|entry| entry.key == name)
                     .map(|entry| entry.value);
             }
-            Shape::Items(items) if self.positional => node.raw = items.get(index).copied(),
-            _ if self.is_misshapen() => self.muted = true,
+            StructBody::Positional(items) if self.positional => {
+                node.raw = items.get(index).copied()
+            }
+            _ if self.has_wrong_argument_style() => self.suppress_errors = true,
             _ => {}
         }
-        for set in &self.sets {
-            if set.begins_with(name) || (self.positional && set.index() == Some(index)) {
-                node.apply(set.inner());
+        for field_override in &self.overrides {
+            if field_override.starts_with(name)
+                || (self.positional && field_override.index() == Some(index))
+            {
+                node.apply(field_override.strip_first_segment());
             }
         }
-        if node.is_left_out() {
+        if node.is_removed() {
             node = Node::default();
         }
-        if let Some(variation) = notation.variation.filter(|_| !node.is_written()) {
+        if let Some(variation) = notation.variation.filter(|_| !node.is_specified()) {
             self.cx.free_settings.borrow_mut().push(FreeSetting {
                 parent: self.path.clone(),
                 name,
                 variation,
             });
         }
-        if matches!(notation.absent, Absent::Required) && !node.is_written() && !self.muted {
+        if matches!(notation.when_omitted, WhenOmitted::Required)
+            && !node.is_specified()
+            && !self.suppress_errors
+        {
             let title = format!("missing field `{}`", name);
-            let label = format!("required by {}", self.itself());
+            let label = format!("required by {}", self.name_for_diagnostics());
             let note = format!("`{}`: {}", name, doc);
             self.cx.report(
-                Diagnostic::error(Code::S103, self.opening, title)
+                Diagnostic::error(Code::S103, self.opening_span, title)
                     .label(label)
                     .note(note),
             );
@@ -255,31 +273,32 @@ impl<'r> Fields<'r> {
     }
 
     /// Returns whether the input has named fields where positional ones are expected, or vice versa.
-    fn is_misshapen(&self) -> bool {
+    fn has_wrong_argument_style(&self) -> bool {
         match &self.shape {
-            Shape::Named(entries) => self.positional && !entries.is_empty(),
-            Shape::Items(items) => !self.positional && !items.is_empty(),
+            StructBody::Named(entries) => self.positional && !entries.is_empty(),
+            StructBody::Positional(items) => !self.positional && !items.is_empty(),
         }
     }
 
-    /// Returns the items of a parsed list, each formatted on one line with all defaults filled in.
+    /// Returns the items of the list field `name`, which must already be parsed. Each item is formatted on one line
+    /// with all defaults filled in.
     pub(crate) fn item_lines(&self, name: &str) -> Vec<String> {
-        self.recorded(name)
+        self.resolved_value(name)
             .map(RonValue::item_lines)
             .unwrap_or_default()
     }
 
     /// Returns the resolved value of a parsed field.
-    pub(crate) fn recorded(&self, name: &str) -> Option<&RonValue> {
+    pub(crate) fn resolved_value(&self, name: &str) -> Option<&RonValue> {
         self.resolved
             .iter()
-            .find(|(known, _)| *known == name)
+            .find(|(field_name, _)| *field_name == name)
             .map(|(_, ron)| ron)
     }
 
     /// Returns the span of a field, if it is present.
-    pub(crate) fn written_at(&self, name: &str) -> Option<SourceSpan> {
-        self.has(name).then(|| self.place_of(name))
+    pub(crate) fn span_if_present(&self, name: &str) -> Option<SourceSpan> {
+        self.has(name).then(|| self.span_of(name))
     }
 
     /// Records the resolved value of a field.
@@ -289,24 +308,27 @@ impl<'r> Fields<'r> {
 
     /// Records the resolved value of a field, ordered before the field `other`.
     pub(crate) fn record_before(&mut self, other: &str, name: &'static str, ron: RonValue) {
-        let place = self.resolved.iter().position(|(known, _)| *known == other);
-        let place = place.unwrap_or(self.resolved.len());
-        self.resolved.insert(place, (name, ron));
+        let span = self
+            .resolved
+            .iter()
+            .position(|(field_name, _)| *field_name == other);
+        let span = span.unwrap_or(self.resolved.len());
+        self.resolved.insert(span, (name, ron));
     }
 
     /// Returns the name used for this struct in diagnostics.
-    fn itself(&self) -> String {
-        match (self.called.as_str(), self.name.as_str()) {
+    fn name_for_diagnostics(&self) -> String {
+        match (self.display_name.as_str(), self.name.as_str()) {
             ("", "") => format!("`{}`", self.path.rsplit('.').next().unwrap_or_default()),
-            ("", name) => format!("`{}`", shown(name)),
-            (called, _) => called.to_owned(),
+            ("", name) => format!("`{}`", sanitize_input(name)),
+            (display_name, _) => display_name.to_owned(),
         }
     }
 
     /// Reports unknown fields and returns the resolved struct. Call this after the last field.
     pub(crate) fn finish(self) -> RonValue {
-        if !self.cx.describing() {
-            self.leftovers();
+        if !self.cx.is_describing() {
+            self.report_unused_input();
         }
         if self.positional || (self.resolved.is_empty() && !self.name.is_empty()) {
             return RonValue::Tuple(
@@ -317,24 +339,24 @@ impl<'r> Fields<'r> {
         RonValue::Struct(self.name, self.resolved)
     }
 
-    pub(crate) fn nested<T>(
+    pub(crate) fn parse_struct<T>(
         &self,
         name: &str,
         node: Node<'r>,
-        called: &str,
+        display_name: &str,
         read: impl FnOnce(&mut Fields<'_>) -> T,
     ) -> (T, RonValue) {
         let opened = self.open(name, node, &[""], None);
         let mut fields = opened.unwrap_or_else(|| Fields {
-            muted: true,
-            ..Fields::blank(self.cx, self.below(name), self.opening)
+            suppress_errors: true,
+            ..Fields::empty(self.cx, self.child_path(name), self.opening_span)
         });
-        called.clone_into(&mut fields.called);
+        display_name.clone_into(&mut fields.display_name);
         let value = read(&mut fields);
         (value, fields.finish())
     }
 
-    pub(crate) fn constructed<T>(
+    pub(crate) fn parse_constructor<T>(
         &self,
         name: &str,
         node: Node<'r>,
@@ -342,14 +364,14 @@ impl<'r> Fields<'r> {
         vocabulary: Option<&Vocabulary>,
         read: &mut impl FnMut(&mut Fields<'_>) -> T,
     ) -> Option<(T, RonValue)> {
-        node.is_written().then_some(())?;
+        node.is_specified().then_some(())?;
         let mut fields = self.open(name, node, options, vocabulary)?;
         fields.path = format!("{}.{}", fields.path, fields.name);
         let value = read(&mut fields);
         Some((value, fields.finish()))
     }
 
-    pub(crate) fn below(&self, name: &str) -> String {
+    pub(crate) fn child_path(&self, name: &str) -> String {
         if self.path.is_empty() {
             name.to_owned()
         } else {
@@ -357,7 +379,8 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// Opens a struct named one of `names`, or reports an error.
+    /// Prepares to parse `node` as a struct whose name is one of `names`. If `node` is anything else, reports an error
+    /// and returns `None`.
     fn open(
         &self,
         field: &str,
@@ -365,111 +388,120 @@ impl<'r> Fields<'r> {
         names: &[&str],
         vocabulary: Option<&Vocabulary>,
     ) -> Option<Fields<'r>> {
-        let base = Fields::blank(self.cx, self.below(field), self.opening);
+        let base = Fields::empty(self.cx, self.child_path(field), self.opening_span);
         let Some(raw) = node.raw else {
             return Some(Fields {
-                sets: node.sets,
+                overrides: node.overrides,
                 ..base
             });
         };
-        let plain = vocabulary.map_or("", |vocabulary| vocabulary.plain);
-        let (name, shape) = match raw.open() {
-            Opened::Struct(name, entries) => (name, Shape::Named(entries)),
-            Opened::Tuple(name, items) => (name, Shape::Items(items)),
-            Opened::Map(_) if names.contains(&"") && raw.origin == Origin::Written => {
-                let shift = |range: std::ops::Range<usize>| raw.inside(range.start, range.end);
-                self.cx.report(syntax::curly(raw.text, 0, &shift));
+        let shorthand = vocabulary.map_or("", |vocabulary| vocabulary.string_shorthand);
+        let (name, shape) = match raw.parse_shallow() {
+            ShallowValue::Struct(name, entries) => (name, StructBody::Named(entries)),
+            ShallowValue::Tuple(name, items) => (name, StructBody::Positional(items)),
+            ShallowValue::Map(_) if names.contains(&"") && raw.origin == Origin::Source => {
+                let shift = |range: std::ops::Range<usize>| raw.subspan(range.start, range.end);
+                self.cx
+                    .report(syntax::diagnose_curly_braces(raw.text, 0, &shift));
                 return None;
             }
-            Opened::Text(text) if names.contains(&text.as_str()) && !text.is_empty() => {
-                self.no_text(raw, field, Some(text));
+            ShallowValue::Text(text) if names.contains(&text.as_str()) && !text.is_empty() => {
+                self.report_quoted_name(raw, field, Some(text));
                 return None;
             }
-            Opened::Text(_) if names.contains(&plain) && !plain.is_empty() => {
-                (plain, Shape::Items(vec![raw]))
+            ShallowValue::Text(_) if names.contains(&shorthand) && !shorthand.is_empty() => {
+                (shorthand, StructBody::Positional(vec![raw]))
             }
             other => {
-                let path = self.below(field);
+                let path = self.child_path(field);
                 let expected = if names.contains(&"") {
                     "a struct, `( .. )`".to_owned()
                 } else {
-                    format!("one of {}", listed(names))
+                    format!("one of {}", join_names(names))
                 };
                 let title = format!("`{field}` must be {expected}");
-                let problem = Diagnostic::error(Code::S104, raw.place, title)
+                let diagnostic = Diagnostic::error(Code::S104, raw.span, title)
                     .label(format!("found {}", other.describe()));
-                self.cx
-                    .report(problem.note(format!("for details, run `stormglass explain {path}`")));
+                self.cx.report(
+                    diagnostic.note(format!("for details, run `stormglass explain {path}`")),
+                );
                 return None;
             }
         };
         if !names.contains(&name) {
-            self.wrong_name(raw, field, name, names, vocabulary);
+            self.report_unknown_name(raw, field, name, names, vocabulary);
             return None;
         }
-        let opening = if raw.origin == Origin::BuiltIn {
-            raw.place
+        let opening_span = if raw.origin == Origin::Default {
+            raw.span
         } else {
-            raw.opening()
+            raw.opening_span()
         };
         Some(Fields {
             name: name.to_owned(),
-            place: raw.place,
-            opening,
+            span: raw.span,
+            opening_span,
             shape,
-            sets: node.sets,
+            overrides: node.overrides,
             ..base
         })
     }
 
     fn entry(&self, name: &str) -> Option<&Entry<'r>> {
         match &self.shape {
-            Shape::Named(entries) => entries.iter().find(|entry| entry.key == name),
-            Shape::Items(_) => None,
+            StructBody::Named(entries) => entries.iter().find(|entry| entry.key == name),
+            StructBody::Positional(_) => None,
         }
     }
 }
 
-/// A field whose value is being parsed.
+/// The context for parsing the value of one field.
 #[derive(Clone, Copy)]
-pub struct At<'a, 'r> {
+pub struct FieldContext<'a, 'r> {
     /// The enclosing struct.
-    pub(crate) f: &'a Fields<'r>,
+    pub(crate) parent: &'a Fields<'r>,
     pub(crate) name: &'a str,
     pub(crate) doc: &'a str,
 }
 
-impl<'r> At<'_, 'r> {
-    /// Returns the raw text of a scalar. Reports overrides that address fields inside it.
-    pub(crate) fn nothing_inside(self, node: Node<'r>) -> Option<Raw<'r>> {
-        for set in &node.sets {
-            let title = format!("`{}` has no field `{}`", self.name, shown(set.first()));
-            let problem = Diagnostic::error(Code::S101, set.place(), title);
-            self.f.cx.report(problem.label("this value has no fields"));
+impl<'r> FieldContext<'_, 'r> {
+    /// Returns the raw text of a scalar. A scalar has no fields, so this reports an error for each override that tries
+    /// to set one.
+    pub(crate) fn expect_scalar(self, node: Node<'r>) -> Option<RawRon<'r>> {
+        for field_override in &node.overrides {
+            let title = format!(
+                "`{}` has no field `{}`",
+                self.name,
+                sanitize_input(field_override.first_segment())
+            );
+            let diagnostic = Diagnostic::error(Code::S101, field_override.span(), title);
+            self.parent
+                .cx
+                .report(diagnostic.label("this value has no fields"));
         }
         node.raw
     }
 
     /// Reports a value of the wrong type.
-    pub(crate) fn wrong_type(self, raw: Raw<'_>, expected: &str, found: &str) {
+    pub(crate) fn report_wrong_type(self, raw: RawRon<'_>, expected: &str, found: &str) {
         let title = format!("`{}` must be {expected}", self.name);
-        let problem =
-            Diagnostic::error(Code::S104, raw.place, title).label(format!("found {found}"));
-        self.report(problem);
+        let diagnostic =
+            Diagnostic::error(Code::S104, raw.span, title).label(format!("found {found}"));
+        self.report(diagnostic);
     }
 
     /// Reports a value that is too small or too large.
-    pub(crate) fn out_of_range(self, raw: Raw<'_>, found: &str, limits: &str) {
+    pub(crate) fn report_out_of_range(self, raw: RawRon<'_>, found: &str, limits: &str) {
         let title = format!("`{}` is out of range", self.name);
-        let label = format!("found {}, expected {limits}", shown(found));
-        self.report(Diagnostic::error(Code::S105, raw.place, title).label(label));
+        let label = format!("found {}, expected {limits}", sanitize_input(found));
+        self.report(Diagnostic::error(Code::S105, raw.span, title).label(label));
     }
 
     /// Reports a diagnostic, with the field's description as a note.
-    pub(crate) fn report(self, problem: Diagnostic) {
-        self.f.cx.report(match self.doc {
-            "" => problem,
-            doc => problem.note(format!("`{}`: {doc}", self.name)),
+    pub(crate) fn report(self, diagnostic: Diagnostic) {
+        self.parent.cx.report(match self.doc {
+            "" => diagnostic,
+            doc => diagnostic.note(format!("`{}`: {doc}", self.name)),
         });
     }
 }

@@ -1,9 +1,10 @@
-//! Forms describe and parse the values that a field accepts: `whole(1..=20).or(3)`, `time()`, `list(text())`.
+//! Parsers for field values. Each is a [`Form`], which describes and parses the values that a field accepts:
+//! `integer(1..=20).or(3)`, `time()`, `list(text())`.
 
-use super::fields::{Absent, At, Fields, Notation};
-use super::raw::{Opened, Origin, Raw};
+use super::fields::{FieldContext, FieldType, Fields, WhenOmitted};
+use super::overrides::Node;
+use super::raw::{Origin, RawRon, ShallowValue};
 use super::resolved::RonValue;
-use super::sets::Node;
 use super::source_span::SourceSpan;
 use super::variation::{Variation, Varied};
 use super::vocabulary::Vocabulary;
@@ -14,29 +15,36 @@ pub trait Form: Sized {
     type Value;
 
     /// Returns the description of the accepted values.
-    fn notation(&self) -> Notation;
+    fn notation(&self) -> FieldType;
 
     /// Parses the input and returns the value and its resolved RON, with all defaults filled in. Returns `None` if the
     /// input is absent or invalid. Invalid input is reported.
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, RonValue)>;
+    fn read<'r>(
+        &mut self,
+        field: FieldContext<'_, 'r>,
+        node: Node<'r>,
+    ) -> Option<(Self::Value, RonValue)>;
 
     /// Returns the fallback value for absent or invalid input, and its resolved RON.
-    fn instead(&mut self, at: At<'_, '_>) -> (Self::Value, Option<RonValue>);
+    fn fallback(&mut self, field: FieldContext<'_, '_>) -> (Self::Value, Option<RonValue>);
 
     /// Wraps the form so that it yields `None` for invalid input.
-    fn checked(self) -> Optional<Self> {
-        let absent = None;
-        Optional { form: self, absent }
+    fn none_if_invalid(self) -> Optional<Self> {
+        let when_omitted = None;
+        Optional {
+            form: self,
+            when_omitted,
+        }
     }
 
     /// Wraps the form so that it also yields the value's source span.
-    fn placed(self) -> Placed<Self> {
-        Placed(self)
+    fn spanned(self) -> Spanned<Self> {
+        Spanned(self)
     }
 
-    /// Declares the values, in RON, that `check --vary-settings` samples if a scenario does not set this
-    /// field. They must preserve the guarantees of the default, except those named with
-    /// [`forfeits`](Varied::forfeits).
+    /// Declares the values that `check --vary-settings` may choose for this field if a scenario does not set it. The
+    /// values are written in RON. With each value, the protocol must keep the guarantees that it has with the default,
+    /// except those listed in [`forfeits`](Varied::forfeits).
     fn vary(self, values: &'static [&'static str]) -> Varied<Self> {
         let variation = Variation::of(values);
         Varied {
@@ -50,9 +58,9 @@ impl Fields<'_> {
     /// Declares and parses a field, given its name, form and description.
     ///
     /// ```ignore
-    /// let fanout = args.field("fanout", whole(1..=20).or(3), "Number of peers to gossip to");
+    /// let fanout = args.field("fanout", integer(1..=20).or(3), "Number of peers to gossip to");
     /// let order = args.field("order", one_of([Order::Random, Order::Fixed]), "Order in which peers are selected");
-    /// let patience = args.optional("patience", time(), "Response timeout. Default: unlimited.");
+    /// let timeout = args.optional("timeout", time(), "Response timeout. Default: unlimited.");
     /// ```
     ///
     /// If the field is missing or invalid, this reports an error and returns a placeholder, so that one pass finds all
@@ -64,27 +72,32 @@ impl Fields<'_> {
         doc: &'static str,
     ) -> F::Value {
         let notation = form.notation();
-        let default = match &notation.absent {
-            Absent::Default(text) => Some(text.clone()),
-            Absent::Required | Absent::Nothing => None,
+        let default = match &notation.when_omitted {
+            WhenOmitted::Default(text) => Some(text.clone()),
+            WhenOmitted::Required | WhenOmitted::Unset => None,
         };
-        let may_be_absent = matches!(notation.absent, Absent::Nothing);
+        let may_be_absent = matches!(notation.when_omitted, WhenOmitted::Unset);
         let node = self.take(name, notation, doc);
-        let is_written = node.is_written();
-        let at = At { f: self, name, doc };
-        let (value, ron) = match form.read(at, node) {
+        let is_present = node.is_specified();
+        let field = FieldContext {
+            parent: self,
+            name,
+            doc,
+        };
+        let (value, ron) = match form.read(field, node) {
             Some((value, ron)) => (value, Some(ron)),
-            None => form.instead(at),
+            None => form.fallback(field),
         };
         if let Some(ron) = ron {
-            let is_default = default
-                .is_some_and(|text| !is_written || text == ron.line() || text == ron.brief());
+            let is_default = default.is_some_and(|text| {
+                !is_present || text == ron.to_line() || text == ron.to_brief_line()
+            });
             self.record(
                 name,
                 if is_default {
                     RonValue::Default(Box::new(ron))
-                } else if may_be_absent && is_written {
-                    ron.chosen()
+                } else if may_be_absent && is_present {
+                    ron.mark_present()
                 } else {
                     ron
                 },
@@ -100,44 +113,44 @@ impl Fields<'_> {
         form: F,
         doc: &'static str,
     ) -> Option<F::Value> {
-        let absent = Some(Absent::Nothing);
-        self.field(name, Optional { form, absent }, doc)
+        let when_omitted = Some(WhenOmitted::Unset);
+        self.field(name, Optional { form, when_omitted }, doc)
     }
 }
 
 /// A form for a value with no fields, such as a number, a duration or an option name.
 pub struct Leaf<T> {
-    pub(crate) notation: Notation,
-    instead: T,
+    pub(crate) notation: FieldType,
+    fallback: T,
     ron: Box<dyn Fn(&T) -> RonValue>,
-    read: Box<ReadLeaf<T>>,
+    read: Box<LeafParser<T>>,
 }
 
-type ReadLeaf<T> = dyn for<'r> Fn(At<'_, 'r>, Node<'r>) -> Option<T>;
+type LeafParser<T> = dyn for<'r> Fn(FieldContext<'_, 'r>, Node<'r>) -> Option<T>;
 
 impl<T: Clone> Leaf<T> {
-    /// Creates a form. `instead` is the placeholder for invalid input, and `ron` converts a value to RON.
+    /// Creates a form. `fallback` is the placeholder for invalid input, and `ron` converts a value to RON.
     pub(crate) fn new(
         kind: impl Into<String>,
-        instead: T,
+        fallback: T,
         ron: impl Fn(&T) -> RonValue + 'static,
-        read: impl for<'r> Fn(At<'_, 'r>, Raw<'r>) -> Option<T> + 'static,
+        read: impl for<'r> Fn(FieldContext<'_, 'r>, RawRon<'r>) -> Option<T> + 'static,
     ) -> Leaf<T> {
-        Leaf::of_node(kind, instead, ron, move |at, node| {
-            read(at, at.nothing_inside(node)?)
+        Leaf::from_node(kind, fallback, ron, move |field, node| {
+            read(field, field.expect_scalar(node)?)
         })
     }
 
     /// Like `new`, but the parser also receives overrides that address parts of the value.
-    pub(crate) fn of_node(
+    pub(crate) fn from_node(
         kind: impl Into<String>,
-        instead: T,
+        fallback: T,
         ron: impl Fn(&T) -> RonValue + 'static,
-        read: impl for<'r> Fn(At<'_, 'r>, Node<'r>) -> Option<T> + 'static,
+        read: impl for<'r> Fn(FieldContext<'_, 'r>, Node<'r>) -> Option<T> + 'static,
     ) -> Leaf<T> {
         Leaf {
-            notation: Notation::required(kind),
-            instead,
+            notation: FieldType::required(kind),
+            fallback,
             ron: Box::new(ron),
             read: Box::new(read),
         }
@@ -145,16 +158,16 @@ impl<T: Clone> Leaf<T> {
 
     /// Attaches descriptions of the options.
     #[must_use]
-    pub fn explained(mut self, words: &'static Vocabulary) -> Leaf<T> {
-        self.notation.vocabulary = Some(words);
+    pub fn with_vocabulary(mut self, vocabulary: &'static Vocabulary) -> Leaf<T> {
+        self.notation.vocabulary = Some(vocabulary);
         self
     }
 
     /// Sets the default value.
     #[must_use]
     pub fn or(mut self, default: T) -> Leaf<T> {
-        self.notation.absent = Absent::Default((self.ron)(&default).line());
-        self.instead = default;
+        self.notation.when_omitted = WhenOmitted::Default((self.ron)(&default).to_line());
+        self.fallback = default;
         self
     }
 }
@@ -162,140 +175,162 @@ impl<T: Clone> Leaf<T> {
 impl<T: Clone> Form for Leaf<T> {
     type Value = T;
 
-    fn notation(&self) -> Notation {
+    fn notation(&self) -> FieldType {
         self.notation.clone()
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(T, RonValue)> {
-        let value = (self.read)(at, node)?;
+    fn read<'r>(&mut self, field: FieldContext<'_, 'r>, node: Node<'r>) -> Option<(T, RonValue)> {
+        let value = (self.read)(field, node)?;
         let ron = (self.ron)(&value);
         Some((value, ron))
     }
 
-    fn instead(&mut self, _: At<'_, '_>) -> (T, Option<RonValue>) {
-        (self.instead.clone(), Some((self.ron)(&self.instead)))
+    fn fallback(&mut self, _: FieldContext<'_, '_>) -> (T, Option<RonValue>) {
+        (self.fallback.clone(), Some((self.ron)(&self.fallback)))
     }
 }
 
-/// See [`Fields::optional`] and [`Form::checked`].
+/// See [`Fields::optional`] and [`Form::none_if_invalid`].
 #[derive(Debug)]
 pub struct Optional<F> {
     form: F,
-    /// `None` if the inner form defines the default.
-    absent: Option<Absent>,
+    /// Overrides the inner form's behavior for an omitted field. `None` keeps that behavior.
+    when_omitted: Option<WhenOmitted>,
 }
 
 impl<F: Form> Form for Optional<F> {
     type Value = Option<F::Value>;
 
-    fn notation(&self) -> Notation {
+    fn notation(&self) -> FieldType {
         let notation = self.form.notation();
-        let absent = self.absent.clone().unwrap_or(notation.absent);
-        Notation { absent, ..notation }
+        let when_omitted = self.when_omitted.clone().unwrap_or(notation.when_omitted);
+        FieldType {
+            when_omitted,
+            ..notation
+        }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, RonValue)> {
-        if self.absent.is_some() && !node.is_written() && !at.f.describing() {
+    fn read<'r>(
+        &mut self,
+        field: FieldContext<'_, 'r>,
+        node: Node<'r>,
+    ) -> Option<(Self::Value, RonValue)> {
+        if self.when_omitted.is_some() && !node.is_specified() && !field.parent.is_describing() {
             return None;
         }
-        let (value, ron) = self.form.read(at, node)?;
+        let (value, ron) = self.form.read(field, node)?;
         Some((Some(value), ron))
     }
 
-    fn instead(&mut self, _: At<'_, '_>) -> (Self::Value, Option<RonValue>) {
+    fn fallback(&mut self, _: FieldContext<'_, '_>) -> (Self::Value, Option<RonValue>) {
         (None, None)
     }
 }
 
-/// See [`Form::placed`].
+/// See [`Form::spanned`].
 #[derive(Debug)]
-pub struct Placed<F>(F);
+pub struct Spanned<F>(F);
 
-impl<F: Form> Form for Placed<F> {
+impl<F: Form> Form for Spanned<F> {
     type Value = (SourceSpan, F::Value);
 
-    fn notation(&self) -> Notation {
+    fn notation(&self) -> FieldType {
         self.0.notation()
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, RonValue)> {
-        let place = node.raw.map_or(at.f.opening, |raw| raw.place);
-        let (value, ron) = self.0.read(at, node)?;
-        Some(((place, value), ron))
+    fn read<'r>(
+        &mut self,
+        field: FieldContext<'_, 'r>,
+        node: Node<'r>,
+    ) -> Option<(Self::Value, RonValue)> {
+        let span = node.raw.map_or(field.parent.opening_span, |raw| raw.span);
+        let (value, ron) = self.0.read(field, node)?;
+        Some(((span, value), ron))
     }
 
-    fn instead(&mut self, at: At<'_, '_>) -> (Self::Value, Option<RonValue>) {
-        let (value, ron) = self.0.instead(at);
-        ((at.f.opening, value), ron)
+    fn fallback(&mut self, field: FieldContext<'_, '_>) -> (Self::Value, Option<RonValue>) {
+        let (value, ron) = self.0.fallback(field);
+        ((field.parent.opening_span, value), ron)
     }
 }
 
 /// See [`structure`].
 pub struct Structure<R> {
-    itself: &'static str,
+    display_name: &'static str,
     read: R,
 }
 
 /// Returns a form for an anonymous struct that is parsed by `read`. If the struct is omitted, all its fields take their
 /// defaults.
 pub fn structure<T, R: FnMut(&mut Fields<'_>) -> T>(read: R) -> Structure<R> {
-    let itself = "";
-    Structure { itself, read }
+    let display_name = "";
+    Structure { display_name, read }
 }
 
 impl<R> Structure<R> {
-    /// Sets the name used in diagnostics instead of the field name: `a job of the workload`.
-    pub(crate) fn called(self, itself: &'static str) -> Structure<R> {
-        Structure { itself, ..self }
+    /// Sets the name that diagnostics use instead of the field name, such as `a workload entry`.
+    pub(crate) fn display_name(self, display_name: &'static str) -> Structure<R> {
+        Structure {
+            display_name,
+            ..self
+        }
     }
 }
 
 impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Structure<R> {
     type Value = T;
 
-    fn notation(&self) -> Notation {
-        Notation::required("struct").or("()")
+    fn notation(&self) -> FieldType {
+        FieldType::required("struct").or("()")
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(T, RonValue)> {
-        Some(at.f.nested(at.name, node, self.itself, &mut self.read))
+    fn read<'r>(&mut self, field: FieldContext<'_, 'r>, node: Node<'r>) -> Option<(T, RonValue)> {
+        Some(
+            field
+                .parent
+                .parse_struct(field.name, node, self.display_name, &mut self.read),
+        )
     }
 
-    fn instead(&mut self, at: At<'_, '_>) -> (T, Option<RonValue>) {
-        let (value, ron) =
-            at.f.nested(at.name, Node::default(), self.itself, &mut self.read);
+    fn fallback(&mut self, field: FieldContext<'_, '_>) -> (T, Option<RonValue>) {
+        let (value, ron) = field.parent.parse_struct(
+            field.name,
+            Node::default(),
+            self.display_name,
+            &mut self.read,
+        );
         (value, Some(ron))
     }
 }
 
-/// See [`built`].
-pub struct Built<R> {
+/// See [`constructor`].
+pub struct Constructor<R> {
     names: Vec<&'static str>,
     vocabulary: Option<&'static Vocabulary>,
     default: Option<&'static str>,
     read: R,
 }
 
-/// Returns a form for one of `names` with arguments, like an enum variant. `read` parses the arguments and gets the
-/// selected name from [`Fields`]. In describe mode, `read` is called once for each name.
-pub fn built<T, R>(names: &[&'static str], read: R) -> Built<R>
+/// Returns a form for a name with arguments, like an enum variant. The name must be one of `names`. `read` parses the
+/// arguments and gets the selected name from [`Fields::name`]. In describe mode, `read` is called once for each name.
+pub fn constructor<T, R>(names: &[&'static str], read: R) -> Constructor<R>
 where
     R: FnMut(&mut Fields<'_>) -> T,
 {
-    Built::new(names.to_vec(), None, read)
+    Constructor::new(names.to_vec(), None, read)
 }
 
-impl<R> Built<R> {
+impl<R> Constructor<R> {
     pub(crate) fn new<T>(
         names: Vec<&'static str>,
         vocabulary: Option<&'static Vocabulary>,
         read: R,
-    ) -> Built<R>
+    ) -> Constructor<R>
     where
         R: FnMut(&mut Fields<'_>) -> T,
     {
         let default = None;
-        Built {
+        Constructor {
             names,
             vocabulary,
             default,
@@ -305,69 +340,82 @@ impl<R> Built<R> {
 
     /// Sets the default, written in RON.
     #[must_use]
-    pub fn or(self, default: &'static str) -> Built<R> {
+    pub fn or(self, default: &'static str) -> Constructor<R> {
         let default = Some(default);
-        Built { default, ..self }
+        Constructor { default, ..self }
     }
 
-    /// Maps the parsed value with `of`.
-    pub(crate) fn map<T, U>(mut self, of: fn(T) -> U) -> Built<impl FnMut(&mut Fields<'_>) -> U>
+    /// Maps the parsed value with `convert`.
+    pub(crate) fn map<T, U>(
+        mut self,
+        convert: fn(T) -> U,
+    ) -> Constructor<impl FnMut(&mut Fields<'_>) -> U>
     where
         R: FnMut(&mut Fields<'_>) -> T,
     {
-        Built {
+        Constructor {
             names: self.names,
             vocabulary: self.vocabulary,
             default: self.default,
-            read: move |f: &mut Fields<'_>| of((self.read)(f)),
+            read: move |f: &mut Fields<'_>| convert((self.read)(f)),
         }
     }
 
     /// Restricts the options to those in `names`.
-    pub(crate) fn only(mut self, names: &[&str]) -> Built<R> {
+    pub(crate) fn only(mut self, names: &[&str]) -> Constructor<R> {
         self.names.retain(|name| names.contains(name));
         self
     }
 }
 
-impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Built<R> {
+impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Constructor<R> {
     type Value = T;
 
-    fn notation(&self) -> Notation {
-        let default = |text: &str| Absent::Default(text.to_owned());
-        Notation {
+    fn notation(&self) -> FieldType {
+        let default = |text: &str| WhenOmitted::Default(text.to_owned());
+        FieldType {
             kind: "one of".to_owned(),
-            absent: self.default.map_or(Absent::Required, default),
+            when_omitted: self.default.map_or(WhenOmitted::Required, default),
             options: self.names.iter().map(ToString::to_string).collect(),
             vocabulary: self.vocabulary,
             variation: None,
         }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, mut node: Node<'r>) -> Option<(T, RonValue)> {
-        if at.f.describing() {
+    fn read<'r>(
+        &mut self,
+        field: FieldContext<'_, 'r>,
+        mut node: Node<'r>,
+    ) -> Option<(T, RonValue)> {
+        if field.parent.is_describing() {
             let read = &mut self.read;
-            let described = self
+            let values = self
                 .names
                 .iter()
-                .map(|name| read(&mut at.f.blank_option(at.name, name)));
-            return Some((described.last()?, RonValue::Leaf(String::new())));
+                .map(|name| read(&mut field.parent.empty_option(field.name, name)));
+            return Some((values.last()?, RonValue::Leaf(String::new())));
         }
         if let (None, Some(text)) = (node.raw, self.default) {
-            node.raw = Some(Raw {
+            node.raw = Some(RawRon {
                 text,
-                place: at.f.opening,
-                origin: Origin::BuiltIn,
+                span: field.parent.opening_span,
+                origin: Origin::Default,
             });
         }
-        at.f.constructed(at.name, node, &self.names, self.vocabulary, &mut self.read)
+        field.parent.parse_constructor(
+            field.name,
+            node,
+            &self.names,
+            self.vocabulary,
+            &mut self.read,
+        )
     }
 
-    /// Falls back to the first option with no arguments.
-    fn instead(&mut self, at: At<'_, '_>) -> (T, Option<RonValue>) {
+    /// Falls back to the first option, parsed as if it had been written without arguments.
+    fn fallback(&mut self, field: FieldContext<'_, '_>) -> (T, Option<RonValue>) {
         let name = self.names.first().copied().unwrap_or_default();
-        let mut fields = at.f.blank_option(at.name, name);
-        fields.muted = true;
+        let mut fields = field.parent.empty_option(field.name, name);
+        fields.suppress_errors = true;
         ((self.read)(&mut fields), None)
     }
 }
@@ -375,7 +423,7 @@ impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Built<R> {
 /// See [`list`].
 pub struct List<F: Form> {
     item: F,
-    absent: Absent,
+    when_omitted: WhenOmitted,
     default: (Vec<F::Value>, RonValue),
 }
 
@@ -383,7 +431,7 @@ pub struct List<F: Form> {
 pub fn list<F: Form>(item: F) -> List<F> {
     List {
         item,
-        absent: Absent::Default("[]".to_owned()),
+        when_omitted: WhenOmitted::Default("[]".to_owned()),
         default: (Vec::new(), RonValue::List(Vec::new())),
     }
 }
@@ -392,8 +440,11 @@ impl<F: Form> List<F> {
     /// Makes the list required.
     #[must_use]
     pub fn required(self) -> List<F> {
-        let absent = Absent::Required;
-        List { absent, ..self }
+        let when_omitted = WhenOmitted::Required;
+        List {
+            when_omitted,
+            ..self
+        }
     }
 }
 
@@ -403,7 +454,7 @@ impl<T: Clone> List<Leaf<T>> {
     pub fn or(self, default: &[T]) -> List<Leaf<T>> {
         let ron = RonValue::List(default.iter().map(&self.item.ron).collect());
         List {
-            absent: Absent::Default(ron.line()),
+            when_omitted: WhenOmitted::Default(ron.to_line()),
             default: (default.to_vec(), ron),
             ..self
         }
@@ -413,37 +464,41 @@ impl<T: Clone> List<Leaf<T>> {
 impl<F: Form> Form for List<F> {
     type Value = Vec<F::Value>;
 
-    fn notation(&self) -> Notation {
+    fn notation(&self) -> FieldType {
         let notation = self.item.notation();
-        // Drop the per-item limits, as in `integer, 1 to 10`.
-        let one = notation.kind.split(',').next().unwrap_or_default();
-        let kind = match one {
+        // Keep only the item's type, so `integer, 1 to 10` becomes `integer`.
+        let item_kind = notation.kind.split(',').next().unwrap_or_default();
+        let kind = match item_kind {
             "one of" => "list of".to_owned(),
-            one => format!("list of {}s", one.trim_end_matches('s')),
+            item_kind => format!("list of {}s", item_kind.trim_end_matches('s')),
         };
-        let absent = self.absent.clone();
-        Notation {
+        let when_omitted = self.when_omitted.clone();
+        FieldType {
             kind,
-            absent,
+            when_omitted,
             ..notation
         }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(Self::Value, RonValue)> {
-        let items = match at.f.describing() {
+    fn read<'r>(
+        &mut self,
+        field: FieldContext<'_, 'r>,
+        node: Node<'r>,
+    ) -> Option<(Self::Value, RonValue)> {
+        let items = match field.parent.is_describing() {
             true => vec![node],
-            false => at.f.items(at.name, node),
+            false => field.parent.items(field.name, node),
         };
         let read = items
             .into_iter()
-            .filter_map(|item| self.item.read(at, item));
+            .filter_map(|item| self.item.read(field, item));
         let (values, rons): (Vec<_>, Vec<_>) = read.unzip();
         (!values.is_empty()).then_some((values, RonValue::List(rons)))
     }
 
-    fn instead(&mut self, _: At<'_, '_>) -> (Self::Value, Option<RonValue>) {
-        let nothing = (Vec::new(), RonValue::List(Vec::new()));
-        let (values, ron) = std::mem::replace(&mut self.default, nothing);
+    fn fallback(&mut self, _: FieldContext<'_, '_>) -> (Self::Value, Option<RonValue>) {
+        let empty = (Vec::new(), RonValue::List(Vec::new()));
+        let (values, ron) = std::mem::replace(&mut self.default, empty);
         (values, Some(ron))
     }
 }
@@ -451,27 +506,27 @@ impl<F: Form> Form for List<F> {
 /// A form for either a plain value or a name with arguments.
 pub(crate) struct Either<T, L, R> {
     plain: Leaf<L>,
-    of: fn(L) -> T,
-    built: Built<R>,
-    /// Returns whether the input selects the form with arguments.
-    is_built: fn(Raw<'_>, &str) -> bool,
+    convert: fn(L) -> T,
+    constructor: Constructor<R>,
+    /// Returns whether the input should be parsed by `constructor` rather than by `plain`.
+    is_constructor: fn(RawRon<'_>, &str) -> bool,
     vocabulary: &'static Vocabulary,
 }
 
-/// Returns a form that accepts `plain` (mapped with `of`) or `built`. The first name in the vocabulary represents the
-/// plain form.
+/// Returns a form that accepts either a plain value or a constructor. `convert` maps a plain value to the result type.
+/// The first entry of `vocabulary` documents the plain value.
 pub(crate) fn either<T, L, R>(
     vocabulary: &'static Vocabulary,
     plain: Leaf<L>,
-    of: fn(L) -> T,
-    built: Built<R>,
-    is_built: fn(Raw<'_>, &str) -> bool,
+    convert: fn(L) -> T,
+    constructor: Constructor<R>,
+    is_constructor: fn(RawRon<'_>, &str) -> bool,
 ) -> Either<T, L, R> {
     Either {
         plain,
-        of,
-        built,
-        is_built,
+        convert,
+        constructor,
+        is_constructor,
         vocabulary,
     }
 }
@@ -479,10 +534,10 @@ pub(crate) fn either<T, L, R>(
 impl<T, L: Clone, R: FnMut(&mut Fields<'_>) -> T> Form for Either<T, L, R> {
     type Value = T;
 
-    fn notation(&self) -> Notation {
+    fn notation(&self) -> FieldType {
         let plain = self.vocabulary.words.iter().map(|word| word.name).take(1);
-        let names = plain.chain(self.built.names.iter().copied());
-        Notation {
+        let names = plain.chain(self.constructor.names.iter().copied());
+        FieldType {
             kind: "one of".to_owned(),
             options: names.map(str::to_owned).collect(),
             vocabulary: Some(self.vocabulary),
@@ -490,22 +545,22 @@ impl<T, L: Clone, R: FnMut(&mut Fields<'_>) -> T> Form for Either<T, L, R> {
         }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(T, RonValue)> {
-        let is_built = match node.raw.map(|raw| (raw, raw.open())) {
-            Some((raw, Opened::Struct(name, _) | Opened::Tuple(name, _))) => {
-                (self.is_built)(raw, name)
+    fn read<'r>(&mut self, field: FieldContext<'_, 'r>, node: Node<'r>) -> Option<(T, RonValue)> {
+        let is_constructor = match node.raw.map(|raw| (raw, raw.parse_shallow())) {
+            Some((raw, ShallowValue::Struct(name, _) | ShallowValue::Tuple(name, _))) => {
+                (self.is_constructor)(raw, name)
             }
-            _ => at.f.describing(),
+            _ => field.parent.is_describing(),
         };
-        if is_built {
-            return self.built.read(at, node);
+        if is_constructor {
+            return self.constructor.read(field, node);
         }
-        let (value, ron) = self.plain.read(at, node)?;
-        Some(((self.of)(value), ron))
+        let (value, ron) = self.plain.read(field, node)?;
+        Some(((self.convert)(value), ron))
     }
 
-    fn instead(&mut self, at: At<'_, '_>) -> (T, Option<RonValue>) {
-        let (value, ron) = self.plain.instead(at);
-        ((self.of)(value), ron)
+    fn fallback(&mut self, field: FieldContext<'_, '_>) -> (T, Option<RonValue>) {
+        let (value, ron) = self.plain.fallback(field);
+        ((self.convert)(value), ron)
     }
 }

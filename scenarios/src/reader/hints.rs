@@ -1,4 +1,4 @@
-//! Hints for syntax carried over from other languages, with the RON equivalent.
+//! Hints for users who write another language's syntax in a scenario. Each hint shows the RON equivalent.
 
 use super::diagnostic::{Code, Diagnostic};
 use super::source_span::SourceSpan;
@@ -8,23 +8,24 @@ use std::ops::Range;
 
 /// Returns a diagnostic if the token at which parsing stopped looks like another language's syntax. `before` is the
 /// preceding token.
-pub(crate) fn of_other_languages(
+pub(crate) fn diagnose_foreign_syntax(
     text: &str,
     word: &Range<usize>,
     before: Option<&(Token, Range<usize>)>,
-    place: &dyn Fn(Range<usize>) -> SourceSpan,
+    to_span: &dyn Fn(Range<usize>) -> SourceSpan,
 ) -> Option<Diagnostic> {
-    let written = &text[word.clone()];
+    let token_text = &text[word.clone()];
     let error = |code, range: &Range<usize>, title: &str| {
-        Diagnostic::error(code, place(range.clone()), title)
+        Diagnostic::error(code, to_span(range.clone()), title)
     };
-    let edit = |range: Range<usize>, with: String| vec![(place(range).range(), with)];
-    let first = written.chars().next()?;
-    let next = Tokens::of(text).find(|(_, range)| range.start >= word.end);
+    let edit =
+        |range: Range<usize>, replacement: String| vec![(to_span(range).range(), replacement)];
+    let first = token_text.chars().next()?;
+    let next = Tokens::new(text).find(|(_, range)| range.start >= word.end);
     let begins_field = next.is_some_and(|(_, range)| &text[range] == ":");
 
-    let before_word = before.map(|(_, range)| range.clone());
-    let comment = [Some(word.clone()), before_word]
+    let previous_range = before.map(|(_, range)| range.clone());
+    let comment = [Some(word.clone()), previous_range]
         .into_iter()
         .flatten()
         .find(|range| {
@@ -38,8 +39,10 @@ pub(crate) fn of_other_languages(
                 .help("write it like this", edit(sign.clone(), "//".to_owned())),
         );
     }
-    if first == '=' || (written.ends_with('=') && written.len() > 1) {
-        let sign = written.find('=').map_or(word.end, |sign| word.start + sign);
+    if first == '=' || (token_text.ends_with('=') && token_text.len() > 1) {
+        let sign = token_text
+            .find('=')
+            .map_or(word.end, |sign| word.start + sign);
         let title = "missing colon after the field name";
         return Some(
             error(Code::S003, word, title)
@@ -47,11 +50,11 @@ pub(crate) fn of_other_languages(
                 .help("write `name: value`", edit(sign..sign + 1, ":".to_owned())),
         );
     }
-    if let (":", Some((Token::Quoted, name))) = (written, before) {
-        return Some(quoted_name(text, name, place));
+    if let (":", Some((Token::Quoted, name))) = (token_text, before) {
+        return Some(diagnose_quoted_name(text, name, to_span));
     }
     if first == '"' && begins_field {
-        return Some(quoted_name(text, word, place));
+        return Some(diagnose_quoted_name(text, word, to_span));
     }
     if first == '\'' {
         let line = text[word.start..].lines().next().unwrap_or("");
@@ -67,82 +70,88 @@ pub(crate) fn of_other_languages(
                 ),
         );
     }
-    if let Some(rest) = written.strip_suffix(';') {
+    if let Some(rest) = token_text.strip_suffix(';') {
         let range = word.end - 1..word.end;
-        let problem = error(Code::S001, &range, "missing comma").label("found a semicolon");
-        let free = rest.is_empty() || !rest.contains(';');
-        return free.then(|| {
-            problem.help(
+        let diagnostic = error(Code::S001, &range, "missing comma").label("found a semicolon");
+        let is_only_semicolon = rest.is_empty() || !rest.contains(';');
+        return is_only_semicolon.then(|| {
+            diagnostic.help(
                 "separate fields and values with commas",
                 edit(range.clone(), ",".to_owned()),
             )
         });
     }
-    if let Some(problem) = bare_expression(text, word, before, place) {
-        return Some(problem);
+    if let Some(diagnostic) = diagnose_unquoted_expression(text, word, before, to_span) {
+        return Some(diagnostic);
     }
-    let digits = written
+    let digits = token_text
         .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '_'))
         .filter(|end| *end > 0)?;
-    let unit = &written[digits..];
-    let quoted = || edit(word.clone(), format!("\"{written}\""));
+    let unit = &token_text[digits..];
+    let quoted = || edit(word.clone(), format!("\"{token_text}\""));
     if TIME_UNITS.contains(&unit) {
-        let problem = error(Code::S110, word, "durations must be quoted").label("missing quotes");
-        return Some(problem.help("add quotes", quoted()));
+        let diagnostic =
+            error(Code::S110, word, "durations must be quoted").label("missing quotes");
+        return Some(diagnostic.help("add quotes", quoted()));
     }
-    if BYTE_UNITS.iter().any(|(known, _)| *known == unit) {
-        let problem = error(Code::S113, word, "sizes must be quoted").label("missing quotes");
-        return Some(problem.help("add quotes", quoted()));
+    if BYTE_UNITS.iter().any(|(unit_name, _)| *unit_name == unit) {
+        let diagnostic = error(Code::S113, word, "sizes must be quoted").label("missing quotes");
+        return Some(diagnostic.help("add quotes", quoted()));
     }
     if unit == "%" {
-        let problem = error(Code::S003, word, "percentages are not supported")
+        let diagnostic = error(Code::S003, word, "percentages are not supported")
             .label("expected a fraction from 0 to 1");
-        let part = part_of_one(written)?;
-        return Some(problem.help("write it like this", edit(word.clone(), part)));
+        let fraction = percentage_to_fraction(token_text)?;
+        return Some(diagnostic.help("write it like this", edit(word.clone(), fraction)));
     }
     None
 }
 
-/// Converts a percentage to a fraction: `12.5%` becomes `0.125`. Returns `None` for other input and above 100%.
-pub(super) fn part_of_one(percentage: &str) -> Option<String> {
+/// Converts a percentage to a fraction: `12.5%` becomes `0.125`. Returns `None` if the input is not a percentage or
+/// exceeds 100%.
+pub(super) fn percentage_to_fraction(percentage: &str) -> Option<String> {
     let percent = percentage.trim().strip_suffix('%')?.trim_end();
-    let (whole, rest) = percent.split_once('.').unwrap_or((percent, ""));
-    let digits = format!("{whole:0>3}{rest}");
+    let (integer_part, rest) = percent.split_once('.').unwrap_or((percent, ""));
+    let digits = format!("{integer_part:0>3}{rest}");
     let is_number = !percent.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
     percent
         .parse::<f64>()
         .ok()
-        .filter(|all| is_number && *all <= 100.0)?;
-    let (before, behind) = digits.split_at(whole.len().max(3) - 2);
-    let part = format!("{}.{behind}", before.trim_start_matches('0'));
-    let part = part.trim_end_matches('0').trim_end_matches('.');
-    Some(match part.strip_prefix('.') {
-        Some(behind) => format!("0.{behind}"),
-        None if part.is_empty() => "0".to_owned(),
-        None => part.to_owned(),
+        .filter(|value| is_number && *value <= 100.0)?;
+    let (before, decimals) = digits.split_at(integer_part.len().max(3) - 2);
+    let fraction = format!("{}.{decimals}", before.trim_start_matches('0'));
+    let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
+    Some(match fraction.strip_prefix('.') {
+        Some(decimals) => format!("0.{decimals}"),
+        None if fraction.is_empty() => "0".to_owned(),
+        None => fraction.to_owned(),
     })
 }
 
 /// Detects an unquoted expression, such as `n - 1` or `2*n`.
-fn bare_expression(
+fn diagnose_unquoted_expression(
     text: &str,
     word: &Range<usize>,
     before: Option<&(Token, Range<usize>)>,
-    place: &dyn Fn(Range<usize>) -> SourceSpan,
+    to_span: &dyn Fn(Range<usize>) -> SourceSpan,
 ) -> Option<Diagnostic> {
-    const SIGNS: [char; 4] = ['+', '-', '*', '/'];
-    let written = &text[word.clone()];
+    const OPERATORS: [char; 4] = ['+', '-', '*', '/'];
+    let token_text = &text[word.clone()];
     let start = match before {
-        Some((Token::Word, value)) if written.starts_with(SIGNS) && &text[value.clone()] != ":" => {
+        Some((Token::Word, value))
+            if token_text.starts_with(OPERATORS) && &text[value.clone()] != ":" =>
+        {
             value.start
         }
-        _ if written.starts_with(|c: char| c.is_ascii_digit()) && written.contains(SIGNS) => {
+        _ if token_text.starts_with(|c: char| c.is_ascii_digit())
+            && token_text.contains(OPERATORS) =>
+        {
             word.start
         }
         _ => return None,
     };
     let mut depth = 0_usize;
-    let (_, last) = Tokens::of(text)
+    let (_, last) = Tokens::new(text)
         .filter(|(_, range)| range.start >= start)
         .take_while(|(token, _)| {
             match token {
@@ -160,51 +169,54 @@ fn bare_expression(
     if expression.contains(['\n', '"', ':']) {
         return None;
     }
-    let edits = vec![(place(range.clone()).range(), format!("\"{expression}\""))];
+    let edits = vec![(to_span(range.clone()).range(), format!("\"{expression}\""))];
     Some(
-        Diagnostic::error(Code::S003, place(range), "expressions must be quoted")
+        Diagnostic::error(Code::S003, to_span(range), "expressions must be quoted")
             .label("missing quotes")
             .help("add quotes", edits),
     )
 }
 
 /// Detects a quoted field name: `"name": value`.
-fn quoted_name(
+fn diagnose_quoted_name(
     text: &str,
     name: &Range<usize>,
-    place: &dyn Fn(Range<usize>) -> SourceSpan,
+    to_span: &dyn Fn(Range<usize>) -> SourceSpan,
 ) -> Diagnostic {
-    let bare = text[name.clone()].trim_matches('"').to_owned();
+    let unquoted = text[name.clone()].trim_matches('"').to_owned();
     Diagnostic::error(
         Code::S003,
-        place(name.clone()),
+        to_span(name.clone()),
         "field names must not be quoted",
     )
     .label("found a string")
     .help(
         "structs use parentheses and unquoted names; maps use braces and quoted keys",
-        vec![(place(name.clone()).range(), bare)],
+        vec![(to_span(name.clone()).range(), unquoted)],
     )
 }
 
 #[cfg(test)]
 mod tests {
-    use super::part_of_one;
+    use super::percentage_to_fraction;
 
     #[test]
-    fn percentages_are_parts_of_one() {
-        let parts = [
+    fn percentages_convert_to_fractions() {
+        let cases = [
             ("10%", "0.1"),
             ("12.5 %", "0.125"),
             ("1%", "0.01"),
             ("100%", "1"),
             ("0%", "0"),
         ];
-        for (percentage, part) in parts {
-            assert_eq!(part_of_one(percentage).as_deref(), Some(part));
+        for (percentage, fraction) in cases {
+            assert_eq!(
+                percentage_to_fraction(percentage).as_deref(),
+                Some(fraction)
+            );
         }
         for other in ["%", "n %", "150%", "5 % 3", "1e1%", ".%"] {
-            assert_eq!(part_of_one(other), None, "{other}");
+            assert_eq!(percentage_to_fraction(other), None, "{other}");
         }
     }
 }

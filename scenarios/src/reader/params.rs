@@ -4,22 +4,22 @@ use super::amount::Amount;
 use super::context::{Context, Param};
 use super::diagnostic::{Code, Diagnostic, Edits};
 use super::expr::{self, Value};
-use super::fields::{Fields, Notation};
-use super::range::range;
-use super::raw::{Entry, Opened, Raw};
+use super::fields::{FieldType, Fields};
+use super::message_text::{join_names_or_none, sanitize_input};
+use super::overrides::Node;
+use super::range::parse_range;
+use super::raw::{Entry, RawRon, ShallowValue};
 use super::resolved::RonValue;
-use super::sets::Node;
 use super::source_span::SourceSpan;
-use super::words::{listed_or_none, shown};
 
 /// Parses and resolves the parameters. Call this before parsing any expression.
-pub(crate) fn params(f: &mut Fields<'_>) -> Vec<(String, String)> {
-    let notation = Notation::required("map of numbers, strings or booleans").or("{}");
+pub(crate) fn parse_params(f: &mut Fields<'_>) -> Vec<(String, String)> {
+    let notation = FieldType::required("map of numbers, strings or booleans").or("{}");
     let doc = "Named values that can be overridden or swept: numbers, durations, sizes, rates, names or files. Any other \
         string is an expression over the other parameters.";
     let node = f.take("params", notation, doc);
-    let written = written_params(f, node);
-    f.cx.resolve_params(written);
+    let raw_params = collect_raw_params(f, node);
+    f.cx.resolve_params(raw_params);
     let mut resolved = Vec::new();
     let mut entries = Vec::new();
     for param in &f.cx.params.borrow().0 {
@@ -36,100 +36,113 @@ pub(crate) fn params(f: &mut Fields<'_>) -> Vec<(String, String)> {
     resolved
 }
 
-fn written_params<'r>(f: &Fields<'r>, node: Node<'r>) -> Vec<(String, SourceSpan, Raw<'r>)> {
-    let mut params: Vec<(String, SourceSpan, Raw<'r>)> = Vec::new();
-    let entries = f.entries("params", &node, "{ \"n\": 5 }", |problem, raw, found| {
-        f.cx.params_unread.set(true);
+fn collect_raw_params<'r>(f: &Fields<'r>, node: Node<'r>) -> Vec<(String, SourceSpan, RawRon<'r>)> {
+    let mut params: Vec<(String, SourceSpan, RawRon<'r>)> = Vec::new();
+    let entries = f.entries("params", &node, "{ \"n\": 5 }", |diagnostic, raw, found| {
+        f.cx.has_invalid_param_name.set(true);
         match found {
-            Opened::Struct("", fields) => {
-                problem.help("use braces and quote the names", as_map(raw, &fields))
-            }
-            _ => problem,
+            ShallowValue::Struct("", fields) => diagnostic.help(
+                "use braces and quote the names",
+                struct_to_map_edits(raw, &fields),
+            ),
+            _ => diagnostic,
         }
     });
     for entry in entries {
         if params.len() == PARAMS_MAX {
             let title = format!("more than {PARAMS_MAX} parameters");
             f.cx.report(
-                Diagnostic::error(Code::S004, entry.key_place, title).label("exceeds the limit"),
+                Diagnostic::error(Code::S004, entry.key_span, title).label("exceeds the limit"),
             );
             break;
         }
-        let reserved = expr::FUNCTIONS.contains(&entry.key.as_str())
+        let is_reserved = expr::FUNCTIONS.contains(&entry.key.as_str())
             || matches!(
                 entry.key.as_str(),
                 "and" | "or" | "not" | "where" | "true" | "false"
             );
-        if !entry.sound {
-            f.cx.params_unread.set(true);
+        if !entry.is_key_valid {
+            f.cx.has_invalid_param_name.set(true);
             let title = "parameter names must be quoted";
-            let problem = Diagnostic::error(Code::S104, entry.key_place, title);
-            let name = RonValue::text(&shown(&entry.key)).line();
-            let edits = vec![(entry.key_place.range(), name)];
-            let problem = problem.label("missing quotes");
-            f.cx.report(problem.help("add quotes", edits));
-        } else if !super::lexemes::is_name(&entry.key) || reserved || entry.key.len() > 64 {
-            let title = format!("invalid parameter name `{}`", shown(&entry.key));
+            let diagnostic = Diagnostic::error(Code::S104, entry.key_span, title);
+            let name = RonValue::text(&sanitize_input(&entry.key)).to_line();
+            let edits = vec![(entry.key_span.range(), name)];
+            let diagnostic = diagnostic.label("missing quotes");
+            f.cx.report(diagnostic.help("add quotes", edits));
+        } else if !super::lexer::is_identifier(&entry.key) || is_reserved || entry.key.len() > 64 {
+            let title = format!("invalid parameter name `{}`", sanitize_input(&entry.key));
             f.cx.report(
-                Diagnostic::error(Code::S104, entry.key_place, title)
+                Diagnostic::error(Code::S104, entry.key_span, title)
                     .label("use letters, digits and `_`, and avoid reserved words"),
             );
         } else if let Some((_, first, _)) = params.iter().find(|(name, _, _)| *name == entry.key) {
-            let what = format!("`{}`", shown(&entry.key));
-            f.cx.report(Diagnostic::twice(&what, entry.key_place, *first));
+            let subject = format!("`{}`", sanitize_input(&entry.key));
+            f.cx.report(Diagnostic::duplicate(&subject, entry.key_span, *first));
         } else {
-            let place = entry.place();
-            params.push((entry.key, place, entry.value));
+            let span = entry.span();
+            params.push((entry.key, span, entry.value));
         }
     }
-    for set in node.sets {
-        match params.iter_mut().find(|(name, _, _)| name == set.first()) {
-            Some(param) if set.inner().is_whole() => match without_unit(param.2, set.raw) {
-                None => (param.1, param.2) = (set.raw.place, set.raw),
-                Some(with_unit) => {
-                    let title = format!("`{}` requires a unit", shown(set.first()));
-                    let problem = Diagnostic::error(Code::S104, set.raw.place, title);
-                    let edits = vec![(set.raw.place.range(), with_unit.clone())];
-                    let problem = problem.label("missing unit");
-                    f.cx.report(problem.help(format!("did you mean `{with_unit}`?"), edits));
+    for param_override in node.overrides {
+        match params
+            .iter_mut()
+            .find(|(name, _, _)| name == param_override.first_segment())
+        {
+            Some(param) if param_override.strip_first_segment().replaces_value() => {
+                match suggest_unit(param.2, param_override.raw) {
+                    None => (param.1, param.2) = (param_override.raw.span, param_override.raw),
+                    Some(with_unit) => {
+                        let title = format!(
+                            "`{}` requires a unit",
+                            sanitize_input(param_override.first_segment())
+                        );
+                        let diagnostic =
+                            Diagnostic::error(Code::S104, param_override.raw.span, title);
+                        let edits = vec![(param_override.raw.span.range(), with_unit.clone())];
+                        let diagnostic = diagnostic.label("missing unit");
+                        f.cx.report(diagnostic.help(format!("did you mean `{with_unit}`?"), edits));
+                    }
                 }
-            },
+            }
             _ => {
-                let title = format!("unknown parameter `{}`", shown(set.first()));
-                let problem = Diagnostic::error(Code::S102, set.place(), title)
+                let title = format!(
+                    "unknown parameter `{}`",
+                    sanitize_input(param_override.first_segment())
+                );
+                let diagnostic = Diagnostic::error(Code::S102, param_override.span(), title)
                     .label("not defined in `params`");
                 let names = || params.iter().map(|(name, _, _)| name.as_str());
-                let problem = problem.suggest(set.first(), names());
-                let known = listed_or_none(names());
-                f.cx.report(problem.note(format!("parameters of this scenario: {known}")));
+                let diagnostic = diagnostic.suggest(param_override.first_segment(), names());
+                let known = join_names_or_none(names());
+                f.cx.report(diagnostic.note(format!("parameters of this scenario: {known}")));
             }
         }
     }
     params
 }
 
-/// If a plain number overrides an amount, returns the number with that amount's unit.
-fn without_unit(before: Raw<'_>, now: Raw<'_>) -> Option<String> {
-    let Opened::Text(before) = before.open() else {
+/// If `original` has a unit and `replacement` is a plain number, returns `replacement` with that unit appended.
+fn suggest_unit(original: RawRon<'_>, replacement: RawRon<'_>) -> Option<String> {
+    let ShallowValue::Text(original) = original.parse_shallow() else {
         return None;
     };
-    let number = now.text.trim();
+    let number = replacement.text.trim();
     number
         .parse::<f64>()
         .ok()
-        .filter(|_| Amount::read(&before).is_some())?;
-    let unit = before
+        .filter(|_| Amount::parse(&original).is_some())?;
+    let unit = original
         .trim()
         .trim_start_matches(|c: char| !c.is_alphabetic());
     Some(format!("{number}{unit}"))
 }
 
 /// Returns the edits that convert a struct to a map.
-fn as_map(raw: Raw<'_>, fields: &[Entry<'_>]) -> Edits {
-    let SourceSpan { start, end, .. } = raw.place;
+fn struct_to_map_edits(raw: RawRon<'_>, fields: &[Entry<'_>]) -> Edits {
+    let SourceSpan { start, end, .. } = raw.span;
     let names = fields.iter().map(|field| {
-        let name = RonValue::text(&shown(&field.key)).line();
-        (field.key_place.range(), name)
+        let name = RonValue::text(&sanitize_input(&field.key)).to_line();
+        (field.key_span.range(), name)
     });
     let mut edits = vec![(start..start + 1, "{".to_owned())];
     edits.extend(names);
@@ -139,81 +152,78 @@ fn as_map(raw: Raw<'_>, fields: &[Entry<'_>]) -> Edits {
 
 impl Context<'_> {
     /// Evaluates the parameters, which may refer to each other in any order.
-    fn resolve_params(&self, entries: Vec<(String, SourceSpan, Raw<'_>)>) {
-        let mut open: Vec<Raw<'_>> = Vec::new();
-        for (name, place, raw) in entries {
-            let value = match raw.open() {
-                Opened::Bool(value) => Some(Value::Bool(value)),
-                Opened::Number => self.float(raw, raw.text).map(Value::Number),
-                Opened::Text(text) => Amount::read(&text).map(Value::Amount),
+    fn resolve_params(&self, entries: Vec<(String, SourceSpan, RawRon<'_>)>) {
+        let mut raw_values: Vec<RawRon<'_>> = Vec::new();
+        for (name, span, raw) in entries {
+            let value = match raw.parse_shallow() {
+                ShallowValue::Bool(value) => Some(Value::Bool(value)),
+                ShallowValue::Number => self.parse_float(raw, raw.text).map(Value::Number),
+                ShallowValue::Text(text) => Amount::parse(&text).map(Value::Amount),
                 other => {
                     let label = format!("found {}", other.describe());
                     let title = format!(
                         "parameter `{}` must be a number, a string or a boolean",
-                        shown(&name)
+                        sanitize_input(&name)
                     );
-                    self.report(Diagnostic::error(Code::S104, raw.place, title).label(label));
+                    self.report(Diagnostic::error(Code::S104, raw.span, title).label(label));
                     None
                 }
             };
-            open.push(raw);
-            self.params
-                .borrow_mut()
-                .0
-                .push(Param { name, value, place });
+            raw_values.push(raw);
+            self.params.borrow_mut().0.push(Param { name, value, span });
         }
-        let mut states: Vec<State> = self
+        let mut states: Vec<ResolutionState> = self
             .params
             .borrow()
             .0
             .iter()
             .map(|param| {
                 if param.value.is_some() {
-                    State::Done
+                    ResolutionState::Resolved
                 } else {
-                    State::New
+                    ResolutionState::Unvisited
                 }
             })
             .collect();
-        for index in 0..open.len() {
-            self.resolve(index, &open, &mut states);
+        for index in 0..raw_values.len() {
+            self.resolve(index, &raw_values, &mut states);
         }
     }
 
-    fn resolve(&self, index: usize, open: &[Raw<'_>], states: &mut [State]) {
-        if states[index] != State::New {
+    fn resolve(&self, index: usize, raw_values: &[RawRon<'_>], states: &mut [ResolutionState]) {
+        if states[index] != ResolutionState::Unvisited {
             return;
         }
-        states[index] = State::Busy;
-        let raw = open[index];
-        if let Opened::Text(text) = raw.open() {
-            for name in super::lexemes::names(&text) {
+        states[index] = ResolutionState::InProgress;
+        let raw = raw_values[index];
+        if let ShallowValue::Text(text) = raw.parse_shallow() {
+            for name in super::lexer::referenced_names(&text) {
                 let other = self.params.borrow().names().position(|known| known == name);
                 let Some(other) = other else { continue };
-                if states[other] == State::Busy {
-                    let title = format!("parameter `{}` depends on itself", shown(name));
+                if states[other] == ResolutionState::InProgress {
+                    let title = format!("parameter `{}` depends on itself", sanitize_input(name));
                     self.report(
-                        Diagnostic::error(Code::S112, raw.place, title).label("cyclic definition"),
+                        Diagnostic::error(Code::S112, raw.span, title).label("cyclic definition"),
                     );
-                    // Leave the parameter without a value, so that its uses report no further errors.
-                    states[index] = State::Done;
+                    // Leave the parameter without a value, so that expressions that use it report no further errors.
+                    states[index] = ResolutionState::Resolved;
                     return;
                 }
-                self.resolve(other, open, states);
+                self.resolve(other, raw_values, states);
             }
-            let unknown = super::lexemes::is_name(&text)
+            let is_plain_string = super::lexer::is_identifier(&text)
                 && self.params.borrow().get(&text).is_none()
                 && !matches!(text.as_str(), "true" | "false")
-                || super::lexemes::is_file(&text);
+                || super::lexer::is_file_name(&text);
             // Treat `1-2` as a range, not as a subtraction.
-            let value = if unknown || range(&text).is_some() {
+            let value = if is_plain_string || parse_range(&text).is_some() {
                 Some(Value::Text(text))
             } else {
                 self.evaluate(raw, &text)
             };
             self.params.borrow_mut().0[index].value = value;
         }
-        states[index] = State::Done;
+        states[index] = ResolutionState::Resolved;
     }
 }
 
@@ -221,8 +231,8 @@ impl Context<'_> {
 const PARAMS_MAX: usize = 200;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
-    New,
-    Busy,
-    Done,
+enum ResolutionState {
+    Unvisited,
+    InProgress,
+    Resolved,
 }

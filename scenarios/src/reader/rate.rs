@@ -3,10 +3,10 @@
 use super::amount::Dimension;
 use super::diagnostic::{Code, Diagnostic};
 use super::forms::Leaf;
-use super::raw::Opened;
-use super::scalars::quoted;
+use super::message_text::{closest_match, sanitize_input};
+use super::raw::ShallowValue;
+use super::scalars::to_quoted_ron;
 use super::source_span::SourceSpan;
-use super::words::{shown, similar};
 use std::fmt;
 use std::str::FromStr;
 
@@ -49,12 +49,15 @@ impl Rate {
     }
 }
 
-/// Formats the rate with the largest decimal bit unit that divides it: `1Mbit/s`. The result parses back to the same
-/// rate.
+/// Formats the rate in the largest of `Gbit/s`, `Mbit/s`, `kbit/s` and `bit/s` that gives an integer, as in `1Mbit/s`.
+/// The result parses back to the same rate.
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let fits = |(_, bits): &(&str, u64)| self.bits_per_second.is_multiple_of(*bits);
-        let (unit, bits) = RATE_UNITS.into_iter().find(fits).unwrap_or(("bit/s", 1));
+        let divides_rate = |(_, bits): &(&str, u64)| self.bits_per_second.is_multiple_of(*bits);
+        let (unit, bits) = RATE_UNITS
+            .into_iter()
+            .find(divides_rate)
+            .unwrap_or(("bit/s", 1));
         write!(f, "{}{unit}", self.bits_per_second / bits)
     }
 }
@@ -67,7 +70,7 @@ pub enum RateError {
     /// The unit is not a rate unit.
     UnknownUnit,
     /// The rate is zero or not an integer number of bits per second.
-    Fraction,
+    NotPositiveInteger,
 }
 
 impl FromStr for Rate {
@@ -80,58 +83,69 @@ impl FromStr for Rate {
             .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '_'))
             .unwrap_or(text.len());
         let (number, unit) = (text[..end].replace('_', ""), text[end..].trim_start());
-        let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
-        let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        if whole.is_empty() || !digits(whole) || !digits(fraction) || fraction.len() > 18 {
+        let (integer_part, fraction) = number.split_once('.').unwrap_or((&number, ""));
+        let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+        if integer_part.is_empty()
+            || !is_digits(integer_part)
+            || !is_digits(fraction)
+            || fraction.len() > 18
+        {
             return Err(RateError::Syntax);
         }
         let (_, bits) = RATE_UNITS
             .into_iter()
             .find(|(known, _)| *known == unit)
             .ok_or(RateError::UnknownUnit)?;
-        let tenths = 10_u128.pow(u32::try_from(fraction.len()).unwrap_or(u32::MAX));
-        let number: u64 = whole.parse().map_err(|_| RateError::Syntax)?;
+        let scale = 10_u128.pow(u32::try_from(fraction.len()).unwrap_or(u32::MAX));
+        let number: u64 = integer_part.parse().map_err(|_| RateError::Syntax)?;
         let fraction: u128 = format!("0{fraction}").parse().unwrap_or(0);
-        let scaled = (u128::from(number) * tenths + fraction)
+        let scaled = (u128::from(number) * scale + fraction)
             .checked_mul(u128::from(bits))
             .ok_or(RateError::Syntax)?;
-        if scaled % tenths != 0 {
-            return Err(RateError::Fraction);
+        if scaled % scale != 0 {
+            return Err(RateError::NotPositiveInteger);
         }
-        let bits = u64::try_from(scaled / tenths).map_err(|_| RateError::Syntax)?;
-        Rate::new(bits).ok_or(RateError::Fraction)
+        let bits = u64::try_from(scaled / scale).map_err(|_| RateError::Syntax)?;
+        Rate::new(bits).ok_or(RateError::NotPositiveInteger)
     }
 }
 
 /// Returns a form for a rate: `"10Mbit/s"`.
 #[must_use]
 pub fn rate() -> Leaf<Rate> {
-    let least = Rate { bits_per_second: 1 };
-    Leaf::new("rate", least, quoted, |at, raw| match raw.open() {
-        // Treat `10mbit/s` as a misspelled unit, not as a division.
-        Opened::Text(text)
-            if at
-                .f
-                .cx
-                .is_computed(text.strip_suffix("/s").unwrap_or(&text)) =>
-        {
-            let amount = at.computed(raw, &text, Dimension::Rate)?;
-            let rate = Rate::new(at.whole_amount(raw, amount)?);
-            if rate.is_none() {
-                at.f.zero(at.name, "nothing can be sent at a rate of zero");
+    let minimum = Rate { bits_per_second: 1 };
+    Leaf::new("rate", minimum, to_quoted_ron, |at, raw| {
+        match raw.parse_shallow() {
+            // Treat `10mbit/s` as a misspelled unit, not as a division.
+            ShallowValue::Text(text)
+                if at
+                    .parent
+                    .cx
+                    .is_expression(text.strip_suffix("/s").unwrap_or(&text)) =>
+            {
+                let amount = at.evaluate_amount(raw, &text, Dimension::Rate)?;
+                let rate = Rate::new(at.amount_to_integer(raw, amount)?);
+                if rate.is_none() {
+                    at.parent
+                        .report_zero(at.name, "nothing can be sent at a rate of zero");
+                }
+                rate
             }
-            rate
-        }
-        Opened::Text(text) => text
-            .parse()
-            .map_err(|error| at.f.cx.report(bad_rate(raw.place, at.name, &text, error)))
-            .ok(),
-        other => {
-            let title = format!("`{}` must be a rate with a unit", at.name);
-            let problem = Diagnostic::error(Code::S113, raw.place, title);
-            let problem = problem.label(format!("found {}", other.describe()));
-            at.f.cx.report(problem.help(RATE_HELP, Vec::new()));
-            None
+            ShallowValue::Text(text) => text
+                .parse()
+                .map_err(|error| {
+                    at.parent
+                        .cx
+                        .report(invalid_rate_diagnostic(raw.span, at.name, &text, error))
+                })
+                .ok(),
+            other => {
+                let title = format!("`{}` must be a rate with a unit", at.name);
+                let diagnostic = Diagnostic::error(Code::S113, raw.span, title);
+                let diagnostic = diagnostic.label(format!("found {}", other.describe()));
+                at.parent.cx.report(diagnostic.help(RATE_HELP, Vec::new()));
+                None
+            }
         }
     })
 }
@@ -139,46 +153,54 @@ pub fn rate() -> Leaf<Rate> {
 const RATE_HELP: &str = "for example, \"10Mbit/s\" or \"125kB/s\"";
 
 /// Returns the diagnostic for an invalid rate.
-fn bad_rate(place: SourceSpan, name: &str, text: &str, error: RateError) -> Diagnostic {
+fn invalid_rate_diagnostic(
+    span: SourceSpan,
+    name: &str,
+    text: &str,
+    error: RateError,
+) -> Diagnostic {
     let units = RATE_UNITS.map(|(unit, _)| unit);
     match error {
         RateError::UnknownUnit => {
             let unit = text
                 .trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_' | ' '));
             let title = format!("`{name}` must be a rate with a unit");
-            let problem = Diagnostic::error(Code::S113, place, title)
+            let diagnostic = Diagnostic::error(Code::S113, span, title)
                 .label(format!("expected one of {}", units.join(", ")));
             // Case matters: `b` is a bit and `B` is a byte.
-            let plain = match unit.strip_suffix("ps").or(unit.strip_suffix("/s")) {
+            let normalized = match unit.strip_suffix("ps").or(unit.strip_suffix("/s")) {
                 Some(amount) if amount.ends_with('b') => format!("{amount}it/s"),
                 Some(amount) => format!("{amount}/s"),
                 None => format!("{unit}/s"),
             };
-            let same = |known: &&str| known.eq_ignore_ascii_case(&plain);
-            let near = units
+            let matches_ignoring_case = |known: &&str| known.eq_ignore_ascii_case(&normalized);
+            let suggestion = units
                 .into_iter()
-                .find(|known| *known == plain)
-                .or_else(|| units.into_iter().find(same))
-                .or_else(|| similar(&plain, units));
-            match near.filter(|_| !unit.is_empty()) {
-                Some(near) => {
+                .find(|known| *known == normalized)
+                .or_else(|| units.into_iter().find(matches_ignoring_case))
+                .or_else(|| closest_match(&normalized, units));
+            match suggestion.filter(|_| !unit.is_empty()) {
+                Some(suggestion) => {
                     let number = text[..text.len() - unit.len()].trim();
-                    let edits = vec![(place.range(), format!("\"{}{near}\"", shown(number)))];
-                    problem.help(format!("did you mean `{near}`?"), edits)
+                    let edits = vec![(
+                        span.range(),
+                        format!("\"{}{suggestion}\"", sanitize_input(number)),
+                    )];
+                    diagnostic.help(format!("did you mean `{suggestion}`?"), edits)
                 }
-                None => problem.help(RATE_HELP, Vec::new()),
+                None => diagnostic.help(RATE_HELP, Vec::new()),
             }
         }
         RateError::Syntax => {
             let title = format!("`{name}` must be a rate with a unit");
-            let problem = Diagnostic::error(Code::S113, place, title);
-            problem
+            let diagnostic = Diagnostic::error(Code::S113, span, title);
+            diagnostic
                 .label("expected a number and a unit")
                 .help(RATE_HELP, Vec::new())
         }
-        RateError::Fraction => {
+        RateError::NotPositiveInteger => {
             let title = format!("`{name}` is out of range");
-            Diagnostic::error(Code::S105, place, title)
+            Diagnostic::error(Code::S105, span, title)
                 .label("expected a positive integer number of bits per second")
         }
     }
@@ -189,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_are_exact_and_read_back() {
+    fn rates_parse_exactly_and_round_trip() {
         for (text, bits) in [
             ("10Mbit/s", 10_000_000),
             ("125kB/s", 1_000_000),
@@ -205,8 +227,8 @@ mod tests {
             ("10", RateError::UnknownUnit),
             ("Mbit/s", RateError::Syntax),
             ("-1bit/s", RateError::Syntax),
-            ("0bit/s", RateError::Fraction),
-            ("0.5bit/s", RateError::Fraction),
+            ("0bit/s", RateError::NotPositiveInteger),
+            ("0.5bit/s", RateError::NotPositiveInteger),
             ("99999999999Gbit/s", RateError::Syntax),
             ("10mbit/s", RateError::UnknownUnit),
         ] {

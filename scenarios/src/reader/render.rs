@@ -1,8 +1,8 @@
 //! Renders diagnostics in rustc style, on one line for editors, or as JSON.
 
 use super::diagnostic::{Diagnostic, Severity};
+use super::message_text::{is_printable, sanitize};
 use super::source_span::{SourceId, SourceSpan, Sources};
-use super::words::{harmless, is_printable};
 use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Patch, Renderer, Snippet};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -10,80 +10,87 @@ use std::ops::Range;
 
 /// Whether output uses color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Look {
+pub enum DiagnosticStyle {
     /// Plain text.
     Plain,
     /// Text with ANSI escape sequences.
-    Coloured,
+    Colored,
 }
 
 /// Maximum length of a source line in bytes. Longer lines are truncated.
 const LINE_MAX: usize = 120;
 /// Maximum length of a title, label or note in bytes.
 const TEXT_MAX: usize = 480;
-/// Maximum distance in lines between spans that share a snippet.
-const APART_MAX: usize = 30;
+/// Maximum number of lines between two spans that are shown in the same snippet.
+const SNIPPET_DISTANCE_MAX: usize = 30;
 
 /// Renders a diagnostic in rustc style, on several lines and without a trailing newline.
 #[must_use]
-pub fn human(sources: &Sources, problem: &Diagnostic, look: Look) -> String {
-    let level = match problem.severity {
+pub fn render_diagnostic(
+    sources: &Sources,
+    diagnostic: &Diagnostic,
+    style: DiagnosticStyle,
+) -> String {
+    let level = match diagnostic.severity {
         Severity::Error => Level::ERROR,
         Severity::Warning => Level::WARNING,
     };
     let title = level
-        .primary_title(cut(&problem.title))
-        .id(problem.code.to_string());
+        .primary_title(sanitize_message(&diagnostic.title))
+        .id(diagnostic.code.to_string());
     let mut group = Group::with_title(title);
     let mut headers = Vec::new();
-    for (snippet, header) in excerpts(sources, problem) {
+    for (snippet, header) in snippets(sources, diagnostic) {
         group = group.element(snippet);
         headers.extend(header);
     }
     let mut report = vec![group];
-    if let Some((help, edits)) = &problem.help {
-        let title = Level::HELP.secondary_title(cut(help));
-        let group = match patched(sources, problem.place.source, edits) {
+    if let Some((help, edits)) = &diagnostic.help {
+        let title = Level::HELP.secondary_title(sanitize_message(help));
+        let group = match patched_snippet(sources, diagnostic.span.source, edits) {
             Some(patched) => title.element(patched),
             None => Group::with_title(title),
         };
         report.push(group);
     }
     report.extend(
-        problem
+        diagnostic
             .notes
             .iter()
-            .map(|note| Group::with_title(Level::NOTE.secondary_title(cut(note)))),
+            .map(|note| Group::with_title(Level::NOTE.secondary_title(sanitize_message(note)))),
     );
-    let renderer = match look {
-        Look::Plain => Renderer::plain(),
-        Look::Coloured => Renderer::styled(),
+    let renderer = match style {
+        DiagnosticStyle::Plain => Renderer::plain(),
+        DiagnosticStyle::Colored => Renderer::styled(),
     };
     let mut text = renderer.render(&report);
-    for (drawn, header) in headers {
-        text = text.replacen(&drawn, &header, 1);
+    for (rendered, header) in headers {
+        text = text.replacen(&rendered, &header, 1);
     }
     text
 }
 
 /// Renders a diagnostic on one line: `gossip.ron:5:39: error[S101]: .. (..)`.
 #[must_use]
-pub fn short(sources: &Sources, problem: &Diagnostic) -> String {
-    let (line, column) = sources.position(problem.place);
-    let name = cut(sources.name(problem.place.source));
-    let (severity, code, title) = (problem.severity.name(), problem.code, cut(&problem.title));
-    let help = problem
-        .help
-        .as_ref()
-        .map_or(String::new(), |(help, _)| format!(" ({})", cut(help)));
+pub fn render_diagnostic_line(sources: &Sources, diagnostic: &Diagnostic) -> String {
+    let (line, column) = sources.position(diagnostic.span);
+    let name = sanitize_message(sources.name(diagnostic.span.source));
+    let (severity, code, title) = (
+        diagnostic.severity.name(),
+        diagnostic.code,
+        sanitize_message(&diagnostic.title),
+    );
+    let help = diagnostic.help.as_ref().map_or(String::new(), |(help, _)| {
+        format!(" ({})", sanitize_message(help))
+    });
     format!("{name}:{line}:{column}: {severity}[{code}]: {title}{help}")
 }
 
 /// Renders a diagnostic as one JSON object.
 #[must_use]
-pub fn json(sources: &Sources, problem: &Diagnostic) -> String {
+pub fn render_diagnostic_json(sources: &Sources, diagnostic: &Diagnostic) -> String {
     #[derive(Serialize)]
-    struct Object<'a> {
+    struct JsonDiagnostic<'a> {
         file: &'a str,
         line: usize,
         column: usize,
@@ -94,69 +101,79 @@ pub fn json(sources: &Sources, problem: &Diagnostic) -> String {
         help: Option<String>,
         notes: Vec<String>,
     }
-    let (line, column) = sources.position(problem.place);
-    let object = Object {
-        file: sources.name(problem.place.source),
+    let (line, column) = sources.position(diagnostic.span);
+    let object = JsonDiagnostic {
+        file: sources.name(diagnostic.span.source),
         line,
         column,
-        severity: problem.severity.name(),
-        code: problem.code.to_string(),
-        message: cut(&problem.title),
-        label: cut(&problem.label),
-        help: problem.help.as_ref().map(|(help, _)| cut(help)),
-        notes: problem.notes.iter().map(|note| cut(note)).collect(),
+        severity: diagnostic.severity.name(),
+        code: diagnostic.code.to_string(),
+        message: sanitize_message(&diagnostic.title),
+        label: sanitize_message(&diagnostic.label),
+        help: diagnostic
+            .help
+            .as_ref()
+            .map(|(help, _)| sanitize_message(help)),
+        notes: diagnostic
+            .notes
+            .iter()
+            .map(|note| sanitize_message(note))
+            .collect(),
     };
     // Serializing strings and numbers cannot fail.
     serde_json::to_string(&object).unwrap_or_default()
 }
 
 /// Sanitizes and truncates a message that may contain user input.
-fn cut(text: &str) -> String {
-    harmless(text, TEXT_MAX)
+fn sanitize_message(text: &str) -> String {
+    sanitize(text, TEXT_MAX)
 }
 
-/// A snippet, and optionally its rendered header paired with the corrected header.
-type Picture<'a> = (Snippet<'a, Annotation<'a>>, Option<(String, String)>);
+/// A snippet and an optional correction for its `file:line:column` header. If the renderer will print the wrong column,
+/// the correction holds the wrong header and its replacement.
+type SnippetWithHeader<'a> = (Snippet<'a, Annotation<'a>>, Option<(String, String)>);
 
 /// Returns the snippets for a diagnostic's primary and secondary spans. Nearby spans share a snippet.
-fn excerpts<'a>(sources: &'a Sources, problem: &'a Diagnostic) -> Vec<Picture<'a>> {
-    let line = |place: SourceSpan| sources.position(place).0;
+fn snippets<'a>(sources: &'a Sources, diagnostic: &'a Diagnostic) -> Vec<SnippetWithHeader<'a>> {
+    let line = |span: SourceSpan| sources.position(span).0;
     let first = (
-        problem.place,
-        problem.label.as_str(),
+        diagnostic.span,
+        diagnostic.label.as_str(),
         AnnotationKind::Primary,
     );
-    let mut pictures = vec![vec![first]];
-    for (place, label) in &problem.also {
-        let near = |picture: &&mut Vec<(SourceSpan, &str, AnnotationKind)>| {
-            picture.iter().any(|(other, _, _)| {
-                other.source == place.source && line(*other).abs_diff(line(*place)) <= APART_MAX
+    let mut groups = vec![vec![first]];
+    for (span, label) in &diagnostic.secondary_labels {
+        let is_nearby = |group: &&mut Vec<(SourceSpan, &str, AnnotationKind)>| {
+            group.iter().any(|(other, _, _)| {
+                other.source == span.source
+                    && line(*other).abs_diff(line(*span)) <= SNIPPET_DISTANCE_MAX
             })
         };
-        let mark = (*place, label.as_str(), AnnotationKind::Context);
-        match pictures.iter_mut().find(near) {
-            Some(picture) => picture.push(mark),
-            None => pictures.push(vec![mark]),
+        let annotation = (*span, label.as_str(), AnnotationKind::Context);
+        match groups.iter_mut().find(is_nearby) {
+            Some(group) => group.push(annotation),
+            None => groups.push(vec![annotation]),
         }
     }
-    let draw = |marks: Vec<(SourceSpan, &'a str, AnnotationKind)>| {
-        let source = marks[0].0.source;
-        let ranges: Vec<Range<usize>> = marks.iter().map(|(place, _, _)| place.range()).collect();
-        let excerpt = Excerpt::of(sources.text(source), &ranges);
-        let annotations: Vec<_> = marks
+    let build_snippet = |spans: Vec<(SourceSpan, &'a str, AnnotationKind)>| {
+        let source = spans[0].0.source;
+        let ranges: Vec<Range<usize>> = spans.iter().map(|(span, _, _)| span.range()).collect();
+        let excerpt = Excerpt::new(sources.text(source), &ranges);
+        let annotations: Vec<_> = spans
             .iter()
-            .map(|(place, label, kind)| {
-                let label = Some(cut(label)).filter(|label| !label.is_empty());
-                kind.span(excerpt.range(&place.range())).label(label)
+            .map(|(span, label, kind)| {
+                let label = Some(sanitize_message(label)).filter(|label| !label.is_empty());
+                kind.span(excerpt.range(&span.range())).label(label)
             })
             .collect();
-        let name = cut(sources.name(source));
-        // The renderer cannot compute the column of a truncated line.
-        let (line, column) = sources.position(marks[0].0);
-        let drawn = excerpt.column(excerpt.range(&marks[0].0.range()).start);
-        let header = (drawn != column).then(|| {
+        let name = sanitize_message(sources.name(source));
+        // The renderer computes the column from the excerpt, so the column is wrong if the start of the line was
+        // truncated.
+        let (line, column) = sources.position(spans[0].0);
+        let rendered_column = excerpt.column(excerpt.range(&spans[0].0.range()).start);
+        let header = (rendered_column != column).then(|| {
             (
-                format!("{name}:{line}:{drawn}"),
+                format!("{name}:{line}:{rendered_column}"),
                 format!("{name}:{line}:{column}"),
             )
         });
@@ -166,31 +183,31 @@ fn excerpts<'a>(sources: &'a Sources, problem: &'a Diagnostic) -> Vec<Picture<'a
             .annotations(annotations);
         (snippet, header)
     };
-    pictures.into_iter().map(draw).collect()
+    groups.into_iter().map(build_snippet).collect()
 }
 
 /// Returns a snippet with the suggested edits applied, or `None` if there are no edits.
-fn patched<'a>(
+fn patched_snippet<'a>(
     sources: &Sources,
     source: SourceId,
     edits: &'a [(Range<usize>, String)],
 ) -> Option<Snippet<'a, Patch<'a>>> {
     let text = sources.text(source);
-    let lines = |range: &Range<usize>| text.get(range.clone()).unwrap_or("").contains('\n');
+    let is_multiline = |range: &Range<usize>| text.get(range.clone()).unwrap_or("").contains('\n');
     let (first, last) = (
         edits.iter().map(|(range, _)| range.start).min()?,
         edits.iter().map(|(range, _)| range.end).max()?,
     );
     // A patch that spans many lines is too long to be useful.
     let span = text.get(first..last).unwrap_or("").matches('\n').count();
-    if span > APART_MAX || edits.iter().any(|(range, _)| lines(range)) {
+    if span > SNIPPET_DISTANCE_MAX || edits.iter().any(|(range, _)| is_multiline(range)) {
         return None;
     }
     let ranges: Vec<Range<usize>> = edits.iter().map(|(range, _)| range.clone()).collect();
-    let excerpt = Excerpt::of(text, &ranges);
+    let excerpt = Excerpt::new(text, &ranges);
     let patches: Vec<_> = edits
         .iter()
-        .map(|(range, with)| Patch::new(excerpt.range(range), cut(with)))
+        .map(|(range, replacement)| Patch::new(excerpt.range(range), sanitize_message(replacement)))
         .collect();
     Some(
         Snippet::source(excerpt.text)
@@ -203,56 +220,61 @@ fn patched<'a>(
 struct Excerpt {
     text: String,
     line: usize,
-    /// Maps the source offset of each segment to its offset in the excerpt and its length in the source.
-    pieces: BTreeMap<usize, (usize, usize)>,
+    /// Maps the source offset of each character to its offset in the excerpt and its length in the source.
+    segments: BTreeMap<usize, (usize, usize)>,
 }
 
 impl Excerpt {
-    fn of(source: &str, ranges: &[Range<usize>]) -> Excerpt {
-        let clamp = |at: usize| {
-            (0..=at.min(source.len()))
+    fn new(source: &str, ranges: &[Range<usize>]) -> Excerpt {
+        let clamp = |position: usize| {
+            (0..=position.min(source.len()))
                 .rev()
-                .find(|at| source.is_char_boundary(*at))
+                .find(|position| source.is_char_boundary(*position))
                 .unwrap_or(0)
         };
         let start = clamp(ranges.iter().map(|range| range.start).min().unwrap_or(0));
         // Show only the first line of a multiline range.
         let end = clamp(ranges.iter().map(|range| range.start).max().unwrap_or(0));
-        let start = source[..start].rfind('\n').map_or(0, |at| at + 1);
-        let end = source[end..].find('\n').map_or(source.len(), |at| end + at);
+        let start = source[..start]
+            .rfind('\n')
+            .map_or(0, |position| position + 1);
+        let end = source[end..]
+            .find('\n')
+            .map_or(source.len(), |position| end + position);
         let mut excerpt = Excerpt {
             text: String::new(),
             line: source[..start].matches('\n').count() + 1,
-            pieces: BTreeMap::new(),
+            segments: BTreeMap::new(),
         };
-        let mut at = start;
+        let mut position = start;
         for line in source[start..end].split('\n') {
-            excerpt.line(line, at, ranges);
-            at += line.len() + 1;
+            excerpt.line(line, position, ranges);
+            position += line.len() + 1;
         }
         excerpt.text.pop();
         excerpt
     }
 
-    /// Adds the line that starts at byte `start` of the source. A long line is truncated around its first range.
+    /// Adds the line that starts at byte `start` of the source. If the line is too long, keeps only the part around the
+    /// first of `ranges` on that line.
     fn line(&mut self, line: &str, start: usize, ranges: &[Range<usize>]) {
         let line = line.strip_suffix('\r').unwrap_or(line);
-        let boundary = |at: usize| {
-            (0..=at.min(line.len()))
+        let boundary = |position: usize| {
+            (0..=position.min(line.len()))
                 .rev()
-                .find(|at| line.is_char_boundary(*at))
+                .find(|position| line.is_char_boundary(*position))
                 .unwrap_or(0)
         };
         let first = ranges
             .iter()
             .map(|range| range.start)
-            .filter(|at| (start..=start + line.len()).contains(at))
+            .filter(|position| (start..=start + line.len()).contains(position))
             .min();
         let (mut from, mut to) = (0, line.len());
         if line.len() > LINE_MAX {
             from = boundary(
                 first
-                    .map_or(0, |at| at - start)
+                    .map_or(0, |position| position - start)
                     .saturating_sub(LINE_MAX / 3),
             );
             to = boundary(from + LINE_MAX);
@@ -260,9 +282,9 @@ impl Excerpt {
         if from > 0 {
             self.text.push('…');
         }
-        for (at, c) in line[from..to].char_indices() {
-            self.pieces
-                .insert(start + from + at, (self.text.len(), c.len_utf8()));
+        for (position, c) in line[from..to].char_indices() {
+            self.segments
+                .insert(start + from + position, (self.text.len(), c.len_utf8()));
             let c = match c {
                 '\t' => ' ',
                 c if is_printable(c) => c,
@@ -270,33 +292,33 @@ impl Excerpt {
             };
             self.text.push(c);
         }
-        self.pieces.insert(start + to, (self.text.len(), 0));
+        self.segments.insert(start + to, (self.text.len(), 0));
         if to < line.len() {
             self.text.push('…');
         }
         self.text.push('\n');
     }
 
-    /// Returns the 1-based character column of a byte in the excerpt.
-    fn column(&self, at: usize) -> usize {
-        let start = self.text[..at].rfind('\n').map_or(0, |end| end + 1);
-        self.text[start..at].chars().count() + 1
+    /// Returns the 1-based character column of the byte offset `position` in the excerpt.
+    fn column(&self, position: usize) -> usize {
+        let start = self.text[..position].rfind('\n').map_or(0, |end| end + 1);
+        self.text[start..position].chars().count() + 1
     }
 
     /// Maps a source range to a single-line range in the excerpt.
     fn range(&self, range: &Range<usize>) -> Range<usize> {
-        let at = |offset: usize| {
-            let piece = self
-                .pieces
+        let position = |offset: usize| {
+            let segment = self
+                .segments
                 .range(..=offset)
                 .next_back()
-                .or_else(|| self.pieces.iter().next());
-            piece.map_or(0, |(_, (at, _))| *at)
+                .or_else(|| self.segments.iter().next());
+            segment.map_or(0, |(_, (position, _))| *position)
         };
-        let start = at(range.start);
+        let start = position(range.start);
         let line_end = self.text[start..]
             .find('\n')
             .map_or(self.text.len(), |end| start + end);
-        start..at(range.end).clamp(start, line_end)
+        start..position(range.end).clamp(start, line_end)
     }
 }

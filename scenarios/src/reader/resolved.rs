@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::file::FileName;
+use super::file::FileReference;
 
 /// A value with every default filled in.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -10,7 +10,7 @@ pub enum RonValue {
     /// A number, string or name in its RON form.
     Leaf(String),
     /// The name of a file.
-    File(FileName),
+    File(FileReference),
     /// `Name(a: 1)`, or `(a: 1)` without a name.
     Struct(String, Vec<(&'static str, RonValue)>),
     /// `Name(1, 2)`, or `Name` without arguments, or `(1, 2)`.
@@ -26,7 +26,8 @@ pub enum RonValue {
 /// The opening bracket, the closing bracket, and the children with their keys.
 type Parts<'r> = (String, &'static str, Vec<(String, &'r RonValue)>);
 
-/// Maximum width of a list in a brief form that is too long. Longer lists are elided.
+/// Maximum width of a list in a brief line. If the line exceeds [`WIDTH`], [`RonValue::to_brief_line`] replaces wider
+/// lists with `[..]`.
 const LIST_WIDTH: usize = 20;
 
 /// Maximum line width before wrapping.
@@ -43,7 +44,7 @@ impl RonValue {
                 '\n' => out.push_str("\\n"),
                 '\t' => out.push_str("\\t"),
                 '\r' => out.push_str("\\r"),
-                c if super::words::is_printable(c) => out.push(c),
+                c if super::message_text::is_printable(c) => out.push(c),
                 c => out.extend(c.escape_unicode()),
             }
         }
@@ -52,7 +53,7 @@ impl RonValue {
     }
 
     /// Formats the value as a file, with one top-level field per line.
-    pub(crate) fn file(&self) -> String {
+    pub(crate) fn to_file_text(&self) -> String {
         let mut out = String::new();
         self.write(&mut out, 0, true);
         out.push('\n');
@@ -60,14 +61,14 @@ impl RonValue {
     }
 
     /// Returns a copy in which each file name is replaced using `name`.
-    pub(crate) fn with_files(&self, name: &dyn Fn(&FileName) -> String) -> RonValue {
-        let inside = |value: &RonValue| value.with_files(name);
-        let all = |items: &[RonValue]| items.iter().map(inside).collect();
+    pub(crate) fn map_file_names(&self, name: &dyn Fn(&FileReference) -> String) -> RonValue {
+        let visit = |value: &RonValue| value.map_file_names(name);
+        let all = |items: &[RonValue]| items.iter().map(visit).collect();
         match self {
             RonValue::Leaf(_) => self.clone(),
             RonValue::File(file) => RonValue::text(&name(file)),
             RonValue::Struct(word, fields) => {
-                let fields = fields.iter().map(|(key, value)| (*key, inside(value)));
+                let fields = fields.iter().map(|(key, value)| (*key, visit(value)));
                 RonValue::Struct(word.clone(), fields.collect())
             }
             RonValue::Tuple(word, items) => RonValue::Tuple(word.clone(), all(items)),
@@ -76,18 +77,18 @@ impl RonValue {
                 let entries = entries.iter();
                 RonValue::Map(
                     entries
-                        .map(|(key, value)| (key.clone(), inside(value)))
+                        .map(|(key, value)| (key.clone(), visit(value)))
                         .collect(),
                 )
             }
-            RonValue::Default(value) => RonValue::Default(Box::new(inside(value))),
+            RonValue::Default(value) => RonValue::Default(Box::new(visit(value))),
         }
     }
 
-    /// Formats each item of a list on one line. Empty if the value is not a list. Files appear by content rather than
-    /// by path, because keyed draws depend on these lines.
+    /// Formats each item of a list on one line. Returns no lines if the value is not a list. File paths are replaced by
+    /// content hashes, because random draws are keyed by these lines, and moving a file must not change the run.
     pub(crate) fn item_lines(&self) -> Vec<String> {
-        let line = |item: &RonValue| item.with_files(&FileName::content).line();
+        let line = |item: &RonValue| item.map_file_names(&FileReference::content_hash).to_line();
         match self {
             RonValue::List(items) => items.iter().map(line).collect(),
             RonValue::Default(value) => value.item_lines(),
@@ -96,30 +97,30 @@ impl RonValue {
     }
 
     /// Formats the value on one line.
-    pub(crate) fn line(&self) -> String {
+    pub(crate) fn to_line(&self) -> String {
         let mut out = String::new();
         self.write_flat(&mut out);
         out
     }
 
     /// Formats the value on one line, omitting default fields. If the line is too long, also elides long lists.
-    pub(crate) fn brief(&self) -> String {
+    pub(crate) fn to_brief_line(&self) -> String {
         let mut brief = self.without_defaults();
-        if brief.line().len() > WIDTH
+        if brief.to_line().len() > WIDTH
             && let RonValue::Struct(_, fields) = &mut brief
         {
             for (_, value) in fields {
-                if matches!(value, RonValue::List(_)) && value.line().len() > LIST_WIDTH {
+                if matches!(value, RonValue::List(_)) && value.to_line().len() > LIST_WIDTH {
                     *value = RonValue::Leaf("[..]".to_owned());
                 }
             }
         }
-        brief.line()
+        brief.to_line()
     }
 
     /// Returns the field `name`, even if it has its default value.
-    pub(crate) fn field(&mut self, name: &str) -> Option<&mut RonValue> {
-        let RonValue::Struct(_, fields) = self.written() else {
+    pub(crate) fn field_mut(&mut self, name: &str) -> Option<&mut RonValue> {
+        let RonValue::Struct(_, fields) = self.expand_default() else {
             return None;
         };
         let (_, value) = fields.iter_mut().find(|(key, _)| *key == name)?;
@@ -127,7 +128,7 @@ impl RonValue {
     }
 
     /// Marks a default value as explicitly specified.
-    pub(crate) fn written(&mut self) -> &mut RonValue {
+    pub(crate) fn expand_default(&mut self) -> &mut RonValue {
         if let RonValue::Default(value) = self {
             *self = std::mem::replace(&mut **value, RonValue::List(Vec::new()));
         }
@@ -136,7 +137,7 @@ impl RonValue {
 
     /// Sets a field, adding it if necessary.
     pub(crate) fn set(&mut self, name: &'static str, value: RonValue) {
-        if let RonValue::Struct(_, fields) = self.written() {
+        if let RonValue::Struct(_, fields) = self.expand_default() {
             match fields.iter_mut().find(|(key, _)| *key == name) {
                 Some((_, old)) => *old = value,
                 None => fields.push((name, value)),
@@ -149,13 +150,13 @@ impl RonValue {
         match self {
             RonValue::Default(value) => value.without_defaults(),
             RonValue::Struct(name, fields) => {
-                let told = fields.iter().filter(|(_, value)| !value.is_default());
-                let told: Vec<_> = told
+                let explicit = fields.iter().filter(|(_, value)| !value.is_default());
+                let explicit: Vec<_> = explicit
                     .map(|(key, value)| (*key, value.without_defaults()))
                     .collect();
-                match told.is_empty() && !name.is_empty() {
+                match explicit.is_empty() && !name.is_empty() {
                     true => RonValue::Leaf(name.clone()),
-                    false => RonValue::Struct(name.clone(), told),
+                    false => RonValue::Struct(name.clone(), explicit),
                 }
             }
             RonValue::List(items) => {
@@ -176,14 +177,15 @@ impl RonValue {
         }
     }
 
-    /// Marks the value of an optional field as present. If all its fields are defaults, the first one is made explicit,
-    /// because `budget: ()` enables a budget while omitting the field does not.
-    pub(crate) fn chosen(mut self) -> RonValue {
+    /// Marks the value of an optional field as present. If the value is a struct whose fields all have their defaults,
+    /// its first field is made explicit, so that the struct is not omitted from the output. For example, `budget: ()`
+    /// enables a budget, whereas omitting `budget` does not.
+    pub(crate) fn mark_present(mut self) -> RonValue {
         if self.is_default()
             && let RonValue::Struct(_, fields) = &mut self
             && let Some((_, first)) = fields.first_mut()
         {
-            first.written();
+            first.expand_default();
         }
         self
     }
@@ -209,7 +211,7 @@ impl RonValue {
             RonValue::Map(entries) => {
                 let entries = entries
                     .iter()
-                    .map(|(key, value)| (format!("{}: ", RonValue::text(key).line()), value))
+                    .map(|(key, value)| (format!("{}: ", RonValue::text(key).to_line()), value))
                     .collect();
                 Some(("{".to_owned(), "}", entries))
             }
@@ -217,14 +219,14 @@ impl RonValue {
     }
 
     fn write_flat(&self, out: &mut String) {
-        let mut inside =
+        let mut write_delimited =
             |name: &str,
              [open, close]: [char; 2],
              parts: &mut dyn Iterator<Item = (&str, &RonValue)>| {
                 out.push_str(name);
                 out.push(open);
-                for (place, (key, value)) in parts.enumerate() {
-                    if place > 0 {
+                for (index, (key, value)) in parts.enumerate() {
+                    if index > 0 {
                         out.push_str(", ");
                     }
                     if !key.is_empty() {
@@ -240,24 +242,26 @@ impl RonValue {
             RonValue::Tuple(name, items) if items.is_empty() && !name.is_empty() => {
                 out.push_str(name)
             }
-            RonValue::File(file) => RonValue::text(&file.written).write_flat(out),
+            RonValue::File(file) => RonValue::text(&file.source_path).write_flat(out),
             RonValue::Default(value) => value.write_flat(out),
             RonValue::Struct(name, fields) => {
-                inside(
+                write_delimited(
                     name,
                     ['(', ')'],
                     &mut fields.iter().map(|(key, value)| (*key, value)),
                 );
             }
-            RonValue::Tuple(name, items) => inside(name, ['(', ')'], &mut items.iter().map(item)),
-            RonValue::List(items) => inside("", ['[', ']'], &mut items.iter().map(item)),
+            RonValue::Tuple(name, items) => {
+                write_delimited(name, ['(', ')'], &mut items.iter().map(item))
+            }
+            RonValue::List(items) => write_delimited("", ['[', ']'], &mut items.iter().map(item)),
             RonValue::Map(entries) => {
                 let keys: Vec<String> = entries
                     .iter()
-                    .map(|(key, _)| RonValue::text(key).line())
+                    .map(|(key, _)| RonValue::text(key).to_line())
                     .collect();
                 let values = entries.iter().map(|(_, value)| value);
-                inside(
+                write_delimited(
                     "",
                     ['{', '}'],
                     &mut keys.iter().map(String::as_str).zip(values),
@@ -266,12 +270,12 @@ impl RonValue {
         }
     }
 
-    fn write(&self, out: &mut String, indent: usize, broken: bool) {
-        let flat = self.line();
+    fn write(&self, out: &mut String, indent: usize, force_multiline: bool) {
+        let flat = self.to_line();
         let column = out.len() - out.rfind('\n').map_or(0, |at| at + 1);
         match self.parts() {
             Some((open, close, parts))
-                if !parts.is_empty() && (broken || column + flat.len() > WIDTH) =>
+                if !parts.is_empty() && (force_multiline || column + flat.len() > WIDTH) =>
             {
                 out.push_str(&open);
                 for (key, value) in parts {
@@ -291,7 +295,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn breaks_long_values_and_keeps_short_ones_on_a_line() {
+    fn wraps_only_long_values() {
         let long: Vec<RonValue> = (0..4).map(|_| RonValue::text(&"x".repeat(30))).collect();
         let value = RonValue::Struct(
             "S".to_owned(),
@@ -303,44 +307,47 @@ mod tests {
         let x = "x".repeat(30);
         let item = format!("        \"{x}\",\n");
         assert_eq!(
-            value.file(),
+            value.to_file_text(),
             format!("S(\n    a: All,\n    b: [\n{}    ],\n)\n", item.repeat(4))
         );
     }
 
     #[test]
-    fn defaults_are_left_out_of_what_is_brief() {
+    fn brief_form_omits_defaults() {
         let leaf = |text: &str| RonValue::Leaf(text.to_owned());
         let default = |value| RonValue::Default(Box::new(value));
-        let of = |relay, cores| {
+        let eager_protocol = |relay, cores| {
             let server = RonValue::Struct(String::new(), vec![("cores", cores)]);
             let fields = vec![("relay", relay), ("server", server)];
             RonValue::Struct("Eager".to_owned(), fields)
         };
-        let plain = of(default(leaf("true")), default(leaf("1")));
-        assert_eq!(plain.line(), "Eager(relay: true, server: (cores: 1))");
-        assert_eq!(plain.brief(), "Eager");
-        let other = of(default(leaf("true")), leaf("2"));
-        assert_eq!(other.brief(), "Eager(server: (cores: 2))");
+        let plain = eager_protocol(default(leaf("true")), default(leaf("1")));
+        assert_eq!(plain.to_line(), "Eager(relay: true, server: (cores: 1))");
+        assert_eq!(plain.to_brief_line(), "Eager");
+        let other = eager_protocol(default(leaf("true")), leaf("2"));
+        assert_eq!(other.to_brief_line(), "Eager(server: (cores: 2))");
         let budget = RonValue::Struct(String::new(), vec![("ratio", default(leaf("0.1")))]);
-        let some = |budget| RonValue::Struct("Retry".to_owned(), vec![("budget", budget)]);
-        assert_eq!(some(budget.clone()).brief(), "Retry");
-        assert_eq!(some(budget.chosen()).brief(), "Retry(budget: (ratio: 0.1))");
+        let retry_policy = |budget| RonValue::Struct("Retry".to_owned(), vec![("budget", budget)]);
+        assert_eq!(retry_policy(budget.clone()).to_brief_line(), "Retry");
+        assert_eq!(
+            retry_policy(budget.mark_present()).to_brief_line(),
+            "Retry(budget: (ratio: 0.1))"
+        );
         let lists = |count: usize| {
             let short = RonValue::List(vec![leaf("1")]);
             let long = RonValue::List(vec![leaf("12345678"); count]);
             let fields = vec![("a", short), ("b", long)];
-            RonValue::Struct("Queue".to_owned(), fields).brief()
+            RonValue::Struct("Queue".to_owned(), fields).to_brief_line()
         };
         assert_eq!(lists(3), "Queue(a: [1], b: [12345678, 12345678, 12345678])");
         assert_eq!(lists(50), "Queue(a: [1], b: [..])");
     }
 
     #[test]
-    fn texts_read_back() {
+    fn strings_round_trip() {
         for text in ["", "a\"b\\c\n\t\r", "\u{0}\u{1b}\u{202e}", "åß∂ 🦀"] {
             assert_eq!(
-                ron::from_str::<String>(&RonValue::text(text).line()).unwrap(),
+                ron::from_str::<String>(&RonValue::text(text).to_line()).unwrap(),
                 text
             );
         }

@@ -1,17 +1,17 @@
 //! Forms for scalars: numbers, strings, durations, sizes and options. A string in a numeric field is an expression.
 
 use super::amount::{Amount, Dimension};
-use super::context::{Context, whole as whole_literal};
+use super::context::{Context, parse_u64 as whole_literal};
 use super::diagnostic::{Code, Diagnostic};
-use super::expr::{self, Value, number_text};
-use super::fields::{At, Fields, Notation};
+use super::expr::{self, Value, format_number};
+use super::fields::{FieldContext, FieldType, Fields};
 use super::forms::Leaf;
-use super::hints::part_of_one;
-use super::raw::{Opened, Raw};
+use super::hints::percentage_to_fraction;
+use super::message_text::sanitize_input;
+use super::raw::{RawRon, ShallowValue};
 use super::resolved::RonValue;
-use super::units::{Offset, bad_time, bytes_text, read_bytes};
+use super::units::{Offset, format_size, invalid_duration_diagnostic, read_bytes};
 use super::vocabulary::Vocabulary;
-use super::words::shown;
 use sim_core::kernel::random::{Probability, ProbabilityError};
 use sim_core::kernel::time::{ParseDurationError, SimDuration};
 use std::fmt::Debug;
@@ -20,58 +20,60 @@ use std::ops::RangeInclusive;
 /// Returns a form for a boolean.
 #[must_use]
 pub fn flag() -> Leaf<bool> {
-    Leaf::new("true or false", false, plain, |at, raw| {
-        const DUE: &str = "true or false";
-        let found = match raw.open() {
-            Opened::Bool(value) => return Some(value),
-            Opened::Text(text) => match at.f.cx.evaluate(raw, &text)? {
+    Leaf::new("true or false", false, to_unquoted_ron, |at, raw| {
+        const EXPECTED: &str = "true or false";
+        let found = match raw.parse_shallow() {
+            ShallowValue::Bool(value) => return Some(value),
+            ShallowValue::Text(text) => match at.parent.cx.evaluate(raw, &text)? {
                 Value::Bool(value) => return Some(value),
-                other => result(&other),
+                other => describe_value(&other),
             },
-            Opened::Tuple(word @ ("True" | "False"), _) => {
+            ShallowValue::Tuple(word @ ("True" | "False"), _) => {
                 let lower = word.to_lowercase();
-                let title = format!("`{}` must be {DUE}", at.name);
-                let problem = Diagnostic::error(Code::S104, raw.place, title).label("found a name");
-                let edits = vec![(raw.place.range(), lower.clone())];
-                at.f.report(problem.help(format!("write `{lower}`"), edits));
+                let title = format!("`{}` must be {EXPECTED}", at.name);
+                let diagnostic =
+                    Diagnostic::error(Code::S104, raw.span, title).label("found a name");
+                let edits = vec![(raw.span.range(), lower.clone())];
+                at.parent
+                    .report(diagnostic.help(format!("write `{lower}`"), edits));
                 return None;
             }
             other => other.describe().to_owned(),
         };
-        at.wrong_type(raw, DUE, &found);
+        at.report_wrong_type(raw, EXPECTED, &found);
         None
     })
 }
 
 /// Returns a form for an unsigned integer in `range`.
-pub fn whole<T>(range: RangeInclusive<T>) -> Leaf<T>
+pub fn integer<T>(range: RangeInclusive<T>) -> Leaf<T>
 where
     T: Copy + Into<u64> + TryFrom<u64> + ToString + 'static,
 {
-    let least = *range.start();
-    let range = least.into()..=(*range.end()).into();
-    let kind = format!("integer, {}", limits(&range));
-    Leaf::new(kind, least, plain, move |at, raw| {
-        T::try_from(at.whole(raw, &range)?).ok()
+    let min = *range.start();
+    let range = min.into()..=(*range.end()).into();
+    let kind = format!("integer, {}", describe_range(&range));
+    Leaf::new(kind, min, to_unquoted_ron, move |at, raw| {
+        T::try_from(at.read_integer(raw, &range)?).ok()
     })
 }
 
 /// Returns a form for a signed integer in a range.
 #[must_use]
-pub fn signed(range: RangeInclusive<i32>) -> Leaf<i32> {
+pub fn signed_integer(range: RangeInclusive<i32>) -> Leaf<i32> {
     let limits = format!("{} to {}", range.start(), range.end());
     let kind = format!("integer, {limits}");
-    Leaf::new(kind, *range.start(), plain, move |at, raw| {
-        let numeric = at.numeric(raw)?;
-        let number = numeric.value(at.f.cx, raw)?;
-        let text = number_text(number);
+    Leaf::new(kind, *range.start(), to_unquoted_ron, move |at, raw| {
+        let numeric = at.read_numeric(raw)?;
+        let number = numeric.value(at.parent.cx, raw)?;
+        let text = format_number(number);
         if number.fract() != 0.0 {
-            at.fraction(raw, &numeric, &text);
+            at.report_non_integer(raw, &numeric, &text);
             return None;
         }
         let value = text.parse().ok().filter(|value| range.contains(value));
         if value.is_none() {
-            at.out_of_range(raw, &text, &limits);
+            at.report_out_of_range(raw, &text, &limits);
         }
         value
     })
@@ -80,16 +82,16 @@ pub fn signed(range: RangeInclusive<i32>) -> Leaf<i32> {
 /// Returns a form for a floating-point number in a range.
 #[must_use]
 pub fn number(range: RangeInclusive<f64>) -> Leaf<f64> {
-    let (least, most) = (number_text(*range.start()), number_text(*range.end()));
-    let limits = format!("{least} to {most}");
+    let (min, max) = (format_number(*range.start()), format_number(*range.end()));
+    let limits = format!("{min} to {max}");
     let kind = format!("number, {limits}");
-    let ron = |value: &f64| RonValue::Leaf(number_text(*value));
+    let ron = |value: &f64| RonValue::Leaf(format_number(*value));
     Leaf::new(kind, *range.start(), ron, move |at, raw| {
-        let number = at.numeric(raw)?.value(at.f.cx, raw)?;
+        let number = at.read_numeric(raw)?.value(at.parent.cx, raw)?;
         if range.contains(&number) {
             return Some(number);
         }
-        at.out_of_range(raw, &number_text(number), &limits);
+        at.report_out_of_range(raw, &format_number(number), &limits);
         None
     })
 }
@@ -97,49 +99,56 @@ pub fn number(range: RangeInclusive<f64>) -> Leaf<f64> {
 /// Returns a form for a probability. Literals are parsed exactly.
 #[must_use]
 pub fn probability() -> Leaf<Probability> {
-    Leaf::new("probability", Probability::NEVER, plain, |at, raw| {
-        let text = match at.numeric(raw)? {
-            Numeric::Literal(text) => decimal(&text),
-            // Convert through the shortest decimal form, so that a computed 0.1 equals the literal 0.1.
-            Numeric::Computed(number) => number_text(number),
-        };
-        match Probability::parse(&text) {
-            Ok(probability) => return Some(probability),
-            Err(ProbabilityError::Range) => at.out_of_range(raw, &text, "0 to 1"),
-            Err(_) => at.wrong_type(
-                raw,
-                "a number from 0 to 1",
-                "a value that is not a plain decimal",
-            ),
-        }
-        None
-    })
+    Leaf::new(
+        "probability",
+        Probability::NEVER,
+        to_unquoted_ron,
+        |at, raw| {
+            let text = match at.read_numeric(raw)? {
+                Numeric::Literal(text) => normalize_decimal(&text),
+                // Convert through the shortest decimal form, so that a computed 0.1 equals the literal 0.1.
+                Numeric::Computed(number) => format_number(number),
+            };
+            match Probability::parse(&text) {
+                Ok(probability) => return Some(probability),
+                Err(ProbabilityError::Range) => at.report_out_of_range(raw, &text, "0 to 1"),
+                Err(_) => at.report_wrong_type(
+                    raw,
+                    "a number from 0 to 1",
+                    "a value that is not a plain decimal",
+                ),
+            }
+            None
+        },
+    )
 }
 
 /// Returns a form for a string, which is not evaluated as an expression.
 #[must_use]
 pub fn text() -> Leaf<String> {
     Leaf::new(
-        "text",
+        "string",
         String::new(),
         |text| RonValue::text(text),
-        |at, raw| at.text(raw),
+        |at, raw| at.read_string(raw),
     )
 }
 
 /// Returns a form for a duration.
 #[must_use]
 pub fn time() -> Leaf<SimDuration> {
-    Leaf::new("time", SimDuration::ZERO, quoted, |at, raw| at.span(raw))
+    Leaf::new("duration", SimDuration::ZERO, to_quoted_ron, |at, raw| {
+        at.read_duration(raw)
+    })
 }
 
 /// Returns a form for a positive duration.
 #[must_use]
-pub fn time_above_zero() -> Leaf<SimDuration> {
-    Leaf::new("time", SimDuration::ZERO, quoted, |at, raw| {
-        let time = at.span(raw)?;
+pub fn positive_time() -> Leaf<SimDuration> {
+    Leaf::new("duration", SimDuration::ZERO, to_quoted_ron, |at, raw| {
+        let time = at.read_duration(raw)?;
         if time == SimDuration::ZERO {
-            at.f.zero(at.name, "found a duration of zero");
+            at.parent.report_zero(at.name, "found a duration of zero");
         }
         Some(time)
     })
@@ -148,55 +157,59 @@ pub fn time_above_zero() -> Leaf<SimDuration> {
 /// Returns a form for a signed duration.
 #[must_use]
 pub fn signed_time() -> Leaf<Offset> {
-    let kind = "time, can be negative";
-    Leaf::new(kind, Offset::default(), quoted, |at, raw| {
-        let text = at.time_text(raw)?;
-        let (minus, span) = if at.f.cx.is_computed(&text) {
-            let amount = at.computed(raw, &text, Dimension::Time)?;
+    let kind = "duration, can be negative";
+    Leaf::new(kind, Offset::default(), to_quoted_ron, |at, raw| {
+        let text = at.duration_text(raw)?;
+        let (is_negative, duration) = if at.parent.cx.is_expression(&text) {
+            let amount = at.evaluate_amount(raw, &text, Dimension::Time)?;
             let value = amount.value.abs();
-            let whole = Amount { value, ..amount }.whole().unwrap_or(u64::MAX);
-            (amount.value < 0.0, SimDuration::from_nanos(whole))
+            let rounded = Amount { value, ..amount }.to_u64().unwrap_or(u64::MAX);
+            (amount.value < 0.0, SimDuration::from_nanos(rounded))
         } else {
             let trimmed = text.trim();
             let unsigned = trimmed.strip_prefix(['+', '-']).unwrap_or(trimmed);
-            let span = unsigned.parse();
-            let span = span.map_err(|error| at.f.cx.report(bad_time(raw.place, unsigned, error)));
-            (trimmed.starts_with('-'), span.ok()?)
+            let duration = unsigned.parse();
+            let duration = duration.map_err(|error| {
+                at.parent
+                    .cx
+                    .report(invalid_duration_diagnostic(raw.span, unsigned, error))
+            });
+            (trimmed.starts_with('-'), duration.ok()?)
         };
-        let Ok(ns) = i64::try_from(span.as_nanos()) else {
-            at.out_of_range(raw, &span.to_string(), "at most about 292 years");
+        let Ok(ns) = i64::try_from(duration.as_nanos()) else {
+            at.report_out_of_range(raw, &duration.to_string(), "at most about 292 years");
             return None;
         };
-        Some(Offset::from_nanos(if minus { -ns } else { ns }))
+        Some(Offset::from_nanos(if is_negative { -ns } else { ns }))
     })
 }
 
 /// Returns a form for a size in bytes, written with a unit: `"2GiB"`.
 #[must_use]
 pub fn size() -> Leaf<u64> {
-    let ron = |bytes: &u64| RonValue::text(&bytes_text(*bytes));
+    let ron = |bytes: &u64| RonValue::text(&format_size(*bytes));
     Leaf::new("size", 0, ron, |at, raw| {
-        let label = match raw.open() {
-            Opened::Text(text) if at.f.cx.is_computed(&text) => {
-                let amount = at.computed(raw, &text, Dimension::Size)?;
-                return at.whole_amount(raw, amount);
+        let label = match raw.parse_shallow() {
+            ShallowValue::Text(text) if at.parent.cx.is_expression(&text) => {
+                let amount = at.evaluate_amount(raw, &text, Dimension::Size)?;
+                return at.amount_to_integer(raw, amount);
             }
-            Opened::Text(text) => match read_bytes(&text) {
+            ShallowValue::Text(text) => match read_bytes(&text) {
                 Some(bytes) => return Some(bytes),
                 None => "expected an integer and a unit".to_owned(),
             },
             other => format!("found {}", other.describe()),
         };
         let title = format!("`{}` must be a size with a unit", at.name);
-        let problem = Diagnostic::error(Code::S113, raw.place, title).label(label);
+        let diagnostic = Diagnostic::error(Code::S113, raw.span, title).label(label);
         let help = "for example, \"512MiB\" (units: B, KiB, MiB, GiB, TiB)";
-        at.f.cx.report(problem.help(help, Vec::new()));
+        at.parent.cx.report(diagnostic.help(help, Vec::new()));
         None
     })
 }
 
-/// Returns a form for one of `values`, selected by its `Debug` name. A string refers to a parameter that holds the
-/// name.
+/// Returns a form for one of `values`, selected by its `Debug` name. If the input is a quoted string, it names a
+/// parameter whose value selects the option.
 pub fn one_of<T, const N: usize>(values: [T; N]) -> Leaf<T>
 where
     T: Copy + Debug + PartialEq + 'static,
@@ -204,8 +217,9 @@ where
     choice(values.map(|value| (format!("{value:?}"), value)), None)
 }
 
-/// Returns a form for one of `values`, selected by the given name. A string refers to a parameter that holds the name.
-pub fn one_named<T, const N: usize>(values: [(&str, T); N]) -> Leaf<T>
+/// Returns a form for one of `values`, selected by the name that it is paired with. If the input is a quoted string, it
+/// names a parameter whose value selects the option.
+pub fn one_of_named<T, const N: usize>(values: [(&str, T); N]) -> Leaf<T>
 where
     T: Copy + PartialEq + 'static,
 {
@@ -220,30 +234,37 @@ pub(crate) fn choice<T: Copy + PartialEq + 'static>(
     let options = names.clone();
     let (first, all) = (values[0], (names.clone(), values.clone()));
     let ron = move |value: &T| {
-        let place = all.1.iter().position(|known| known == value);
-        RonValue::Leaf(all.0[place.unwrap_or(0)].clone())
+        let position = all.1.iter().position(|known| known == value);
+        RonValue::Leaf(all.0[position.unwrap_or(0)].clone())
     };
     let mut leaf = Leaf::new("one of", first, ron, move |at, raw| {
-        let word = match raw.open() {
-            Opened::Tuple(word, items) if items.is_empty() && !word.is_empty() => word.to_owned(),
-            Opened::Text(text) => match at.f.cx.params.borrow().get(&text) {
+        let word = match raw.parse_shallow() {
+            ShallowValue::Tuple(word, items) if items.is_empty() && !word.is_empty() => {
+                word.to_owned()
+            }
+            ShallowValue::Text(text) => match at.parent.cx.params.borrow().get(&text) {
                 Some(param) => param.value.as_ref()?.to_string(),
                 None => {
-                    at.f.no_text(raw, at.name, names.contains(&text).then_some(text));
+                    at.parent.report_quoted_name(
+                        raw,
+                        at.name,
+                        names.contains(&text).then_some(text),
+                    );
                     return None;
                 }
             },
             other => {
                 let expected = format!("one of {}", names.join(", "));
-                at.wrong_type(raw, &expected, other.describe());
+                at.report_wrong_type(raw, &expected, other.describe());
                 return None;
             }
         };
-        let place = names.iter().position(|name| *name == word);
-        if place.is_none() {
-            at.f.wrong_name(raw, at.name, &word, &names, vocabulary);
+        let position = names.iter().position(|name| *name == word);
+        if position.is_none() {
+            at.parent
+                .report_unknown_name(raw, at.name, &word, &names, vocabulary);
         }
-        Some(values[place?])
+        Some(values[position?])
     });
     leaf.notation.options = options;
     leaf.notation.vocabulary = vocabulary;
@@ -252,35 +273,39 @@ pub(crate) fn choice<T: Copy + PartialEq + 'static>(
 
 impl<'r> Fields<'r> {
     /// Declares a list of strings and returns them unparsed, without recording them in the resolved scenario.
-    pub(crate) fn raw_texts(
+    pub(crate) fn raw_strings(
         &mut self,
         name: &'static str,
         doc: &'static str,
-    ) -> Vec<(Raw<'r>, String)> {
-        let node = self.take(name, Notation::required("list of texts").or("[]"), doc);
-        let at = At { f: self, name, doc };
+    ) -> Vec<(RawRon<'r>, String)> {
+        let node = self.take(name, FieldType::required("list of strings").or("[]"), doc);
+        let at = FieldContext {
+            parent: self,
+            name,
+            doc,
+        };
         let items = self.items(name, node).into_iter();
         items
             .filter_map(|item| item.raw)
-            .filter_map(|raw| Some((raw, at.text(raw)?)))
+            .filter_map(|raw| Some((raw, at.read_string(raw)?)))
             .collect()
     }
 }
 
 /// Converts a number or name to unquoted RON.
-pub(crate) fn plain<T: ToString>(value: &T) -> RonValue {
+pub(crate) fn to_unquoted_ron<T: ToString>(value: &T) -> RonValue {
     RonValue::Leaf(value.to_string())
 }
 
 /// Converts a value to a quoted RON string.
-pub(crate) fn quoted<T: ToString>(value: &T) -> RonValue {
+pub(crate) fn to_quoted_ron<T: ToString>(value: &T) -> RonValue {
     RonValue::text(&value.to_string())
 }
 
-impl<'r> At<'_, 'r> {
+impl<'r> FieldContext<'_, 'r> {
     /// Parses an integer from a literal or an expression.
-    pub(crate) fn whole(self, raw: Raw<'r>, range: &RangeInclusive<u64>) -> Option<u64> {
-        let numeric = self.numeric(raw)?;
+    pub(crate) fn read_integer(self, raw: RawRon<'r>, range: &RangeInclusive<u64>) -> Option<u64> {
+        let numeric = self.read_numeric(raw)?;
         let exact = match &numeric {
             Numeric::Literal(text) => whole_literal(text),
             Numeric::Computed(_) => None,
@@ -290,11 +315,11 @@ impl<'r> At<'_, 'r> {
             None => {
                 let text = match &numeric {
                     Numeric::Literal(text) => text.clone(),
-                    Numeric::Computed(number) => number_text(*number),
+                    Numeric::Computed(number) => format_number(*number),
                 };
-                let number = numeric.value(self.f.cx, raw)?;
+                let number = numeric.value(self.parent.cx, raw)?;
                 if number.fract() != 0.0 {
-                    self.fraction(raw, &numeric, &text);
+                    self.report_non_integer(raw, &numeric, &text);
                     return None;
                 }
                 #[expect(
@@ -302,128 +327,143 @@ impl<'r> At<'_, 'r> {
                     clippy::cast_sign_loss,
                     reason = "the value is an integer from 0 to 2^53"
                 )]
-                let whole = (0.0..=expr::WHOLE_MAX)
+                let rounded = (0.0..=expr::EXACT_INTEGER_MAX)
                     .contains(&number)
                     .then_some(number as u64);
-                (whole, whole.map_or(text, |whole| whole.to_string()))
+                (rounded, rounded.map_or(text, |rounded| rounded.to_string()))
             }
         };
-        let sound = number.filter(|number| range.contains(number));
-        if sound.is_none() {
-            self.out_of_range(raw, &text, &limits(range));
+        let in_range = number.filter(|number| range.contains(number));
+        if in_range.is_none() {
+            self.report_out_of_range(raw, &text, &describe_range(range));
         }
-        sound
+        in_range
     }
 
     /// Reports a number that is not an integer.
-    fn fraction(self, raw: Raw<'_>, numeric: &Numeric, text: &str) {
+    fn report_non_integer(self, raw: RawRon<'_>, numeric: &Numeric, text: &str) {
         let title = format!("`{}` must be an integer", self.name);
-        let mut problem =
-            Diagnostic::error(Code::S104, raw.place, title).label(format!("found {}", shown(text)));
+        let mut diagnostic = Diagnostic::error(Code::S104, raw.span, title)
+            .label(format!("found {}", sanitize_input(text)));
         let inner = raw.text.trim_matches('"');
         if matches!(numeric, Numeric::Computed(_)) && raw.text.len() == inner.len() + 2 {
-            let edits = vec![(raw.place.range(), format!("\"floor({inner})\""))];
-            problem = problem.help("round it with `floor`, `ceil` or `round`", edits);
+            let edits = vec![(raw.span.range(), format!("\"floor({inner})\""))];
+            diagnostic = diagnostic.help("round it with `floor`, `ceil` or `round`", edits);
         }
-        self.report(problem);
+        self.report(diagnostic);
     }
 
-    fn numeric(self, raw: Raw<'r>) -> Option<Numeric> {
-        let found = match raw.open() {
-            Opened::Number => return Some(Numeric::Literal(raw.text.replace('_', ""))),
-            Opened::Text(text) => {
-                if let Some(part) = part_of_one(&text) {
+    fn read_numeric(self, raw: RawRon<'r>) -> Option<Numeric> {
+        let found = match raw.parse_shallow() {
+            ShallowValue::Number => return Some(Numeric::Literal(raw.text.replace('_', ""))),
+            ShallowValue::Text(text) => {
+                if let Some(fraction) = percentage_to_fraction(&text) {
                     let title = "percentages are not supported";
-                    let problem = Diagnostic::error(Code::S112, raw.place, title);
-                    let edits = vec![(raw.place.range(), part)];
-                    let problem = problem.label("expected a fraction from 0 to 1");
-                    self.report(problem.help("write it like this", edits));
+                    let diagnostic = Diagnostic::error(Code::S112, raw.span, title);
+                    let edits = vec![(raw.span.range(), fraction)];
+                    let diagnostic = diagnostic.label("expected a fraction from 0 to 1");
+                    self.report(diagnostic.help("write it like this", edits));
                     return None;
                 }
-                match self.f.cx.evaluate(raw, &text)? {
+                match self.parent.cx.evaluate(raw, &text)? {
                     Value::Number(number) => return Some(Numeric::Computed(number)),
-                    other => result(&other),
+                    other => describe_value(&other),
                 }
             }
-            Opened::Tuple(word, items) if items.is_empty() && !word.is_empty() => {
-                self.no_name(raw, word, "a number", "expressions must be quoted");
+            ShallowValue::Tuple(word, items) if items.is_empty() && !word.is_empty() => {
+                self.report_unquoted_name(raw, word, "a number", "expressions must be quoted");
                 return None;
             }
             other => other.describe().to_owned(),
         };
-        self.wrong_type(raw, "a number", &found);
+        self.report_wrong_type(raw, "a number", &found);
         None
     }
 
     /// Parses a string without evaluating it.
-    pub(crate) fn text(self, raw: Raw<'r>) -> Option<String> {
-        match raw.open() {
-            Opened::Text(text) => return Some(text),
-            Opened::Tuple(word, items) if items.is_empty() && !word.is_empty() => {
-                self.no_name(raw, word, "a string", "add quotes");
+    pub(crate) fn read_string(self, raw: RawRon<'r>) -> Option<String> {
+        match raw.parse_shallow() {
+            ShallowValue::Text(text) => return Some(text),
+            ShallowValue::Tuple(word, items) if items.is_empty() && !word.is_empty() => {
+                self.report_unquoted_name(raw, word, "a string", "add quotes");
             }
-            other => self.wrong_type(raw, "a string", other.describe()),
+            other => self.report_wrong_type(raw, "a string", other.describe()),
         }
         None
     }
 
     /// Reports an identifier that should be quoted.
-    fn no_name(self, raw: Raw<'_>, word: &str, expected: &str, help: &str) {
+    fn report_unquoted_name(self, raw: RawRon<'_>, word: &str, expected: &str, help: &str) {
         let title = format!("`{}` must be {expected}", self.name);
-        let problem = Diagnostic::error(Code::S104, raw.place, title).label("found a name");
-        let edits = vec![(raw.place.range(), RonValue::text(word).line())];
-        self.f.cx.report(problem.help(help, edits));
+        let diagnostic = Diagnostic::error(Code::S104, raw.span, title).label("found a name");
+        let edits = vec![(raw.span.range(), RonValue::text(word).to_line())];
+        self.parent.cx.report(diagnostic.help(help, edits));
     }
 
     /// Parses a duration.
-    pub(crate) fn span(self, raw: Raw<'_>) -> Option<SimDuration> {
-        let text = self.time_text(raw)?;
-        if self.f.cx.is_computed(&text) {
-            let amount = self.computed(raw, &text, Dimension::Time)?;
-            return self.whole_amount(raw, amount).map(SimDuration::from_nanos);
+    pub(crate) fn read_duration(self, raw: RawRon<'_>) -> Option<SimDuration> {
+        let text = self.duration_text(raw)?;
+        if self.parent.cx.is_expression(&text) {
+            let amount = self.evaluate_amount(raw, &text, Dimension::Time)?;
+            return self
+                .amount_to_integer(raw, amount)
+                .map(SimDuration::from_nanos);
         }
         text.parse()
-            .map_err(|error| self.f.cx.report(bad_time(raw.place, &text, error)))
+            .map_err(|error| {
+                self.parent
+                    .cx
+                    .report(invalid_duration_diagnostic(raw.span, &text, error))
+            })
             .ok()
     }
 
-    /// Evaluates an expression that must yield an amount of dimension `due`.
-    pub(crate) fn computed(self, raw: Raw<'_>, text: &str, due: Dimension) -> Option<Amount> {
-        let value = self.f.cx.evaluate(raw, text)?;
+    /// Evaluates an expression that must yield an amount of the given dimension.
+    pub(crate) fn evaluate_amount(
+        self,
+        raw: RawRon<'_>,
+        text: &str,
+        expected: Dimension,
+    ) -> Option<Amount> {
+        let value = self.parent.cx.evaluate(raw, text)?;
         if let Value::Amount(amount) = value
-            && amount.dimension == due
+            && amount.dimension == expected
         {
             return Some(amount);
         }
-        let title = format!("`{}` must be {}", self.name, due.words());
-        let label = format!("found {}", result(&value));
-        let mut problem = Diagnostic::error(Code::S110, raw.place, title).label(label);
-        if let (Value::Number(_), Dimension::Time) = (&value, due) {
-            let edits = vec![(raw.place.range(), format!("\"({text}) * 1ms\""))];
-            problem = problem.help("add a unit", edits);
+        let title = format!("`{}` must be {}", self.name, expected.description());
+        let label = format!("found {}", describe_value(&value));
+        let mut diagnostic = Diagnostic::error(Code::S110, raw.span, title).label(label);
+        if let (Value::Number(_), Dimension::Time) = (&value, expected) {
+            let edits = vec![(raw.span.range(), format!("\"({text}) * 1ms\""))];
+            diagnostic = diagnostic.help("add a unit", edits);
         }
-        self.f.cx.report(problem);
+        self.parent.cx.report(diagnostic);
         None
     }
 
     /// Converts an amount to integer nanoseconds, bytes or bits per second, or reports that it is out of range.
-    pub(crate) fn whole_amount(self, raw: Raw<'_>, amount: Amount) -> Option<u64> {
-        let whole = amount.whole();
-        if whole.is_none() {
-            self.out_of_range(raw, &amount.to_string(), "a nonnegative value");
+    pub(crate) fn amount_to_integer(self, raw: RawRon<'_>, amount: Amount) -> Option<u64> {
+        let rounded = amount.to_u64();
+        if rounded.is_none() {
+            self.report_out_of_range(raw, &amount.to_string(), "a nonnegative value");
         }
-        whole
+        rounded
     }
 
     /// Returns the source text of a duration.
-    fn time_text(self, raw: Raw<'_>) -> Option<String> {
-        match raw.open() {
-            Opened::Text(text) => return Some(text),
-            Opened::Number => {
-                let problem = bad_time(raw.place, raw.text, ParseDurationError::MissingUnit);
-                self.f.cx.report(problem);
+    fn duration_text(self, raw: RawRon<'_>) -> Option<String> {
+        match raw.parse_shallow() {
+            ShallowValue::Text(text) => return Some(text),
+            ShallowValue::Number => {
+                let diagnostic = invalid_duration_diagnostic(
+                    raw.span,
+                    raw.text,
+                    ParseDurationError::MissingUnit,
+                );
+                self.parent.cx.report(diagnostic);
             }
-            other => self.wrong_type(raw, "a duration such as \"5ms\"", other.describe()),
+            other => self.report_wrong_type(raw, "a duration such as \"5ms\"", other.describe()),
         }
         None
     }
@@ -436,33 +476,33 @@ enum Numeric {
 }
 
 impl Numeric {
-    fn value(&self, cx: &Context<'_>, raw: Raw<'_>) -> Option<f64> {
+    fn value(&self, cx: &Context<'_>, raw: RawRon<'_>) -> Option<f64> {
         match self {
-            Numeric::Literal(text) => cx.float(raw, text),
+            Numeric::Literal(text) => cx.parse_float(raw, text),
             Numeric::Computed(number) => Some(*number),
         }
     }
 }
 
 /// Converts a RON literal to plain decimal notation.
-fn decimal(literal: &str) -> String {
+fn normalize_decimal(literal: &str) -> String {
     let literal = literal.strip_prefix('+').unwrap_or(literal);
     let lead = if literal.starts_with('.') { "0" } else { "" };
     let trail = if literal.ends_with('.') { "0" } else { "" };
     format!("{lead}{literal}{trail}")
 }
 
-fn limits(range: &RangeInclusive<u64>) -> String {
+fn describe_range(range: &RangeInclusive<u64>) -> String {
     match *range.end() {
         u64::MAX => format!("at least {}", range.start()),
         end => format!("{} to {end}", range.start()),
     }
 }
 
-fn result(value: &Value) -> String {
+fn describe_value(value: &Value) -> String {
     match value {
         Value::Number(_) | Value::Amount(_) | Value::Bool(_) => value.to_string(),
-        Value::Text(text) => format!("the string `{}`", shown(text)),
+        Value::Text(text) => format!("the string `{}`", sanitize_input(text)),
     }
 }
 
@@ -470,8 +510,8 @@ fn result(value: &Value) -> String {
 mod tests {
     use super::super::fields::Fields;
     use super::super::forms::list;
-    use super::super::raw::{Origin, Raw};
-    use super::super::sets::Node;
+    use super::super::overrides::Node;
+    use super::super::raw::{Origin, RawRon};
     use super::super::source_span::{SourceSpan, Sources};
     use super::*;
 
@@ -487,22 +527,22 @@ mod tests {
         let source = sources.add("", text);
         let cx = Context::new(&sources, source, false);
         let (start, end) = (0, text.len());
-        let place = SourceSpan { source, start, end };
-        let raw = Raw {
+        let span = SourceSpan { source, start, end };
+        let raw = RawRon {
             text,
-            place,
-            origin: Origin::Written,
+            span,
+            origin: Origin::Source,
         };
-        let mut fields = Fields::top(&cx, Node::written(raw), place, "Test");
+        let mut fields = Fields::open_top_level(&cx, Node::from_raw(raw), span, "Test");
         let value = read(&mut fields);
-        let resolved = fields.finish().line();
-        assert_eq!(cx.problems.take(), []);
+        let resolved = fields.finish().to_line();
+        assert_eq!(cx.diagnostics.take(), []);
         (value, resolved)
     }
 
-    /// `None` is also a variant of RON's `Option`.
+    /// An option called `None` must not be confused with the `None` of RON's `Option` type.
     #[test]
-    fn a_choice_may_be_called_none_and_reads_back() {
+    fn option_named_none_round_trips() {
         let jitters = |f: &mut Fields<'_>| {
             let jitter = || one_of([Jitter::None, Jitter::Full]);
             let one = f.field("one", jitter().or(Jitter::None), "");

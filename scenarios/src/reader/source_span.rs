@@ -78,28 +78,28 @@ impl Sources {
 
     /// Returns the text of the source with the given name.
     #[must_use]
-    pub fn named(&self, name: &str) -> Option<&str> {
+    pub fn text_by_name(&self, name: &str) -> Option<&str> {
         let source = self.0.iter().find(|source| source.name == name)?;
         Some(&source.text)
     }
 
     /// Returns a span that covers a whole source.
     #[must_use]
-    pub fn whole(&self, source: SourceId) -> SourceSpan {
+    pub fn full_span(&self, source: SourceId) -> SourceSpan {
         let (start, end) = (0, self.text(source).len());
         SourceSpan { source, start, end }
     }
 
     /// Returns the 1-based line on which a span starts.
     #[must_use]
-    pub fn line(&self, place: SourceSpan) -> usize {
-        self.position(place).0
+    pub fn line(&self, span: SourceSpan) -> usize {
+        self.position(span).0
     }
 
     /// Returns the 1-based line and character column at which a span starts.
     #[must_use]
-    pub fn position(&self, place: SourceSpan) -> (usize, usize) {
-        let before = self.text(place.source).get(..place.start).unwrap_or("");
+    pub fn position(&self, span: SourceSpan) -> (usize, usize) {
+        let before = self.text(span.source).get(..span.start).unwrap_or("");
         let line = before.rfind('\n').map_or(0, |at| at + 1);
         (
             before.matches('\n').count() + 1,

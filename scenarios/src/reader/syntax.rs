@@ -2,9 +2,9 @@
 
 use super::diagnostic::{Code, Diagnostic};
 use super::hints;
-use super::places_and_names::mixed;
+use super::mixed_fields::diagnose_mixed_fields;
 use super::source_span::{SourceId, SourceSpan};
-use super::tokens::{BracketError, Token, Tokens, brackets, closing};
+use super::tokens::{BracketError, Token, Tokens, check_brackets, closing_bracket};
 use ron::error::{Error, Position, SpannedError};
 use serde::de::IgnoredAny;
 use std::ops::Range;
@@ -14,136 +14,139 @@ const DEPTH_MAX: usize = 32;
 /// Maximum input length in bytes.
 pub(crate) const BYTES_MAX: usize = 256 << 10;
 
-/// Checks the syntax of a source from byte `start` onward.
+/// Checks the syntax of `text`, which is the part of `source` that begins at byte `start`.
 pub(crate) fn check(source: SourceId, text: &str, start: usize) -> Result<(), Box<Diagnostic>> {
-    let place = |range: Range<usize>| SourceSpan {
+    let to_span = |range: Range<usize>| SourceSpan {
         source,
         start: start + range.start,
         end: start + range.end,
     };
     if text.len() > BYTES_MAX {
         let title = format!("input is too long: {} bytes, limit {BYTES_MAX}", text.len());
-        return Err(Diagnostic::error(Code::S004, place(0..0), title).into());
+        return Err(Diagnostic::error(Code::S004, to_span(0..0), title).into());
     }
-    let pairs = brackets(text, DEPTH_MAX);
-    if let Err(BracketError::TooDeep(range)) = pairs {
+    let bracket_check = check_brackets(text, DEPTH_MAX);
+    if let Err(BracketError::TooDeep(range)) = bracket_check {
         let title = format!("brackets are nested more than {DEPTH_MAX} levels deep");
-        return Err(Diagnostic::error(Code::S004, place(range), title)
+        return Err(Diagnostic::error(Code::S004, to_span(range), title)
             .label("exceeds the limit")
             .into());
     }
     match ron::from_str::<IgnoredAny>(text) {
         Ok(_) => Ok(()),
-        Err(error) => Err(explain(text, &error, pairs, &place).into()),
+        Err(error) => Err(diagnose_syntax_error(text, &error, bracket_check, &to_span).into()),
     }
 }
 
-fn explain(
+fn diagnose_syntax_error(
     text: &str,
     error: &SpannedError,
-    pairs: Result<(), BracketError>,
-    place: &dyn Fn(Range<usize>) -> SourceSpan,
+    bracket_check: Result<(), BracketError>,
+    to_span: &dyn Fn(Range<usize>) -> SourceSpan,
 ) -> Diagnostic {
-    let at = offset(text, &error.span.end);
-    let plain = |range, title: &str| Diagnostic::error(Code::S003, place(range), title);
-    let next = Tokens::of(text).find(|(_, range)| range.end > at);
-    let before = Tokens::of(text)
+    let at = byte_offset(text, &error.span.end);
+    let syntax_error = |range, title: &str| Diagnostic::error(Code::S003, to_span(range), title);
+    let next = Tokens::new(text).find(|(_, range)| range.end > at);
+    let previous = Tokens::new(text)
         .take_while(|(_, range)| range.end <= at)
         .last();
     let word = next.as_ref().map_or(at..at, |(_, range)| range.clone());
 
-    if let Some(problem) = hints::of_other_languages(text, &word, before.as_ref(), place) {
-        return problem;
+    if let Some(diagnostic) =
+        hints::diagnose_foreign_syntax(text, &word, previous.as_ref(), to_span)
+    {
+        return diagnostic;
     }
     // In `Name { a: 1 }`, the `ron` crate accepts the name and fails at the brace.
-    if let (Some((Token::Open(b'{'), brace)), Some((Token::Word, _))) = (&next, &before) {
-        return curly(text, brace.start, place);
+    if let (Some((Token::Open(b'{'), brace)), Some((Token::Word, _))) = (&next, &previous) {
+        return diagnose_curly_braces(text, brace.start, to_span);
     }
-    if pairs.is_ok()
-        && let Some(problem) = mixed(text, at, place)
+    if bracket_check.is_ok()
+        && let Some(diagnostic) = diagnose_mixed_fields(text, at, to_span)
     {
-        return problem;
+        return diagnostic;
     }
-    if pairs.is_err()
-        && let Some(text) = endless(text)
+    if bracket_check.is_err()
+        && let Some(text) = find_unterminated_string(text)
     {
-        return plain(text, "unterminated string").label("missing closing quote");
+        return syntax_error(text, "unterminated string").label("missing closing quote");
     }
-    match (pairs, &error.code) {
-        (Err(BracketError::Crossed(open, close)), _) => {
-            let (was, due) = (
+    match (bracket_check, &error.code) {
+        (Err(BracketError::Mismatched(open, close)), _) => {
+            let (opening_bracket, expected) = (
                 &text[open.clone()],
-                char::from(closing(text.as_bytes()[open.start])),
+                char::from(closing_bracket(text.as_bytes()[open.start])),
             );
             let title = format!(
-                "mismatched brackets: `{was}` is closed by `{}`",
+                "mismatched brackets: `{opening_bracket}` is closed by `{}`",
                 &text[close.clone()]
             );
-            plain(close, &title)
-                .label(format!("expected `{due}`"))
-                .also(place(open), "opened here")
+            syntax_error(close, &title)
+                .label(format!("expected `{expected}`"))
+                .secondary_label(to_span(open), "opened here")
         }
         (Err(BracketError::Unclosed(open)), _) => {
             let title = format!("unclosed `{}`", &text[open.clone()]);
-            plain(open, &title).label("opened here")
+            syntax_error(open, &title).label("opened here")
         }
         (Err(BracketError::Unopened(close)), _) => {
             let title = format!("unexpected closing `{}`", &text[close.clone()]);
-            plain(close, &title).label("no matching opening bracket")
+            syntax_error(close, &title).label("no matching opening bracket")
         }
         (_, Error::ExpectedComma) => {
-            let end = before.map_or(at, |(_, range)| range.end);
-            let spot = place(end..end);
-            Diagnostic::error(Code::S001, spot, "missing comma")
+            let end = previous.map_or(at, |(_, range)| range.end);
+            let span = to_span(end..end);
+            Diagnostic::error(Code::S001, span, "missing comma")
                 .label("after this value")
                 .help(
                     "separate fields and values with commas",
-                    vec![(spot.range(), ",".to_owned())],
+                    vec![(span.range(), ",".to_owned())],
                 )
         }
         (_, Error::ExpectedMapColon) => {
-            let end = before.map_or(at, |(_, range)| range.end);
-            plain(word, "missing colon after the field name")
+            let end = previous.map_or(at, |(_, range)| range.end);
+            syntax_error(word, "missing colon after the field name")
                 .label("expected `:` before this")
                 .help(
                     "write `name: value`",
-                    vec![(place(end..end).range(), ":".to_owned())],
+                    vec![(to_span(end..end).range(), ":".to_owned())],
                 )
         }
-        (_, Error::Eof) if text.trim().is_empty() => plain(0..0, "empty input").note(
+        (_, Error::Eof) if text.trim().is_empty() => syntax_error(0..0, "empty input").note(
             "a scenario needs a name, nodes and a protocol; `stormglass new scenario` creates one",
         ),
         (_, Error::Eof) => {
-            plain(text.len()..text.len(), "unexpected end of input").label("input ends here")
+            syntax_error(text.len()..text.len(), "unexpected end of input").label("input ends here")
         }
         (_, Error::TrailingCharacters) => {
-            plain(word, "unexpected trailing input").label("the value ends before this")
+            syntax_error(word, "unexpected trailing input").label("the value ends before this")
         }
         (_, Error::UnclosedBlockComment) => {
             let start = text.rfind("/*").unwrap_or(at);
-            plain(start..(start + 2).min(text.len()), "unterminated comment").label("opened here")
+            syntax_error(start..(start + 2).min(text.len()), "unterminated comment")
+                .label("opened here")
         }
         (_, Error::ExpectedStringEnd) => {
             let start = next.map_or(at, |(_, range)| range.start);
-            plain(start..start, "unterminated string").label("missing closing quote")
+            syntax_error(start..start, "unterminated string").label("missing closing quote")
         }
         (_, Error::UnexpectedChar(c)) => {
-            plain(word, &format!("unexpected `{}`", c.escape_default())).label("unexpected")
+            syntax_error(word, &format!("unexpected `{}`", c.escape_default())).label("unexpected")
         }
         (_, other) => {
-            let mut said = other.to_string();
-            if let Some((end, _)) = said.char_indices().nth(160) {
-                said.truncate(end);
+            let mut message = other.to_string();
+            if let Some((end, _)) = message.char_indices().nth(160) {
+                message.truncate(end);
             }
-            plain(word, "invalid RON syntax").label(said.escape_debug().to_string())
+            syntax_error(word, "invalid RON syntax").label(message.escape_debug().to_string())
         }
     }
 }
 
-/// If the quotes are unbalanced, returns the first line of the first multiline string. That is the likely location of
-/// the missing quote, which makes every later quote pair up incorrectly.
-fn endless(text: &str) -> Option<Range<usize>> {
-    let quoted = || Tokens::of(text).filter(|(token, _)| *token == Token::Quoted);
+/// If the quotes are unbalanced, returns the first line of the first multiline string. The missing quote probably
+/// belongs on that line, because all quotes after a missing one pair up incorrectly.
+fn find_unterminated_string(text: &str) -> Option<Range<usize>> {
+    let quoted = || Tokens::new(text).filter(|(token, _)| *token == Token::Quoted);
     let (_, last) = quoted().last()?;
     let open = &text[last.clone()];
     if last.end < text.len() || (open.len() > 1 && open.ends_with('"')) {
@@ -155,14 +158,15 @@ fn endless(text: &str) -> Option<Range<usize>> {
     })
 }
 
-/// Returns the diagnostic for `{ }` used instead of `( )`, with a suggested edit if the brace is matched.
-pub(crate) fn curly(
+/// Returns the diagnostic for `{ }` used instead of `( )`. The suggested edit replaces the opening brace at byte
+/// `brace` and its closing brace, if there is one.
+pub(crate) fn diagnose_curly_braces(
     text: &str,
     brace: usize,
-    place: &dyn Fn(Range<usize>) -> SourceSpan,
+    to_span: &dyn Fn(Range<usize>) -> SourceSpan,
 ) -> Diagnostic {
     let mut depth = 0_usize;
-    let partner = Tokens::of(text)
+    let closing_brace = Tokens::new(text)
         .filter(|(_, range)| range.start >= brace)
         .find(|(token, _)| {
             match token {
@@ -172,10 +176,10 @@ pub(crate) fn curly(
             }
             depth == 0
         });
-    let open = place(brace..brace + 1);
+    let open = to_span(brace..brace + 1);
     let mut edits = vec![(open.range(), "(".to_owned())];
-    if let Some((_, range)) = partner {
-        edits.push((place(range).range(), ")".to_owned()));
+    if let Some((_, range)) = closing_brace {
+        edits.push((to_span(range).range(), ")".to_owned()));
     }
     Diagnostic::error(Code::S002, open, "fields must be enclosed in parentheses")
         .label("expected `(`")
@@ -186,7 +190,7 @@ pub(crate) fn curly(
 }
 
 /// Converts a 1-based line and character column to a byte offset.
-fn offset(text: &str, position: &Position) -> usize {
+fn byte_offset(text: &str, position: &Position) -> usize {
     let start = match position.line {
         0 | 1 => 0,
         line => text

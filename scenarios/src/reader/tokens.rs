@@ -23,37 +23,38 @@ pub(crate) enum Token {
 /// An iterator over tokens and their byte ranges. Accepts any input.
 pub(crate) struct Tokens<'s> {
     text: &'s str,
-    at: usize,
+    position: usize,
 }
 
 impl<'s> Tokens<'s> {
-    pub(crate) fn of(text: &'s str) -> Tokens<'s> {
-        Tokens { text, at: 0 }
+    pub(crate) fn new(text: &'s str) -> Tokens<'s> {
+        Tokens { text, position: 0 }
     }
 
-    fn byte(&self, offset: usize) -> Option<u8> {
-        self.text.as_bytes().get(self.at + offset).copied()
+    fn peek_byte(&self, offset: usize) -> Option<u8> {
+        self.text.as_bytes().get(self.position + offset).copied()
     }
 
     fn rest(&self) -> &'s str {
-        self.text.get(self.at..).unwrap_or("")
+        self.text.get(self.position..).unwrap_or("")
     }
 
-    /// Returns the length of the remaining input through `end`, or its full length if `end` is absent.
-    fn until(&self, end: &str) -> usize {
+    /// Returns the length of the remaining input up to and including the first occurrence of `end`. If `end` does not
+    /// occur, returns the length of all remaining input.
+    fn len_through(&self, end: &str) -> usize {
         let rest = self.rest();
         rest.find(end).map_or(rest.len(), |found| found + end.len())
     }
 
-    fn skip_blanks(&mut self) {
+    fn skip_whitespace_and_comments(&mut self) {
         loop {
             let rest = self.rest();
-            let blank = rest.len() - rest.trim_start_matches(is_blank).len();
-            self.at += blank;
-            match (self.byte(0), self.byte(1)) {
-                (Some(b'/'), Some(b'/')) => self.at += self.until("\n"),
+            let whitespace_len = rest.len() - rest.trim_start_matches(is_ron_whitespace).len();
+            self.position += whitespace_len;
+            match (self.peek_byte(0), self.peek_byte(1)) {
+                (Some(b'/'), Some(b'/')) => self.position += self.len_through("\n"),
                 (Some(b'/'), Some(b'*')) => self.skip_block_comment(),
-                _ if blank == 0 => return,
+                _ if whitespace_len == 0 => return,
                 _ => {}
             }
         }
@@ -61,11 +62,11 @@ impl<'s> Tokens<'s> {
 
     fn skip_block_comment(&mut self) {
         let mut depth = 0_usize;
-        while let (Some(first), second) = (self.byte(0), self.byte(1)) {
+        while let (Some(first), second) = (self.peek_byte(0), self.peek_byte(1)) {
             match (first, second) {
-                (b'/', Some(b'*')) => (depth, self.at) = (depth + 1, self.at + 2),
-                (b'*', Some(b'/')) => (depth, self.at) = (depth - 1, self.at + 2),
-                _ => self.at += 1,
+                (b'/', Some(b'*')) => (depth, self.position) = (depth + 1, self.position + 2),
+                (b'*', Some(b'/')) => (depth, self.position) = (depth - 1, self.position + 2),
+                _ => self.position += 1,
             }
             if depth == 0 {
                 return;
@@ -75,7 +76,7 @@ impl<'s> Tokens<'s> {
 
     /// Returns the length of the quoted literal at the current position, if any: `"..."`, `r#"..."#`, `b"..."` or
     /// `'.'`.
-    fn quoted(&self) -> Option<usize> {
+    fn quoted_literal_len(&self) -> Option<usize> {
         let rest = self.rest();
         let bare = rest.strip_prefix('b').unwrap_or(rest);
         let prefix = rest.len() - bare.len();
@@ -109,29 +110,30 @@ impl Iterator for Tokens<'_> {
     type Item = (Token, Range<usize>);
 
     fn next(&mut self) -> Option<(Token, Range<usize>)> {
-        self.skip_blanks();
-        let start = self.at;
-        let (token, length) = match self.byte(0)? {
+        self.skip_whitespace_and_comments();
+        let start = self.position;
+        let (token, length) = match self.peek_byte(0)? {
             open @ (b'(' | b'[' | b'{') => (Token::Open(open), 1),
             close @ (b')' | b']' | b'}') => (Token::Close(close), 1),
             b',' => (Token::Comma, 1),
             b':' => (Token::Word, 1),
-            _ => match self.quoted() {
+            _ => match self.quoted_literal_len() {
                 Some(length) => (Token::Quoted, length),
-                None => (Token::Word, word(self.rest())),
+                None => (Token::Word, word_len(self.rest())),
             },
         };
-        self.at += length;
-        Some((token, start..self.at))
+        self.position += length;
+        Some((token, start..self.position))
     }
 }
 
-/// Returns the length up to the next whitespace, bracket, comma, colon, quote or comment, and at least one character.
-fn word(rest: &str) -> usize {
+/// Returns the length of the word at the start of `rest`, which is at least one character. A word ends at whitespace, a
+/// bracket, a comma, a colon, a quote or a comment.
+fn word_len(rest: &str) -> usize {
     let mut chars = rest.char_indices().skip(1);
     chars
         .find(|&(i, c)| {
-            is_blank(c)
+            is_ron_whitespace(c)
                 || matches!(
                     c,
                     '(' | '[' | '{' | ')' | ']' | '}' | ',' | ':' | '"' | '\''
@@ -145,13 +147,13 @@ fn word(rest: &str) -> usize {
 }
 
 /// Returns whether `c` is RON whitespace or a byte order mark.
-fn is_blank(c: char) -> bool {
+fn is_ron_whitespace(c: char) -> bool {
     c.is_whitespace() || matches!(c, '\u{200e}' | '\u{200f}' | '\u{feff}')
 }
 
 /// Returns the range of `text` without leading and trailing whitespace and comments. The range may be empty.
-pub(crate) fn trimmed(text: &str) -> Range<usize> {
-    let mut tokens = Tokens::of(text).map(|(_, range)| range);
+pub(crate) fn trimmed_range(text: &str) -> Range<usize> {
+    let mut tokens = Tokens::new(text).map(|(_, range)| range);
     match tokens.next() {
         Some(first) => first.start..tokens.last().map_or(first.end, |last| last.end),
         None => 0..0,
@@ -166,30 +168,30 @@ pub(crate) enum BracketError {
     /// An opening bracket has no closing bracket.
     Unclosed(Range<usize>),
     /// The opening and closing brackets are of different kinds.
-    Crossed(Range<usize>, Range<usize>),
+    Mismatched(Range<usize>, Range<usize>),
     /// A closing bracket has no opening bracket.
     Unopened(Range<usize>),
 }
 
 /// Checks that brackets are balanced and within the depth limit.
-pub(crate) fn brackets(text: &str, limit: usize) -> Result<(), BracketError> {
+pub(crate) fn check_brackets(text: &str, limit: usize) -> Result<(), BracketError> {
     let mut open: Vec<(u8, Range<usize>)> = Vec::new();
-    let mut crossed = Ok(());
-    for (token, range) in Tokens::of(text) {
+    let mut result = Ok(());
+    for (token, range) in Tokens::new(text) {
         match token {
             Token::Open(_) if open.len() >= limit => return Err(BracketError::TooDeep(range)),
             Token::Open(bracket) => open.push((bracket, range)),
-            Token::Close(bracket) if crossed.is_ok() => match open.pop() {
-                None => crossed = Err(BracketError::Unopened(range)),
-                Some((opening, at)) if closing(opening) != bracket => {
-                    crossed = Err(BracketError::Crossed(at, range))
+            Token::Close(bracket) if result.is_ok() => match open.pop() {
+                None => result = Err(BracketError::Unopened(range)),
+                Some((opening, at)) if closing_bracket(opening) != bracket => {
+                    result = Err(BracketError::Mismatched(at, range))
                 }
                 Some(_) => {}
             },
             _ => {}
         }
     }
-    crossed?;
+    result?;
     match open.pop() {
         Some((_, range)) => Err(BracketError::Unclosed(range)),
         None => Ok(()),
@@ -197,7 +199,7 @@ pub(crate) fn brackets(text: &str, limit: usize) -> Result<(), BracketError> {
 }
 
 /// Returns the closing bracket for `open`.
-pub(crate) fn closing(open: u8) -> u8 {
+pub(crate) fn closing_bracket(open: u8) -> u8 {
     match open {
         b'(' => b')',
         b'[' => b']',
@@ -209,37 +211,43 @@ pub(crate) fn closing(open: u8) -> u8 {
 mod tests {
     use super::*;
 
-    fn words(text: &str) -> Vec<&str> {
-        Tokens::of(text).map(|(_, range)| &text[range]).collect()
+    fn lexemes(text: &str) -> Vec<&str> {
+        Tokens::new(text).map(|(_, range)| &text[range]).collect()
     }
 
     #[test]
-    fn comments_and_texts_hide_brackets() {
+    fn ignores_brackets_in_comments_and_strings() {
         assert_eq!(
-            words("a(/* ( /* ] */ */ \"(\\\")\" // )\n b:1)"),
+            lexemes("a(/* ( /* ] */ */ \"(\\\")\" // )\n b:1)"),
             ["a", "(", "\"(\\\")\"", "b", ":", "1", ")"]
         );
         assert_eq!(
-            words("r#\"(\"(\"# '(' b'\\'' r#raw"),
+            lexemes("r#\"(\"(\"# '(' b'\\'' r#raw"),
             ["r#\"(\"(\"#", "'('", "b'\\''", "r#raw"]
         );
-        assert_eq!(words("/* never closed ("), [""; 0]);
-        assert_eq!(words("\"never closed ("), ["\"never closed ("]);
+        assert_eq!(lexemes("/* never closed ("), [""; 0]);
+        assert_eq!(lexemes("\"never closed ("), ["\"never closed ("]);
     }
 
     #[test]
-    fn trims_comments_but_not_texts() {
+    fn trims_only_surrounding_comments() {
         let text = " /* a */ Foo(1 // b\n) // c";
-        assert_eq!(&text[trimmed(text)], "Foo(1 // b\n)");
-        assert_eq!(trimmed(" // nothing"), 0..0);
+        assert_eq!(&text[trimmed_range(text)], "Foo(1 // b\n)");
+        assert_eq!(trimmed_range(" // nothing"), 0..0);
     }
 
     #[test]
-    fn finds_the_bracket_that_is_wrong() {
-        assert_eq!(brackets("([{}])", 3), Ok(()));
-        assert_eq!(brackets("([{}])", 2), Err(BracketError::TooDeep(2..3)));
-        assert_eq!(brackets("([)", 9), Err(BracketError::Crossed(1..2, 2..3)));
-        assert_eq!(brackets("((", 9), Err(BracketError::Unclosed(1..2)));
-        assert_eq!(brackets("())", 9), Err(BracketError::Unopened(2..3)));
+    fn locates_bracket_errors() {
+        assert_eq!(check_brackets("([{}])", 3), Ok(()));
+        assert_eq!(
+            check_brackets("([{}])", 2),
+            Err(BracketError::TooDeep(2..3))
+        );
+        assert_eq!(
+            check_brackets("([)", 9),
+            Err(BracketError::Mismatched(1..2, 2..3))
+        );
+        assert_eq!(check_brackets("((", 9), Err(BracketError::Unclosed(1..2)));
+        assert_eq!(check_brackets("())", 9), Err(BracketError::Unopened(2..3)));
     }
 }

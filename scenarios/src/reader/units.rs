@@ -1,12 +1,12 @@
 //! Durations and sizes with units.
 
 use super::diagnostic::{Code, Diagnostic};
+use super::message_text::{closest_match, sanitize_input};
 use super::source_span::SourceSpan;
-use super::words::{shown, similar};
 use sim_core::kernel::time::{ParseDurationError, SimDuration};
 use std::fmt;
 
-/// A signed duration in nanoseconds. A positive offset means ahead.
+/// A signed duration in nanoseconds. A clock with a positive offset is ahead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Offset(i64);
 
@@ -36,17 +36,21 @@ impl fmt::Display for Offset {
     }
 }
 
-/// Returns the diagnostic for an invalid duration. `text` is the string at `place`, or the value of the parameter that
-/// it names.
-pub(crate) fn bad_time(place: SourceSpan, text: &str, error: ParseDurationError) -> Diagnostic {
+/// Returns the diagnostic for an invalid duration. `text` is the string at `span`. If that string names a parameter,
+/// `text` is the parameter's value instead.
+pub(crate) fn invalid_duration_diagnostic(
+    span: SourceSpan,
+    text: &str,
+    error: ParseDurationError,
+) -> Diagnostic {
     let units = TIME_UNITS.join(", ");
-    let short = shown(text.trim());
+    let excerpt = sanitize_input(text.trim());
     match error {
         ParseDurationError::MissingUnit => {
-            let problem = Diagnostic::error(Code::S110, place, error.to_string())
-                .label(format!("{short} has no unit"));
-            let edits = vec![(place.range(), format!("\"{short}ms\""))];
-            problem.help(
+            let diagnostic = Diagnostic::error(Code::S110, span, error.to_string())
+                .label(format!("{excerpt} has no unit"));
+            let edits = vec![(span.range(), format!("\"{excerpt}ms\""))];
+            diagnostic.help(
                 format!("write the duration as a string with a unit ({units})"),
                 edits,
             )
@@ -54,34 +58,38 @@ pub(crate) fn bad_time(place: SourceSpan, text: &str, error: ParseDurationError)
         ParseDurationError::UnknownUnit => {
             let unit = text
                 .trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_' | ' '));
-            let problem = Diagnostic::error(Code::S111, place, error.to_string())
+            let diagnostic = Diagnostic::error(Code::S111, span, error.to_string())
                 .label(format!("expected one of {units}"));
-            let known = match unit.to_lowercase().as_str() {
+            let suggested_unit = match unit.to_lowercase().as_str() {
                 "sec" | "secs" | "second" | "seconds" => Some("s"),
                 "m" | "mins" | "minute" | "minutes" => Some("min"),
                 "hr" | "hrs" | "hour" | "hours" => Some("h"),
                 "msec" | "msecs" | "millis" | "milliseconds" => Some("ms"),
                 "µs" | "usec" | "micros" | "microseconds" => Some("us"),
                 "nsec" | "nanos" | "nanoseconds" => Some("ns"),
-                unit => similar(unit, ["ns", "us", "ms", "min"]),
+                unit => closest_match(unit, ["ns", "us", "ms", "min"]),
             };
-            match known {
-                Some(near) => {
+            match suggested_unit {
+                Some(suggestion) => {
                     let number = text[..text.len() - unit.len()].trim();
-                    let edits = vec![(place.range(), format!("\"{}{near}\"", shown(number)))];
-                    problem.help(format!("did you mean `{near}`?"), edits)
+                    let edits = vec![(
+                        span.range(),
+                        format!("\"{}{suggestion}\"", sanitize_input(number)),
+                    )];
+                    diagnostic.help(format!("did you mean `{suggestion}`?"), edits)
                 }
-                None => problem,
+                None => diagnostic,
             }
         }
-        ParseDurationError::MissingNumber if short.starts_with(['-', '+']) => {
-            let problem = Diagnostic::error(Code::S111, place, "this duration cannot have a sign");
-            let edits = vec![(place.range(), format!("\"{}\"", &short[1..]))];
-            problem
+        ParseDurationError::MissingNumber if excerpt.starts_with(['-', '+']) => {
+            let diagnostic =
+                Diagnostic::error(Code::S111, span, "this duration cannot have a sign");
+            let edits = vec![(span.range(), format!("\"{}\"", &excerpt[1..]))];
+            diagnostic
                 .label("unexpected sign")
                 .help("remove the sign", edits)
         }
-        other => Diagnostic::error(Code::S111, place, other.to_string())
+        other => Diagnostic::error(Code::S111, span, other.to_string())
             .label("expected a duration such as \"250us\" or \"1.5s\""),
     }
 }
@@ -106,19 +114,22 @@ pub fn read_bytes(text: &str) -> Option<u64> {
 
 /// Formats a size with the largest unit that divides it: `2GiB`.
 #[must_use]
-pub fn bytes_text(bytes: u64) -> String {
-    let whole = |shift: u32| bytes > 0 && bytes.trailing_zeros() >= shift;
+pub fn format_size(bytes: u64) -> String {
+    let is_divisible = |shift: u32| bytes > 0 && bytes.trailing_zeros() >= shift;
     let (unit, shift) = BYTE_UNITS
         .into_iter()
-        .find(|(_, shift)| whole(*shift))
+        .find(|(_, shift)| is_divisible(*shift))
         .unwrap_or(("B", 0));
     format!("{}{unit}", bytes >> shift)
 }
 
-/// Formats an approximate size with the largest unit that keeps two digits: `15MiB`.
+/// Formats an approximate size with the largest unit in which the number still has at least two digits: `15MiB`.
 #[must_use]
-pub fn rounded_bytes(bytes: u64) -> String {
-    let large = |(_, shift): &(&str, u32)| bytes >> shift >= 10;
-    let (unit, shift) = BYTE_UNITS.into_iter().find(large).unwrap_or(("B", 0));
+pub fn format_size_rounded(bytes: u64) -> String {
+    let has_two_digits = |(_, shift): &(&str, u32)| bytes >> shift >= 10;
+    let (unit, shift) = BYTE_UNITS
+        .into_iter()
+        .find(has_two_digits)
+        .unwrap_or(("B", 0));
     format!("{}{unit}", bytes >> shift)
 }

@@ -1,11 +1,11 @@
 //! The values that `check --vary-settings` samples for protocol settings and workload operations.
 
-use super::fields::{At, Notation};
+use super::fields::{FieldContext, FieldType};
 use super::forms::Form;
+use super::overrides::Node;
 use super::resolved::RonValue;
-use super::sets::Node;
 
-/// Alternative values of a setting, or operations of a workload, each written in RON.
+/// Alternative values for a setting, or sample operations for a workload. Each one is written in RON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Variation {
     pub(crate) values: &'static [&'static str],
@@ -20,8 +20,8 @@ impl Variation {
         Variation { values, forfeits }
     }
 
-    /// Names the properties that these values can violate by design. They are not sampled for a scenario
-    /// that asserts one of them.
+    /// Names the properties that these values can violate by design. The values are not sampled if the scenario asserts
+    /// one of these properties.
     #[must_use]
     pub const fn forfeits(self, forfeits: &'static [&'static str]) -> Variation {
         Variation { forfeits, ..self }
@@ -47,23 +47,27 @@ impl<F> Varied<F> {
 impl<F: Form> Form for Varied<F> {
     type Value = F::Value;
 
-    fn notation(&self) -> Notation {
-        Notation {
+    fn notation(&self) -> FieldType {
+        FieldType {
             variation: Some(self.variation).filter(|it| !it.values.is_empty()),
             ..self.form.notation()
         }
     }
 
-    fn read<'r>(&mut self, at: At<'_, 'r>, node: Node<'r>) -> Option<(F::Value, RonValue)> {
+    fn read<'r>(
+        &mut self,
+        at: FieldContext<'_, 'r>,
+        node: Node<'r>,
+    ) -> Option<(F::Value, RonValue)> {
         self.form.read(at, node)
     }
 
-    fn instead(&mut self, at: At<'_, '_>) -> (F::Value, Option<RonValue>) {
-        self.form.instead(at)
+    fn fallback(&mut self, at: FieldContext<'_, '_>) -> (F::Value, Option<RonValue>) {
+        self.form.fallback(at)
     }
 }
 
-/// A setting that declares a [`Variation`] and that the scenario leaves at its default.
+/// A setting that `--vary-settings` may change: it declares a [`Variation`], and the scenario does not set it.
 #[derive(Clone, Debug)]
 pub(crate) struct FreeSetting {
     /// Path of the enclosing struct, such as `scenario.protocol.QuorumLog.raft`.

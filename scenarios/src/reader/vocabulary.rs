@@ -3,21 +3,21 @@
 /// A set of named options that fields accept.
 #[derive(Debug)]
 pub struct Vocabulary {
-    /// The noun for an option in diagnostics. If empty, the field name is used.
+    /// The noun that diagnostics use for an option. If it is empty, they use the field name.
     pub(crate) noun: &'static str,
     /// The command that describes the options, if any: `list delays`.
-    pub(crate) told_by: &'static str,
-    /// A scenario fragment in which an example replaces the dots.
-    pub(crate) around: &'static str,
+    pub(crate) list_command: &'static str,
+    /// A scenario fragment with `..` in place of the option. An example replaces the dots.
+    pub(crate) example_template: &'static str,
     /// The options.
     pub(crate) words: &'static [Word],
-    /// Another vocabulary whose options these fields may also accept.
-    pub(crate) like: Option<&'static Vocabulary>,
-    /// The option for which a bare string is shorthand, with the string as its argument. Empty if there is no
+    /// Another vocabulary with further options. A field that uses this vocabulary may accept those options too.
+    pub(crate) parent: Option<&'static Vocabulary>,
+    /// The option that a bare string abbreviates. The string becomes the option's argument. Empty if there is no such
     /// shorthand.
-    pub(crate) plain: &'static str,
+    pub(crate) string_shorthand: &'static str,
     /// Whether the arguments of an option depend on the field that uses it.
-    pub(crate) varies: bool,
+    pub(crate) has_field_specific_arguments: bool,
 }
 
 /// A named option.
@@ -26,7 +26,7 @@ pub struct Word {
     /// The name as written in a scenario.
     pub(crate) name: &'static str,
     /// One-line description. Empty if the descriptions of its fields are sufficient.
-    pub(crate) meaning: &'static str,
+    pub(crate) description: &'static str,
     /// Example usage.
     pub(crate) example: &'static str,
 }
@@ -34,17 +34,17 @@ pub struct Word {
 impl Word {
     /// Creates an option with no arguments and a one-line description.
     #[must_use]
-    pub const fn named(name: &'static str, meaning: &'static str) -> Word {
+    pub const fn named(name: &'static str, description: &'static str) -> Word {
         Word {
             name,
-            meaning,
+            description,
             example: name,
         }
     }
 
-    /// Creates an option named after the identifier at the start of `example`, if any. `meaning` comes from a doc
-    /// comment, so it has a leading space.
-    pub(crate) const fn new(meaning: &'static str, example: &'static str) -> Word {
+    /// Creates an option named after the identifier at the start of `example`. If there is no such identifier, all of
+    /// `example` is the name. `description` comes from a doc comment, so it has a leading space.
+    pub(crate) const fn new(description: &'static str, example: &'static str) -> Word {
         let bytes = example.as_bytes();
         let mut end = 0;
         while end < bytes.len() && bytes[end].is_ascii_alphanumeric() {
@@ -55,19 +55,19 @@ impl Word {
         }
         Word {
             name: example.split_at(end).0,
-            meaning: meaning.split_at(1).1,
+            description: description.split_at(1).1,
             example,
         }
     }
 }
 
 impl Vocabulary {
-    /// Creates the vocabulary of a setting. `around` is a scenario fragment with dots in place of the option:
+    /// Creates the vocabulary of a setting. `example_template` is a scenario fragment with dots in place of the option:
     /// `protocol: Raft(bug: ..)`.
     #[must_use]
-    pub const fn new(around: &'static str, words: &'static [Word]) -> Vocabulary {
+    pub const fn new(example_template: &'static str, words: &'static [Word]) -> Vocabulary {
         Vocabulary {
-            around,
+            example_template,
             words,
             ..NOTHING
         }
@@ -75,33 +75,33 @@ impl Vocabulary {
 
     /// Returns the description of an option, or an empty string if it has none.
     #[must_use]
-    pub fn meaning(&'static self, name: &str) -> &'static str {
-        self.find(name).map_or("", |(word, _)| word.meaning)
+    pub fn description(&'static self, name: &str) -> &'static str {
+        self.find(name).map_or("", |(word, _)| word.description)
     }
 
     /// Returns the option with this name and the vocabulary that declares it.
     pub(crate) fn find(&'static self, name: &str) -> Option<(&'static Word, &'static Vocabulary)> {
         match self.words.iter().find(|word| word.name == name) {
             Some(word) => Some((word, self)),
-            None => self.like?.find(name),
+            None => self.parent?.find(name),
         }
     }
 
-    /// Returns the last vocabulary in the chain of `like` links.
+    /// Returns the last vocabulary in the chain of parents.
     pub(crate) fn root(&self) -> &Vocabulary {
-        self.like.map_or(self, Vocabulary::root)
+        self.parent.map_or(self, Vocabulary::root)
     }
 }
 
 /// The default values for the fields of a [`Vocabulary`].
 pub(crate) const NOTHING: Vocabulary = Vocabulary {
     noun: "",
-    told_by: "",
-    around: "",
+    list_command: "",
+    example_template: "",
     words: &[],
-    like: None,
-    plain: "",
-    varies: false,
+    parent: None,
+    string_shorthand: "",
+    has_field_specific_arguments: false,
 };
 
 /// The documentation of a field, as shown by `stormglass explain`.
@@ -124,40 +124,45 @@ pub struct FieldDoc {
 
 impl FieldDoc {
     /// Returns one of the field's options and the vocabulary that declares it.
-    pub(crate) fn word(&self, option: &str) -> Option<(&'static Word, &'static Vocabulary)> {
+    pub(crate) fn find_option(&self, option: &str) -> Option<(&'static Word, &'static Vocabulary)> {
         self.vocabulary?.find(option)
     }
 
-    /// Returns the one-line description of an option, or `None` if only its fields are documented.
+    /// Returns the one-line description of `option`, or `None` if the field's vocabulary has no such option. The
+    /// description is empty if only the option's fields are documented.
     #[must_use]
-    pub fn meaning(&self, option: &str) -> Option<&'static str> {
-        Some(self.word(option)?.0.meaning)
+    pub fn option_description(&self, option: &str) -> Option<&'static str> {
+        Some(self.find_option(option)?.0.description)
     }
 
     /// Returns whether the options have descriptions and no dedicated command lists them.
     #[must_use]
     pub fn explains_options(&self) -> bool {
-        let is_it = |vocabulary: &Vocabulary| {
-            vocabulary.told_by.is_empty() && !vocabulary.words.is_empty() && !vocabulary.varies
+        let needs_explanation = |vocabulary: &Vocabulary| {
+            vocabulary.list_command.is_empty()
+                && !vocabulary.words.is_empty()
+                && !vocabulary.has_field_specific_arguments
         };
-        self.vocabulary.is_some_and(is_it)
+        self.vocabulary.is_some_and(needs_explanation)
     }
 
-    /// Returns an example of an option as a scenario field.
+    /// Returns a scenario fragment that shows how to use `option`.
     #[must_use]
     pub fn example(&self, option: &str) -> Option<String> {
-        let (word, vocabulary) = self.word(option)?;
-        if vocabulary.around.is_empty() && word.example == word.name {
+        let (word, vocabulary) = self.find_option(option)?;
+        if vocabulary.example_template.is_empty() && word.example == word.name {
             return None;
         }
-        Some(vocabulary.around.replace("..", word.example))
+        Some(vocabulary.example_template.replace("..", word.example))
     }
 
     /// Returns whether `other` accepts the same options, so that only one of the two needs to be documented.
     #[must_use]
-    pub fn offers_what(&self, other: &FieldDoc) -> bool {
+    pub fn has_same_options(&self, other: &FieldDoc) -> bool {
         match (self.vocabulary, other.vocabulary) {
-            (Some(one), Some(other)) if !one.words.is_empty() && !one.varies => {
+            (Some(one), Some(other))
+                if !one.words.is_empty() && !one.has_field_specific_arguments =>
+            {
                 std::ptr::eq(one.root(), other.root())
             }
             _ => self.path == other.path,

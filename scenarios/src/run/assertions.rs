@@ -23,7 +23,7 @@ pub enum AssertionStatus {
     Violated,
     /// The run ended before the assertion could be decided.
     Pending,
-    /// The run gave the assertion nothing to check, or did not reach its goal.
+    /// The run contained nothing that the assertion checks, or never reached the goal of a `sometimes` assertion.
     NotExercised,
 }
 
@@ -57,7 +57,8 @@ pub struct AssertionResult {
     pub status: AssertionStatus,
     /// Whether the scenario lists the property in `expect_violation`.
     pub expects_violation: bool,
-    /// Whether the assertion may remain unsatisfied. This applies to `sometimes` in a run that expects a violation.
+    /// Whether the run can pass even if this assertion is not exercised. This applies to `sometimes` assertions in a
+    /// run that expects a violation.
     pub waived: bool,
     /// A short description of the result, for the report.
     pub detail: String,
@@ -69,17 +70,18 @@ pub struct AssertionResult {
     /// The start and end of the slowest sample, if a duration exceeded its bound. For `virtual_time`, this is the whole
     /// run.
     pub slowest: Option<(SimTime, Moment)>,
-    /// The time at which a gauge last left zero and the moment of its peak, if the gauge exceeded its bound.
+    /// Set if a gauge exceeded its bound. Holds the time at which the gauge last rose above zero, and the moment of its
+    /// peak.
     pub peak: Option<(SimTime, Moment)>,
     /// The explanation of the violation, in causal order.
-    pub explanation: Vec<Reason>,
+    pub explanation: Vec<ExplanationStep>,
     /// The location of the assertion in the scenario file.
     pub span: SourceSpan,
 }
 
 /// One step of an explanation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reason {
+pub struct ExplanationStep {
     /// The number of the event that this step describes, or 0 if it describes no particular event.
     pub event: u64,
     /// The description of the step.
@@ -91,15 +93,16 @@ pub struct Reason {
 }
 
 impl AssertionResult {
-    /// Returns the event that made the violation irreversible, or `None` if only a deadline expired.
+    /// Returns the event that made the violation irreversible. Returns `None` if there is no violation, or if the
+    /// violation is a missed deadline.
     ///
     /// A safety checker may detect the violation after this event. The linearizability checker, for example, detects it
     /// only at the end of the run.
     #[must_use]
     pub fn violating_event(&self) -> Option<Moment> {
-        let of_safety = self.violation.as_ref().filter(|_| self.kind == "always");
+        let safety_violation = self.violation.as_ref().filter(|_| self.kind == "always");
         self.detected_at
-            .or(of_safety.map(|violation| violation.since))
+            .or(safety_violation.map(|violation| violation.since))
     }
 
     /// Returns whether the assertion was violated, even if the violation was expected.
@@ -156,69 +159,70 @@ pub(super) fn evaluate(
                     check_sometimes(scenario, assertion, goal, outcome, verdict)
                 }
                 AssertionKind::Metric {
-                    term,
+                    expr,
                     window,
                     comparison,
                     bound,
                     ..
                 } => {
                     let Some(metrics) = time_series.window(*window) else {
-                        let mut result = empty_result(assertion, "metric", &term.metric);
+                        let mut result = empty_result(assertion, "metric", &expr.metric);
                         result.detail =
                             "not checked: no metric snapshots were taken during this run"
                                 .to_owned();
                         return result;
                     };
-                    let value = metrics.figure(term);
+                    let value = metrics.evaluate(expr);
                     // Cutting the run short does not affect a window that has already ended.
                     let [_, until] = window.bounds();
-                    let is_over = until.is_some_and(|at| SimTime::ZERO.after(at) <= outcome.at);
-                    let truncation =
-                        Truncation::of(scenario, outcome.stop_reason).filter(|_| !is_over);
-                    let trend = truncation.map(|_| Trend::of(term.statistic, value));
+                    let has_window_ended =
+                        until.is_some_and(|at| SimTime::ZERO.after(at) <= outcome.end_time);
+                    let truncation = Truncation::detect(scenario, outcome.stop_reason)
+                        .filter(|_| !has_window_ended);
+                    let trend = truncation.map(|_| Trend::for_metric(expr.statistic, value));
                     let mut result =
-                        check_metric(assertion, &term.metric, value, *comparison, *bound, trend);
+                        check_metric(assertion, &expr.metric, value, *comparison, *bound, trend);
                     let is_upper_bound =
                         matches!(comparison, Comparison::Less | Comparison::AtMost);
                     if result.is_violation() && !is_upper_bound {
                         result
                             .explanation
-                            .extend(breakdown::failed_calls(&metrics, &term.metric));
+                            .extend(breakdown::break_down_failed_calls(&metrics, &expr.metric));
                     }
-                    if result.is_violation() && is_upper_bound && term.kind.is_none() {
+                    if result.is_violation() && is_upper_bound && expr.kind.is_none() {
                         result
                             .explanation
-                            .extend(breakdown::of_count(&metrics, &term.metric));
-                        result.slowest = match term.metric.as_str() {
+                            .extend(breakdown::break_down_count(&metrics, &expr.metric));
+                        result.slowest = match expr.metric.as_str() {
                             "virtual_time" => Some((SimTime::ZERO, last_event(outcome))),
-                            metric => metrics.slowest(metric),
+                            metric => metrics.slowest_sample(metric),
                         };
-                        result.peak = metrics.highest(&term.metric);
+                        result.peak = metrics.gauge_peak(&expr.metric);
                         if let Some((_, highest)) = result.peak {
-                            let prefix = match term.statistic {
+                            let prefix = match expr.statistic {
                                 Some(Statistic::Max) => "",
                                 _ => "peak ",
                             };
-                            let when =
+                            let timing =
                                 format!(", {prefix}reached at {}", format_instant(highest.at));
-                            result.detail.push_str(&when);
+                            result.detail.push_str(&timing);
                         }
                     }
                     result
                 }
                 AssertionKind::Recovery {
-                    term,
+                    expr,
                     comparison,
                     bound,
                     within,
                 } => {
                     let is_within_bound = |value| compare(value, *comparison, *bound).0;
-                    let mut result = empty_result(assertion, "metric", &term.metric);
+                    let mut result = empty_result(assertion, "metric", &expr.metric);
                     (result.status, result.detail) = check_recovery(
                         scenario,
                         outcome,
                         time_series,
-                        (term, *within),
+                        (expr, *within),
                         is_within_bound,
                     );
                     result
@@ -231,14 +235,15 @@ pub(super) fn evaluate(
 /// Returns the last event of a run.
 fn last_event(outcome: &SimOutcome) -> Moment {
     Moment {
-        at: outcome.at,
+        at: outcome.end_time,
         event: outcome.events,
     }
 }
 
-/// Checks that a metric recovers within `within` after the last fault ends, and stays within its bound from then on.
+/// Checks that a metric returns to within its bound no later than `within` after the last fault ends, and that it stays
+/// there.
 ///
-/// The metric is evaluated over consecutive windows of one tenth of `within`.
+/// The metric is evaluated over consecutive windows, each one tenth as long as `within`.
 fn check_recovery(
     scenario: &Scenario,
     outcome: &SimOutcome,
@@ -246,58 +251,62 @@ fn check_recovery(
     (term, within): (&MetricExpr, SimDuration),
     is_within_bound: impl Fn(MetricValue) -> bool,
 ) -> (AssertionStatus, String) {
-    let Some(repair) = outcome.last_repair.filter(|repair| repair.at <= outcome.at) else {
+    let Some(repair) = outcome
+        .last_repair
+        .filter(|repair| repair.at <= outcome.end_time)
+    else {
         let detail = "no fault ended during this run";
         return (AssertionStatus::NotExercised, detail.to_owned());
     };
-    let mut bad_until = None;
+    let mut last_unhealthy = None;
     let (mut has_sample, mut last_checked) = (false, repair.at);
     let length = SimDuration::from_nanos(within.as_nanos() / 10);
     for (at, metrics) in time_series.windows(repair.at, length) {
-        let count = |name| metrics.get(name).map(MetricValue::number);
-        let value = metrics.figure(term);
+        let count = |name| metrics.get(name).map(MetricValue::to_f64);
+        let value = metrics.evaluate(term);
         let is_stalled = match count("pending_calls") {
             Some(pending) => pending > 0.0 && count("completed_calls") == Some(0.0),
-            // Other ports do not report completions: requests are pending until the first sample.
+            // This port has no `pending_calls` metric, so treat its requests as pending until the metric has its first
+            // sample.
             None => value.is_none() && !has_sample && count("requests") > Some(0.0),
         };
         // The last window may be too short for anything to complete.
         if is_stalled && metrics.virtual_time_ns >= length.as_nanos() {
-            (bad_until, last_checked) = (Some(at), at);
+            (last_unhealthy, last_checked) = (Some(at), at);
         } else if let Some(value) = value {
             (has_sample, last_checked) = (true, at);
             if !is_within_bound(value) {
-                bad_until = Some(at);
+                last_unhealthy = Some(at);
             }
         }
     }
-    let after = after_repair(scenario, repair);
-    let elapsed = bad_until.map_or(SimDuration::ZERO, |at| at.since(repair.at));
-    if !has_sample && bad_until.is_none() {
+    let repair_phrase = describe_last_repair(scenario, repair);
+    let elapsed = last_unhealthy.map_or(SimDuration::ZERO, |at| at.since(repair.at));
+    if !has_sample && last_unhealthy.is_none() {
         return (
             AssertionStatus::NotExercised,
-            format!("nothing to measure {after}"),
+            format!("nothing to measure {repair_phrase}"),
         );
     }
     let status = match elapsed <= within {
         // The metric may still recover before the deadline.
-        true if bad_until == Some(last_checked) => AssertionStatus::Pending,
+        true if last_unhealthy == Some(last_checked) => AssertionStatus::Pending,
         true => AssertionStatus::Held,
         false => AssertionStatus::Violated,
     };
     let duration = format_duration(nanos(elapsed), within);
-    let detail = match bad_until {
+    let detail = match last_unhealthy {
         Some(at) if at == last_checked => {
-            format!("still not recovered {duration} {after}")
+            format!("still not recovered {duration} {repair_phrase}")
         }
-        Some(_) => format!("recovered {duration} {after}"),
-        None => format!("recovered immediately {after}"),
+        Some(_) => format!("recovered {duration} {repair_phrase}"),
+        None => format!("recovered immediately {repair_phrase}"),
     };
     (status, detail)
 }
 
 /// Returns a phrase that describes the end of the last fault, such as `after the partition healed`.
-fn after_repair(scenario: &Scenario, repair: FaultRepair) -> String {
+fn describe_last_repair(scenario: &Scenario, repair: FaultRepair) -> String {
     let number = repair.fault.and_then(|fault| usize::try_from(fault).ok());
     let Some(fault) = number.and_then(|index| scenario.faults.get(index)) else {
         return match repair.fault {
@@ -332,8 +341,8 @@ enum Truncation {
 }
 
 impl Truncation {
-    fn of(scenario: &Scenario, ended: StopReason) -> Option<Truncation> {
-        match ended {
+    fn detect(scenario: &Scenario, stop_reason: StopReason) -> Option<Truncation> {
+        match stop_reason {
             StopReason::Events | StopReason::Memory => Some(Truncation::ResourceLimit),
             StopReason::Time if scenario.stop.when == StopWhen::Quiescent => {
                 Some(Truncation::StopTime)
@@ -356,11 +365,11 @@ pub(super) fn verdict(scenario: &Scenario, results: &[AssertionResult]) -> Verdi
             .iter()
             .any(|result| result.expects_violation && result.subject == *name)
     };
-    let least = match scenario.expect_violation.iter().all(checked) {
+    let baseline = match scenario.expect_violation.iter().all(checked) {
         true => Verdict::Pass,
         false => Verdict::Inconclusive,
     };
-    results.iter().map(verdict_of).fold(least, Verdict::max)
+    results.iter().map(verdict_of).fold(baseline, Verdict::max)
 }
 
 fn empty_result(assertion: &Assertion, kind: &'static str, subject: &str) -> AssertionResult {
@@ -407,10 +416,10 @@ fn check_property(
         property::CheckResult::Held(detail) => {
             let elapsed = verdict.recovery_time.zip(outcome.last_repair);
             let elapsed = elapsed.map(|(elapsed, repair)| {
-                let after = after_repair(scenario, repair);
-                format!(", {} {after}", elapsed.rounded())
+                let repair_phrase = describe_last_repair(scenario, repair);
+                format!(", {} {repair_phrase}", elapsed.rounded())
             });
-            match Truncation::of(scenario, outcome.stop_reason) {
+            match Truncation::detect(scenario, outcome.stop_reason) {
                 Some(Truncation::ResourceLimit) => {
                     (AssertionStatus::Pending, format!("{detail} so far"))
                 }
@@ -432,7 +441,7 @@ fn check_property(
         property::CheckResult::Violated(violation) => {
             result.violation = Some(violation.clone());
             result.detected_at = verdict.violated_at;
-            let when = match (result.violating_event(), outcome.stop_reason) {
+            let timing = match (result.violating_event(), outcome.stop_reason) {
                 (Some(moment), _) => {
                     format!(
                         "violated at {} (event {})",
@@ -442,7 +451,7 @@ fn check_property(
                 }
                 (None, StopReason::Quiescent) => format!(
                     "violated: still pending when the system went idle at {} (triggered by event {})",
-                    format_instant(outcome.at),
+                    format_instant(outcome.end_time),
                     violation.since.event
                 ),
                 (None, _) => format!(
@@ -451,7 +460,7 @@ fn check_property(
                     format_instant(violation.since.at)
                 ),
             };
-            (AssertionStatus::Violated, when)
+            (AssertionStatus::Violated, timing)
         }
     };
     result
@@ -498,8 +507,8 @@ fn check_sometimes(
 }
 
 /// Returns whether the assertion refers to one of `properties`.
-fn refers_to_any(sentence: &AssertionKind, properties: &[String]) -> bool {
-    match sentence {
+fn refers_to_any(kind: &AssertionKind, properties: &[String]) -> bool {
+    match kind {
         AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
             properties.contains(property)
         }
@@ -509,17 +518,17 @@ fn refers_to_any(sentence: &AssertionKind, properties: &[String]) -> bool {
     }
 }
 
-/// Rounds `value` to three significant digits, or to more if the result would otherwise compare differently with one
-/// of the `limits`.
+/// Rounds `value` to three significant digits. Keeps more digits if rounding would change the result of comparing
+/// `value` with any of the `limits`.
 fn round_for_comparison(value: f64, limits: &[f64]) -> f64 {
-    let compares_alike = |rounded: &f64| {
+    let preserves_comparisons = |rounded: &f64| {
         limits
             .iter()
             .all(|limit| rounded.partial_cmp(limit) == value.partial_cmp(limit))
     };
     (2..16_usize)
         .filter_map(|decimals| format!("{value:.decimals$e}").parse::<f64>().ok())
-        .find(compares_alike)
+        .find(preserves_comparisons)
         .unwrap_or(value)
 }
 
@@ -554,7 +563,7 @@ enum Trend {
 }
 
 impl Trend {
-    fn of(statistic: Option<Statistic>, value: Option<MetricValue>) -> Trend {
+    fn for_metric(statistic: Option<Statistic>, value: Option<MetricValue>) -> Trend {
         match (statistic, value) {
             (Some(Statistic::Max), _) => Trend::Increasing,
             (Some(Statistic::Min), _) => Trend::Decreasing,
@@ -567,13 +576,13 @@ impl Trend {
     /// Returns whether the result of the comparison could still change.
     fn may_change(self, comparison: Comparison, left: f64, right: f64) -> bool {
         let equal = matches!(comparison, Comparison::Equal | Comparison::NotEqual);
-        let now = comparison.holds(&left, &right);
+        let holds_now = comparison.holds(&left, &right);
         match self {
             Trend::Either => true,
             Trend::Increasing if equal => left <= right,
             Trend::Decreasing if equal => left >= right,
-            Trend::Increasing => comparison.holds(&f64::MAX, &right) != now,
-            Trend::Decreasing => comparison.holds(&0.0, &right) != now,
+            Trend::Increasing => comparison.holds(&f64::MAX, &right) != holds_now,
+            Trend::Decreasing => comparison.holds(&0.0, &right) != holds_now,
         }
     }
 }
@@ -584,13 +593,13 @@ fn compare(
     comparison: Comparison,
     bound: Threshold,
 ) -> (bool, [f64; 2], [String; 2]) {
-    let left = value.number();
+    let left = value.to_f64();
     let (right, texts) = match (bound, value) {
         (Threshold::Time(bound), _) => (
             nanos(bound),
             [format_duration(left, bound), bound.to_string()],
         ),
-        (Threshold::Number(bound), MetricValue::Whole(_)) => {
+        (Threshold::Number(bound), MetricValue::Integer(_)) => {
             (bound, [value.to_string(), bound.to_string()])
         }
         (Threshold::Number(bound), MetricValue::Ratio(..)) => {
@@ -612,22 +621,25 @@ fn check_metric(
 ) -> AssertionResult {
     let mut result = empty_result(assertion, "metric", metric);
     let Some(value) = value else {
-        result.detail = metrics::absent(metric).to_owned();
+        result.detail = metrics::missing_value_reason(metric).to_owned();
         return result;
     };
     let (holds, [left, right], [measured, bound]) = compare(value, comparison, bound);
-    let sign = comparison.symbol();
+    let operator = comparison.symbol();
     // In a truncated run, the result is pending if the rest of the run could change it.
     let is_pending = trend.is_some_and(|trend| trend.may_change(comparison, left, right));
     (result.status, result.detail) = match (is_pending, holds) {
         (true, _) => (
             AssertionStatus::Pending,
-            format!("{measured} so far, expected {sign} {bound}"),
+            format!("{measured} so far, expected {operator} {bound}"),
         ),
-        (false, true) => (AssertionStatus::Held, format!("{measured} {sign} {bound}")),
+        (false, true) => (
+            AssertionStatus::Held,
+            format!("{measured} {operator} {bound}"),
+        ),
         (false, false) => (
             AssertionStatus::Violated,
-            format!("{measured} is not {sign} {bound}"),
+            format!("{measured} is not {operator} {bound}"),
         ),
     };
     result

@@ -6,24 +6,24 @@ use std::collections::BTreeMap;
 use abstractions::rpc::property::Availability;
 use sim_core::kernel::id::NodeId;
 
-use super::Reason;
+use super::ExplanationStep;
 use crate::metrics::{MetricValue, Metrics};
 
-/// Breaks down a count by message kind, or else by pair of nodes.
-pub(super) fn of_count(metrics: &Metrics, metric: &str) -> Option<Reason> {
-    by_message_kind(metrics, metric).or_else(|| pairs(metrics, metric))
+/// Breaks down a count by message kind. If the metric has no counts per kind, breaks it down by pair of nodes.
+pub(super) fn break_down_count(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
+    by_message_kind(metrics, metric).or_else(|| by_node_pair(metrics, metric))
 }
 
-/// Lists the unsuccessful calls by outcome, if `metric` is their success ratio.
-pub(super) fn failed_calls(metrics: &Metrics, metric: &str) -> Option<Reason> {
+/// Lists the unsuccessful calls by outcome. Returns `None` unless `metric` is `success_ratio`.
+pub(super) fn break_down_failed_calls(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
     let part = |name: &&str| {
         let count = metrics
             .get(name)
-            .filter(|it| *it != MetricValue::Whole(0))?;
+            .filter(|it| *it != MetricValue::Integer(0))?;
         Some(format!("{name} {count}"))
     };
     let parts: Vec<String> = Availability::FAILURES.iter().filter_map(part).collect();
-    (metric == "success_ratio" && !parts.is_empty()).then(|| reason(parts.join(", ")))
+    (metric == "success_ratio" && !parts.is_empty()).then(|| step_without_event(parts.join(", ")))
 }
 
 /// Maximum number of message kinds that are listed individually.
@@ -33,12 +33,12 @@ const KINDS_MAX: usize = 8;
 const NODES_MAX: usize = 4;
 
 /// Breaks down a message count by message kind, most frequent first.
-fn by_message_kind(metrics: &Metrics, metric: &str) -> Option<Reason> {
+fn by_message_kind(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
     let all = metrics.counters.kinds.iter().map(|(kind, _)| kind);
-    let count = |kind| Some((kind, metrics.of_kind(metric, kind)?));
+    let count = |kind| Some((kind, metrics.value_for_kind(metric, kind)?));
     let mut all: Vec<(&str, MetricValue)> = all.filter_map(count).collect();
-    all.retain(|(_, count)| *count != MetricValue::Whole(0));
-    all.sort_by(|(_, a), (_, b)| b.number().total_cmp(&a.number()));
+    all.retain(|(_, count)| *count != MetricValue::Integer(0));
+    all.sort_by(|(_, a), (_, b)| b.to_f64().total_cmp(&a.to_f64()));
     let mut parts: Vec<String> = all
         .iter()
         .take(KINDS_MAX)
@@ -47,12 +47,12 @@ fn by_message_kind(metrics: &Metrics, metric: &str) -> Option<Reason> {
     if all.len() > KINDS_MAX {
         parts.push(format!("{} more kinds", all.len() - KINDS_MAX));
     }
-    (!parts.is_empty()).then(|| reason(parts.join(", ")))
+    (!parts.is_empty()).then(|| step_without_event(parts.join(", ")))
 }
 
 /// Breaks down a count by acting node and target node, highest total first: `by node 2: 3 for node 0, 1 for node 1`.
-fn pairs(metrics: &Metrics, metric: &str) -> Option<Reason> {
-    let (_, pairs) = metrics.pairs().find(|(name, _)| *name == metric)?;
+fn by_node_pair(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
+    let (_, pairs) = metrics.pair_counts().find(|(name, _)| *name == metric)?;
     let mut by_actor: BTreeMap<NodeId, Vec<(NodeId, u64)>> = BTreeMap::new();
     for ((actor, target), count) in pairs {
         by_actor.entry(*actor).or_default().push((*target, *count));
@@ -74,12 +74,12 @@ fn pairs(metrics: &Metrics, metric: &str) -> Option<Reason> {
     if by_actor.len() > NODES_MAX {
         parts.push(format!("{} more nodes", by_actor.len() - NODES_MAX));
     }
-    (!parts.is_empty()).then(|| reason(parts.join("; ")))
+    (!parts.is_empty()).then(|| step_without_event(parts.join("; ")))
 }
 
-/// Returns a reason that does not refer to an event.
-const fn reason(text: String) -> Reason {
-    Reason {
+/// Returns an explanation step that does not refer to an event.
+const fn step_without_event(text: String) -> ExplanationStep {
+    ExplanationStep {
         event: 0,
         text,
         cause: None,

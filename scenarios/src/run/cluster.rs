@@ -14,11 +14,11 @@ use sim_core::trace::{Recorder, TraceSink};
 
 use super::plan::{self, PlannedFaults};
 
+use crate::engine_builder::{Experiment, Keys, Links, MonitorConfig, RequestedProperty};
 use crate::format::{
     self, AssertionKind, LinkLayerSpec, Probability, RetransmitSettings, Routing, Scenario,
 };
 use crate::metrics::MEMORY;
-use crate::stage::{Experiment, Keys, Links, RequestedProperty, Watched};
 
 /// Returns the cryptographic keys of a simulation, derived from the seed.
 #[must_use]
@@ -47,40 +47,45 @@ pub(super) enum LatencyMode {
 
 /// Builds the protocol-independent part of a cluster from a scenario.
 pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode, keys: Keys) -> Experiment {
-    let PlannedFaults { list, behaviors } = plan::faults(scenario);
+    let PlannedFaults { list, behaviors } = plan::plan_faults(scenario);
     let indices = 0..scenario.workload.len();
     Experiment {
         setup: plan::setup(scenario, list, latency),
-        behaviours: behaviors,
+        behaviors,
         links: links(scenario),
         may_duplicate: may_duplicate(scenario),
         keys,
         jobs: indices
             .map(|index| plan::scheduled_job(scenario, index))
             .collect(),
-        watched: checks_and_metrics(scenario),
-        part: None,
-        witness: None,
-        witnessed_end: Rc::default(),
+        monitor_config: checks_and_metrics(scenario),
+        instance: None,
+        history: None,
+        recorded_end: Rc::default(),
     }
 }
 
 /// Returns whether a message from a correct node can reach the protocol more than once.
 fn may_duplicate(scenario: &Scenario) -> bool {
     let network = &scenario.network;
-    let overrides = network.between.iter().filter_map(|it| it.changes.duplicate);
-    let mut listed = BTreeSet::new();
-    let mut deliveries = network.deliver.iter().flatten();
+    let overrides = network
+        .overrides
+        .iter()
+        .filter_map(|it| it.changes.duplicate);
+    let mut seen_messages = BTreeSet::new();
+    let mut deliveries = network.delivery_script.iter().flatten();
     let network_duplicates = overrides
         .chain([network.duplicate])
         .any(|p| p != Probability::NEVER)
-        || deliveries.any(|delivery| !listed.insert(&delivery.message));
-    let (format::LinkSpec::Built(layer) | format::LinkSpec::Weaker(layer)) = scenario.links else {
+        || deliveries.any(|delivery| !seen_messages.insert(&delivery.message));
+    let (format::LinkSpec::Simulated(layer) | format::LinkSpec::Weaker(layer)) = scenario.links
+    else {
         return network_duplicates;
     };
     match layer {
         LinkLayerSpec::FairLoss | LinkLayerSpec::Batching(_) => network_duplicates,
-        // These links retransmit, and a receiver that restarts delivers messages again: it has forgotten them, or replays its log.
+        // These links retransmit. A receiver that restarts delivers messages again, because it has lost its state or
+        // replays its log.
         LinkLayerSpec::Stubborn { .. }
         | LinkLayerSpec::Reliable(_)
         | LinkLayerSpec::Logged(_)
@@ -97,21 +102,22 @@ pub(super) fn enable_recording<'s>(
 ) {
     let recorder = Recorder::new(details, limit);
     engine.record(match sink {
-        Some(sink) => recorder.into_sink(sink),
+        Some(sink) => recorder.with_sink(sink),
         None => recorder.with_faults(plan::fault_names(scenario)),
     });
 }
 
 /// Returns the properties to check and the metrics to measure in a run.
-pub(super) fn checks_and_metrics(scenario: &Scenario) -> Watched {
+pub(super) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
     let properties = property_assertions(scenario).map(|(index, name, within)| RequestedProperty {
         name: name.to_owned(),
         within,
-        whom: scenario.expect[index].scope.clone(),
+        scope: scenario.expect[index].scope.clone(),
     });
     let metrics = scenario.protocol.metrics().into_iter();
     let mut assertions = scenario.expect.iter();
-    let checks_recovery = assertions.any(|one| matches!(one.kind, AssertionKind::Recovery { .. }));
+    let checks_recovery =
+        assertions.any(|assertion| matches!(assertion.kind, AssertionKind::Recovery { .. }));
     let requested: Vec<Metric> = metrics
         .filter(|metric| {
             scenario.uses_metric(metric.name)
@@ -120,15 +126,15 @@ pub(super) fn checks_and_metrics(scenario: &Scenario) -> Watched {
                 || metric.name == "unknown_calls" && scenario.uses_metric("success_ratio")
         })
         .collect();
-    Watched {
-        levels: requested
+    MonitorConfig {
+        gauges: requested
             .iter()
             .any(|metric| metric.kind == MetricKind::Gauge),
         memory: scenario.uses_metric(MEMORY.name),
         properties: properties.collect(),
         metrics: requested.iter().map(|metric| metric.name).collect(),
         overlay: scenario.overlay.clone(),
-        period: scenario.protocol.period(),
+        period: scenario.protocol.round_duration(),
     }
 }
 
@@ -160,7 +166,7 @@ pub(super) fn property_assertions(
 fn links(scenario: &Scenario) -> Links {
     let link = match scenario.links {
         format::LinkSpec::Assumed(_) => LinkConfig::PassThrough,
-        format::LinkSpec::Built(layer) | format::LinkSpec::Weaker(layer) => link_choice(layer),
+        format::LinkSpec::Simulated(layer) | format::LinkSpec::Weaker(layer) => link_config(layer),
     };
     let flooding = match scenario.routing {
         Routing::Direct => None,
@@ -169,7 +175,7 @@ fn links(scenario: &Scenario) -> Links {
     Links { link, flooding }
 }
 
-fn link_choice(layer: LinkLayerSpec) -> LinkConfig {
+fn link_config(layer: LinkLayerSpec) -> LinkConfig {
     let retransmission = |retries: RetransmitSettings| RetransmissionConfig {
         rto: retries.rto.map_or(Rto::Estimated, Rto::Fixed),
         max_attempts: retries.attempts,
@@ -197,8 +203,6 @@ fn link_choice(layer: LinkLayerSpec) -> LinkConfig {
         LinkLayerSpec::Reliable(retries) => LinkConfig::Perfect(retransmission(retries)),
         LinkLayerSpec::Logged(retries) => LinkConfig::Logged(retransmission(retries)),
         LinkLayerSpec::Fifo(retries) => LinkConfig::Fifo(retransmission(retries)),
-        LinkLayerSpec::Authenticated(retries) => {
-            LinkConfig::AuthenticatedVariant(retransmission(retries))
-        }
+        LinkLayerSpec::Authenticated(retries) => LinkConfig::Authenticated(retransmission(retries)),
     }
 }

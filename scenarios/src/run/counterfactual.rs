@@ -5,20 +5,20 @@ use std::collections::BTreeSet;
 use sim_core::kernel::property;
 use sim_core::sim::SimOutcome;
 
-use super::assertions::{AssertionResult, Reason};
+use super::assertions::{AssertionResult, ExplanationStep};
 use super::cluster::{LatencyMode, build_cluster, keys_from_seed};
 use super::simulate::simulate;
 use super::time_series::MetricSampler;
 use crate::format::Scenario;
 
-/// Maximum total number of events in the repeated runs of one explanation.
+/// Maximum number of events that the reruns for one explanation may simulate in total.
 const MAX_EVENTS: u64 = 2_000_000;
 
-/// Reruns the scenario without each fault that the explanation cites, and removes the unrelated faults from the
-/// explanation.
+/// Reruns the scenario once for each fault that the explanation cites, with that fault disabled. If the same violation
+/// still occurs, the fault is removed from the explanation.
 ///
-/// A fault is removed only if the violation also occurs without all removed faults together. If each of two faults is
-/// sufficient to cause the violation, the explanation therefore keeps both.
+/// These faults are removed only if the violation also occurs when all of them are disabled together. So if either of
+/// two faults is sufficient to cause the violation, the explanation keeps both.
 pub(super) fn clear_unrelated_faults(
     scenario: &Scenario,
     outcome: &SimOutcome,
@@ -28,7 +28,7 @@ pub(super) fn clear_unrelated_faults(
         return;
     };
     let id = |fault: &u32| format!("faults[{fault}]");
-    let cites = |reason: &Reason, fault: &u32| reason.cause == Some(id(fault));
+    let cites = |step: &ExplanationStep, fault: &u32| step.cause == Some(id(fault));
     let all = (0..).take(scenario.faults.len());
     let cited: Vec<u32> = all
         .filter(|fault| result.explanation.iter().any(|it| cites(it, fault)))
@@ -43,7 +43,8 @@ pub(super) fn clear_unrelated_faults(
             keys_from_seed(scenario.seed),
         );
         let setup = &mut experiment.setup;
-        // A fault that never fired must not take the place of a removed one.
+        // Disable `faults`, and also the faults that never fired in the original run. If those stayed enabled, one of
+        // them could fire in the rerun and cause the same violation.
         let fired = |fault: u32| {
             outcome
                 .faults
@@ -78,9 +79,9 @@ pub(super) fn clear_unrelated_faults(
     }
     result
         .explanation
-        .retain(|reason| !unrelated.iter().any(|fault| cites(reason, fault)));
+        .retain(|step| !unrelated.iter().any(|fault| cites(step, fault)));
     let ids: Vec<String> = unrelated.iter().map(id).collect();
-    result.explanation.push(Reason {
+    result.explanation.push(ExplanationStep {
         event: 0,
         text: format!("the same violation occurs without {}", ids.join(", ")),
         cause: None,

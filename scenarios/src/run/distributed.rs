@@ -6,11 +6,11 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{Disruptions, Moment, RunEnd};
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::{Counters, FaultCount, FaultRepair, MarkCount, SimOutcome, StopReason};
-use sim_core::trace::{TextId, Trace, TraceEvent, TraceEventKind};
+use sim_core::trace::{StringId, Trace, TraceEvent, TraceEventKind};
 
 use super::cluster::checks_and_metrics;
+use crate::engine_builder::{EncodedObservation, RecordedObservation};
 use crate::format::{Scenario, Timing};
-use crate::stage::{EncodedObservation, RecordedObservation};
 
 /// The outcome and the observations of one part of a distributed run.
 #[derive(Clone, Debug)]
@@ -21,9 +21,10 @@ pub struct PartRun {
     pub observations: Vec<RecordedObservation>,
 }
 
-/// Merges the parts of a run and checks the properties on the result. `ended` and `quiet_since` describe the whole run.
+/// Merges the parts of a run and checks the properties on the result. `stop_reason` and `idle_since` describe the whole
+/// run.
 ///
-/// The observations of each part come from its witness. See [`super::real_time_engine`].
+/// The observations of each part come from the `history` argument of [`super::real_time_engine`].
 #[must_use]
 pub fn merge_parts(
     scenario: &Scenario,
@@ -35,13 +36,13 @@ pub fn merge_parts(
         .iter()
         .map(|part| part.outcome.trace.clone().unwrap_or_default())
         .collect();
-    let (trace, numbers) = merge_traces(traces);
-    // An observation without its own trace event, such as the crash of a killed process, is placed after the last
-    // event that is not later than it.
-    let times: Vec<SimTime> = trace.records.iter().map(|record| record.at).collect();
-    let last_event_at = |at: SimTime| times.partition_point(|time| *time <= at) as u64;
-    let renumbered = |moment: Moment| Moment {
-        event: match numbers.get(&moment.event) {
+    let (trace, event_numbers) = merge_traces(traces);
+    // Some observations, such as the crash of a killed process, have no trace event. Attach each of them to the last
+    // event that is not later than the observation.
+    let times: Vec<SimTime> = trace.events.iter().map(|record| record.at).collect();
+    let last_event_at = |end_time: SimTime| times.partition_point(|time| *time <= end_time) as u64;
+    let renumber = |moment: Moment| Moment {
+        event: match event_numbers.get(&moment.event) {
             Some(event) => *event,
             None => last_event_at(moment.at),
         },
@@ -49,50 +50,55 @@ pub fn merge_parts(
     };
     // The order of events is unknown after the point where a trace is truncated, so later observations are not
     // checked.
-    let is_truncated = trace.left_out > 0;
-    let known =
-        |seen: &&RecordedObservation| !is_truncated || numbers.contains_key(&seen.moment.event);
+    let is_truncated = trace.unrecorded_events > 0;
+    let is_in_trace = |observed: &&RecordedObservation| {
+        !is_truncated || event_numbers.contains_key(&observed.moment.event)
+    };
     let stop_reason = if is_truncated {
         StopReason::Events
     } else {
         stop_reason
     };
-    let mut seen: Vec<RecordedObservation> = parts
+    let mut observed: Vec<RecordedObservation> = parts
         .iter()
         .flat_map(|part| &part.observations)
-        .filter(known)
-        .map(|seen| RecordedObservation {
-            moment: renumbered(seen.moment),
-            fact: seen.fact.clone(),
+        .filter(is_in_trace)
+        .map(|observed| RecordedObservation {
+            moment: renumber(observed.moment),
+            observation: observed.observation.clone(),
         })
         .collect();
     // Use the order of the merged trace, in which causes precede their effects.
-    seen.sort_by_key(|seen| (seen.moment.event, seen.moment.at));
-    add_downtimes(&mut seen);
-    let at = parts.iter().map(|part| part.outcome.at).max();
-    let at = at.unwrap_or(SimTime::ZERO);
-    let repairs = seen
+    observed.sort_by_key(|observed| (observed.moment.event, observed.moment.at));
+    add_downtimes(&mut observed);
+    let end_time = parts.iter().map(|part| part.outcome.end_time).max();
+    let end_time = end_time.unwrap_or(SimTime::ZERO);
+    let repairs = observed
         .iter()
-        .filter(|seen| {
+        .filter(|observed| {
             matches!(
-                seen.fact,
+                observed.observation,
                 EncodedObservation::Recovered(_) | EncodedObservation::Healed
             )
         })
-        .map(|seen| seen.moment.at);
+        .map(|observed| observed.moment.at);
     let stabilized = match scenario.timing {
         Timing::PartiallySynchronous { gst, .. } => Some(SimTime::ZERO.after(gst)),
-        Timing::Asynchronous | Timing::Written { .. } => None,
+        Timing::Asynchronous | Timing::Scripted { .. } => None,
     };
     let last_repair = repairs.chain(stabilized).max();
     let mut disruptions = Disruptions::new();
-    for RecordedObservation { moment, fact } in &seen {
-        if let EncodedObservation::Disrupted(until) = fact {
+    for RecordedObservation {
+        moment,
+        observation,
+    } in &observed
+    {
+        if let EncodedObservation::Disrupted(until) = observation {
             disruptions.add(moment.at, *until);
         }
     }
     let end = RunEnd {
-        at,
+        at: end_time,
         complete: matches!(stop_reason, StopReason::Quiescent | StopReason::Time),
         idle_since,
         within: SimDuration::ZERO,
@@ -100,21 +106,24 @@ pub fn merge_parts(
     };
     let verdicts = scenario
         .protocol
-        .check(&checks_and_metrics(scenario), &seen, &end);
-    let lost = count_lost_to_crashes(&trace, &seen);
+        .check(&checks_and_metrics(scenario), &observed, &end);
+    let lost = count_lost_to_crashes(&trace, &observed);
     let mut merged = SimOutcome {
         stop_reason,
-        at,
-        events: trace.records.len() as u64 + trace.left_out,
+        end_time,
+        events: trace.events.len() as u64 + trace.unrecorded_events,
         fingerprint: 0,
         counters: Counters::default(),
         marks: BTreeMap::new(),
         faults: Vec::new(),
         verdicts,
-        crashed: crashed_at_end(&seen),
+        crashed_nodes: crashed_at_end(&observed),
         in_flight: 0,
         gauges: Vec::new(),
-        last_repair: last_repair.map(|at| FaultRepair { at, fault: None }),
+        last_repair: last_repair.map(|end_time| FaultRepair {
+            at: end_time,
+            fault: None,
+        }),
         state_bytes: 0,
         trace: Some(trace),
     };
@@ -122,7 +131,7 @@ pub fn merge_parts(
         merged.fingerprint = merged.fingerprint.rotate_left(1) ^ outcome.fingerprint;
         merged.counters.add(&outcome.counters);
         for (name, mark) in outcome.marks {
-            let first = renumbered(mark.first);
+            let first = renumber(mark.first);
             let mark = MarkCount { first, ..mark };
             let sum = merged
                 .marks
@@ -139,11 +148,7 @@ pub fn merge_parts(
         );
         for (sum, fault) in merged.faults.iter_mut().zip(&outcome.faults) {
             sum.fired += fault.fired;
-            sum.first = sum
-                .first
-                .into_iter()
-                .chain(fault.first.map(renumbered))
-                .min();
+            sum.first = sum.first.into_iter().chain(fault.first.map(renumber)).min();
         }
     }
     // A process that was down could not count the messages sent to it.
@@ -151,23 +156,30 @@ pub fn merge_parts(
     merged
 }
 
-/// Adds a disruption from each crash to the node's recovery.
+/// Adds a `Disrupted` observation for each crash. The disruption lasts until the node recovers.
 ///
 /// The planned downtime cannot be used: a real process restarts later than planned, and an external kill is not planned
 /// at all.
-fn add_downtimes(seen: &mut Vec<RecordedObservation>) {
+fn add_downtimes(observed: &mut Vec<RecordedObservation>) {
     let mut recoveries = BTreeMap::new();
-    for index in (0..seen.len()).rev() {
-        let moment = seen[index].moment;
-        match seen[index].fact {
+    for index in (0..observed.len()).rev() {
+        let moment = observed[index].moment;
+        match observed[index].observation {
             EncodedObservation::Recovered(node) => {
                 recoveries.insert(node, moment.at);
             }
             EncodedObservation::Crashed(node) => {
-                let is_away = index > 0 && seen[index - 1].fact == EncodedObservation::Away(node);
-                if let Some(until) = recoveries.remove(&node).filter(|_| !is_away) {
-                    let fact = EncodedObservation::Disrupted(until);
-                    seen.insert(index, RecordedObservation { moment, fact });
+                let has_left = index > 0
+                    && observed[index - 1].observation == EncodedObservation::Absent(node);
+                if let Some(until) = recoveries.remove(&node).filter(|_| !has_left) {
+                    let observation = EncodedObservation::Disrupted(until);
+                    observed.insert(
+                        index,
+                        RecordedObservation {
+                            moment,
+                            observation,
+                        },
+                    );
                 }
             }
             _ => (),
@@ -175,18 +187,20 @@ fn add_downtimes(seen: &mut Vec<RecordedObservation>) {
     }
 }
 
-/// Counts the messages that were sent to a node that crashed and that were neither received nor dropped.
+/// Counts the messages to crashed nodes that the trace shows neither as received nor as dropped.
 ///
-/// These messages arrived while the receiver was down, or were queued there when it crashed.
-fn count_lost_to_crashes(trace: &Trace, seen: &[RecordedObservation]) -> u64 {
-    let crashed_nodes = seen.iter().filter_map(|seen| match seen.fact {
-        EncodedObservation::Crashed(node) => Some(node),
-        _ => None,
-    });
+/// These messages arrived while the receiver was down, or were waiting in the receiver's queue when it crashed.
+fn count_lost_to_crashes(trace: &Trace, observed: &[RecordedObservation]) -> u64 {
+    let crashed_nodes = observed
+        .iter()
+        .filter_map(|observed| match observed.observation {
+            EncodedObservation::Crashed(node) => Some(node),
+            _ => None,
+        });
     let crashed_nodes: BTreeSet<NodeId> = crashed_nodes.collect();
     let mut lost = BTreeMap::new();
-    for record in &trace.records {
-        match record.what {
+    for record in &trace.events {
+        match record.kind {
             TraceEventKind::Send { msg, to, .. } if to != record.node => {
                 lost.insert(msg, to);
             }
@@ -202,10 +216,14 @@ fn count_lost_to_crashes(trace: &Trace, seen: &[RecordedObservation]) -> u64 {
 }
 
 /// Returns the nodes that are down at the end of the run.
-fn crashed_at_end(seen: &[RecordedObservation]) -> BTreeMap<NodeId, Moment> {
+fn crashed_at_end(observed: &[RecordedObservation]) -> BTreeMap<NodeId, Moment> {
     let mut down = BTreeMap::new();
-    for RecordedObservation { moment, fact } in seen {
-        match fact {
+    for RecordedObservation {
+        moment,
+        observation,
+    } in observed
+    {
+        match observation {
             EncodedObservation::Crashed(node) => {
                 down.insert(*node, *moment);
             }
@@ -223,16 +241,16 @@ fn crashed_at_end(seen: &[RecordedObservation]) -> BTreeMap<NodeId, Moment> {
 /// Events and messages are renumbered. Also returns the map from old to new event numbers.
 fn merge_traces(traces: Vec<Trace>) -> (Trace, BTreeMap<u64, u64>) {
     let mut merged = Trace::default();
-    let mut known: BTreeMap<String, TextId> = BTreeMap::new();
+    let mut string_ids: BTreeMap<String, StringId> = BTreeMap::new();
     let mut events: BTreeMap<u64, u64> = BTreeMap::new();
     let mut messages: BTreeMap<u64, u64> = BTreeMap::new();
-    let mut remaining: Vec<(VecDeque<TraceEvent>, Vec<TextId>)> = Vec::new();
+    let mut remaining: Vec<(VecDeque<TraceEvent>, Vec<StringId>)> = Vec::new();
     for trace in traces {
-        let texts = trace.texts.into_iter().map(|text| {
-            *known.entry(text.clone()).or_insert_with(|| {
-                merged.texts.push(text);
-                TextId(
-                    u32::try_from(merged.texts.len() - 1)
+        let texts = trace.strings.into_iter().map(|text| {
+            *string_ids.entry(text.clone()).or_insert_with(|| {
+                merged.strings.push(text);
+                StringId(
+                    u32::try_from(merged.strings.len() - 1)
                         .expect("there should be fewer than 2^32 summaries"),
                 )
             })
@@ -241,17 +259,17 @@ fn merge_traces(traces: Vec<Trace>) -> (Trace, BTreeMap<u64, u64>) {
         if merged.faults.is_empty() {
             merged.faults = trace.faults;
         }
-        merged.left_out += trace.left_out;
-        remaining.push((trace.records.into(), texts));
+        merged.unrecorded_events += trace.unrecorded_events;
+        remaining.push((trace.events.into(), texts));
     }
     let all: BTreeSet<u64> = remaining
         .iter()
         .flat_map(|(records, _)| records.iter().map(|record| record.id))
         .collect();
     loop {
-        let head = |(index, (records, _)): (usize, &(VecDeque<TraceEvent>, Vec<TextId>))| {
+        let head = |(index, (records, _)): (usize, &(VecDeque<TraceEvent>, Vec<StringId>))| {
             let record = records.front()?;
-            // Do not wait for a cause that no part recorded.
+            // An event must wait until its cause has been merged, unless no part recorded that cause.
             let is_blocked = all.contains(&record.cause) && !events.contains_key(&record.cause);
             Some((is_blocked, record.at, index))
         };
@@ -262,24 +280,24 @@ fn merge_traces(traces: Vec<Trace>) -> (Trace, BTreeMap<u64, u64>) {
         let Some(record) = records.pop_front() else {
             break;
         };
-        let at = merged.records.last().map_or(at, |last| last.at.max(at));
-        let id = merged.records.len() as u64 + 1;
+        let at = merged.events.last().map_or(at, |last| last.at.max(at));
+        let id = merged.events.len() as u64 + 1;
         events.insert(record.id, id);
         // Translate message numbers and text IDs to those of the merged trace.
-        let mut kind = record.what;
+        let mut kind = record.kind;
         if let Some(msg) = kind.msg_mut() {
             let next = messages.len() as u64 + 1;
             *msg = *messages.entry(*msg).or_insert(next);
         }
-        if let Some(text) = kind.text_mut() {
+        if let Some(text) = kind.string_id_mut() {
             *text = texts.get(text.0 as usize).copied().unwrap_or(*text);
         }
-        merged.records.push(TraceEvent {
+        merged.events.push(TraceEvent {
             id,
             cause: events.get(&record.cause).copied().unwrap_or(0),
             at,
             node: record.node,
-            what: kind,
+            kind,
         });
     }
     (merged, events)

@@ -5,7 +5,7 @@ use sim_core::sim::{Action, Fault, Trigger};
 
 use super::plan;
 use crate::format::{Assertion, AssertionKind, Scenario};
-use crate::overlay::Shape;
+use crate::overlay::TopologySpec;
 
 /// Returns one message for each unsupported feature.
 ///
@@ -60,20 +60,20 @@ pub(super) fn real_time_limitations(scenario: &Scenario, separate_processes: boo
         }
     }
     let network = &scenario.network;
-    let mut overrides = network.between.iter().map(|between| &between.changes);
-    let queues = network.default_channel.is_limited() || overrides.any(|it| it.is_limited());
-    if queues && scenario.topology == Shape::Bus {
+    let mut overrides = network.overrides.iter().map(|between| &between.changes);
+    let has_queues = network.default_channel.is_limited() || overrides.any(|it| it.is_limited());
+    if has_queues && scenario.topology == TopologySpec::Bus {
         messages.push(
             "bandwidth on a bus: each process has its own queue instead of a shared one".to_owned(),
         );
     }
-    let faults = plan::faults(scenario).list;
+    let faults = plan::plan_faults(scenario).list;
     let mut reported: Vec<u32> = Vec::new();
     for (index, fault) in scenario.faults.iter().enumerate() {
         if fault.kind.target_mark().is_some() {
             reported.extend(u32::try_from(index));
             messages.push(format!(
-                "faults[{}]: each process sees only its own marks, so the fault targets every node that has ever recorded the mark",
+                "faults[{}]: each process sees only its own marks, so the fault targets every node that has ever emitted the mark",
                 fault.index
             ));
         }
@@ -87,10 +87,11 @@ pub(super) fn real_time_limitations(scenario: &Scenario, separate_processes: boo
             ));
         }
     }
-    let has = |wanted: fn(&Action) -> bool| faults.iter().any(|fault| wanted(&fault.action));
-    let crashes = has(|action| matches!(action, Action::Crash { .. }));
-    let cuts = has(|action| matches!(action, Action::Partition { .. }));
-    if crashes && cuts && scenario.links.is_assumed() {
+    let has_action =
+        |predicate: fn(&Action) -> bool| faults.iter().any(|fault| predicate(&fault.action));
+    let has_crashes = has_action(|action| matches!(action, Action::Crash { .. }));
+    let has_partitions = has_action(|action| matches!(action, Action::Partition { .. }));
+    if has_crashes && has_partitions && scenario.links.is_assumed() {
         messages.push(
             "messages held until a partition heals are lost if their sender crashes".to_owned(),
         );

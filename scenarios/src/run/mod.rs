@@ -29,19 +29,19 @@ use sim_core::sim::{
 };
 use sim_core::trace::{Trace, TraceEvent, TraceSink, text};
 
+use crate::engine_builder::Experiment;
 use crate::format::{FaultTolerance, Scenario, SourceSpan, TraceLevel as Level};
 use crate::metrics::Metrics;
-use crate::stage::Experiment;
 
-pub use crate::stage::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
-pub use assertions::{AssertionResult, AssertionStatus, Reason};
+pub use crate::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
+pub use assertions::{AssertionResult, AssertionStatus, ExplanationStep};
 pub use cluster::keys_from_seed;
 use cluster::{LatencyMode, RecordingOptions, RecordingTarget, build_cluster, enable_recording};
 pub use distributed::{PartRun, merge_parts};
 pub use plan::PartitionLayout;
 pub use playback::{Playback, StateChange, StatusChange, playback};
 pub use replications::Replications;
-pub use simulate::{Panicked, record_panic_location};
+pub use simulate::{ProtocolPanic, record_panic_location};
 use simulate::{SimulationResult, build_engine, simulate};
 use time_series::MetricSampler;
 pub use time_series::TimeSeries;
@@ -50,14 +50,15 @@ pub use time_series::TimeSeries;
 const RECORDED_MAX: usize = 100_000;
 /// Maximum number of events kept in memory with `trace: Full`, or when a run is repeated to explain a failure.
 const RECORDED_FULL_MAX: usize = 2_000_000;
-/// Estimated memory per event while building an explanation, in bytes: the record, its text and the causal index.
+/// Estimated memory per event while building an explanation, in bytes: the event, its text and the causal index.
 const BYTES_PER_EVENT: u64 = 160;
 /// The options that record a full trace in memory.
 const FULL_RECORDING: RecordingOptions = RecordingOptions {
     details: true,
     limit: RECORDED_FULL_MAX,
 };
-/// Maximum number of messages for which a run is repeated to count its communication steps.
+/// Counting communication steps may need a second run. That run is skipped if the first one sent more than this many
+/// messages.
 const STEPS_MESSAGES_MAX: u64 = 1_000_000;
 
 /// Options for running a scenario. None of them affects the events of the run.
@@ -148,7 +149,7 @@ pub struct Run {
     /// The result of each assertion.
     pub assertions: Vec<AssertionResult>,
     /// The reason why the run ended.
-    pub ended: StopReason,
+    pub stop_reason: StopReason,
     /// The network faults, followed by the scenario's faults in order.
     pub faults: Vec<FaultReport>,
     /// Set if more nodes were faulty than the protocol tolerates, unless the scenario expects a violation.
@@ -168,7 +169,7 @@ pub struct Run {
     /// The trace, if one was recorded in memory rather than sent to a sink.
     pub trace: Option<Trace>,
     /// The panic, if the protocol panicked.
-    pub panicked: Option<Panicked>,
+    pub panicked: Option<ProtocolPanic>,
     /// The first divergence between two runs, if the scenario was nondeterministic.
     pub divergence: Option<RunDivergence>,
 }
@@ -198,17 +199,17 @@ pub fn run_into(scenario: &Scenario, options: RunOptions, sink: &mut dyn TraceSi
 
 /// Builds an engine that runs one part of a scenario's cluster, including its faults, under a real-time driver.
 ///
-/// `witness` receives every observation that the property checkers receive, for use with [`merge_parts`].
+/// `history` receives every observation that the property checkers receive, for use with [`merge_parts`].
 #[must_use]
 pub fn real_time_engine(
     scenario: &Scenario,
-    part: InstanceConfig,
+    instance: InstanceConfig,
     keys: Keys,
-    witness: Option<SharedHistory>,
+    history: Option<SharedHistory>,
 ) -> Box<AnyEngine<'static>> {
     let mut engine = scenario.protocol.build_engine(Experiment {
-        part: Some(part),
-        witness,
+        instance: Some(instance),
+        history,
         ..build_cluster(scenario, LatencyMode::Configured, keys)
     });
     // Record everything, because a real-time run cannot be repeated to explain a failure.
@@ -216,7 +217,7 @@ pub fn real_time_engine(
     engine
 }
 
-/// Simulates a scenario and returns everything that properties observe: the history and the end of the run.
+/// Simulates a scenario and returns the input of the property checkers: the history and the end of the run.
 ///
 /// # Panics
 /// If the protocol panics.
@@ -224,14 +225,14 @@ pub fn real_time_engine(
 pub fn record_history(scenario: &Scenario) -> (Vec<RecordedObservation>, RunEnd) {
     let history = SharedHistory::default();
     let experiment = Experiment {
-        witness: Some(history.clone()),
+        history: Some(history.clone()),
         ..build_cluster(
             scenario,
             LatencyMode::Configured,
             keys_from_seed(scenario.seed),
         )
     };
-    let end = experiment.witnessed_end.clone();
+    let end = experiment.recorded_end.clone();
     scenario.protocol.build_engine(experiment).run();
     (
         history.take(),
@@ -248,7 +249,8 @@ fn run_with(scenario: &Scenario, options: RunOptions, sink: Option<&mut dyn Trac
     )
 }
 
-/// Runs the scenario on `engine`. An owned engine is dropped before the run is repeated for an explanation.
+/// Runs the scenario on `engine`. If `engine` is passed by value, it is dropped before any rerun, which frees its
+/// memory.
 fn run_on<'s>(
     mut engine: impl DerefMut<Target = AnyEngine<'s>>,
     scenario: &Scenario,
@@ -273,20 +275,21 @@ fn run_on<'s>(
             },
         }),
     };
-    let recorded = level.map(|level| (level, sink));
+    let recording = level.map(|level| (level, sink));
     let activity = options.activity.as_ref();
-    let sampler = MetricSampler::of(scenario, options.time_series);
+    let sampler = MetricSampler::new(scenario, options.time_series);
     let SimulationResult {
         outcome,
         sampler,
         mut panicked,
-    } = simulate(&mut engine, scenario, recorded, activity, sampler);
+    } = simulate(&mut engine, scenario, recording, activity, sampler);
     drop(engine);
     let mut divergence = options
         .check_determinism
         .then(|| find_divergence(scenario, level, &outcome))
         .flatten();
-    let mut metrics = Metrics::of(&outcome, scenario.nodes, None, scenario.protocol.metrics());
+    let mut metrics =
+        Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.protocol.metrics());
     metrics.steps = communication_steps(scenario, &outcome, &metrics);
     let time_series = sampler.finish(scenario, metrics);
     let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
@@ -310,13 +313,18 @@ fn run_on<'s>(
 pub fn evaluate_outcome(
     scenario: &Scenario,
     outcome: SimOutcome,
-    panicked: Option<Panicked>,
+    panicked: Option<ProtocolPanic>,
     steps: Option<u32>,
 ) -> Run {
-    let metrics = Metrics::of(&outcome, scenario.nodes, steps, scenario.protocol.metrics());
+    let metrics =
+        Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.protocol.metrics());
     let time_series = MetricSampler::default().finish(scenario, metrics);
     let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
-    if let Some(trace) = outcome.trace.as_ref().filter(|trace| trace.left_out == 0) {
+    if let Some(trace) = outcome
+        .trace
+        .as_ref()
+        .filter(|trace| trace.unrecorded_events == 0)
+    {
         explain::explain(
             scenario,
             (trace, u64::MAX),
@@ -357,7 +365,7 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
 struct Evaluation {
     time_series: TimeSeries,
     assertions: Vec<AssertionResult>,
-    panicked: Option<Panicked>,
+    panicked: Option<ProtocolPanic>,
     divergence: Option<RunDivergence>,
 }
 
@@ -366,7 +374,7 @@ fn evaluate_assertions(
     scenario: &Scenario,
     outcome: &SimOutcome,
     time_series: &TimeSeries,
-    panicked: Option<&Panicked>,
+    panicked: Option<&ProtocolPanic>,
 ) -> Vec<AssertionResult> {
     match panicked {
         Some(_) => vec![],
@@ -396,13 +404,13 @@ impl Evaluation {
         Run {
             verdict,
             assertions,
-            ended: outcome.stop_reason,
+            stop_reason: outcome.stop_reason,
             faults,
             too_many_faulty,
             metrics: time_series.total(),
             time_series,
             marks: outcome.marks,
-            crashed: outcome.crashed,
+            crashed: outcome.crashed_nodes,
             state_bytes: outcome.state_bytes,
             fingerprint: outcome.fingerprint,
             trace: outcome.trace,
@@ -416,31 +424,31 @@ impl Evaluation {
 fn too_many_faulty(scenario: &Scenario, outcome: &SimOutcome) -> Option<TooManyFaulty> {
     let tolerance = scenario.protocol.fault_tolerance(scenario.nodes)?;
     let faulty = plan::faulty_nodes(scenario, outcome);
-    let is_needed = faulty.iter().any(|node| !tolerance.may_fail(*node));
+    let has_essential_node_failed = faulty.iter().any(|node| !tolerance.may_fail(*node));
     let faulty = u32::try_from(faulty.len()).unwrap_or(u32::MAX);
-    let is_exceeded =
-        (faulty > tolerance.max_faulty || is_needed) && scenario.expect_violation.is_empty();
+    let is_exceeded = (faulty > tolerance.max_faulty || has_essential_node_failed)
+        && scenario.expect_violation.is_empty();
     is_exceeded.then_some(TooManyFaulty { faulty, tolerance })
 }
 
 /// Adds an explanation to each violation.
 ///
-/// An explanation needs a full trace, including timers. If the run recorded less, it is repeated, which produces the
-/// same events. If the full trace does not fit in memory, only its beginning is used.
+/// An explanation needs a full trace, including timers. If no full trace was recorded, the run is repeated with full
+/// recording, which produces the same events. If the full trace does not fit in memory, only its beginning is used.
 ///
-/// Fails if the repeated run differs from the original, because its events would then explain nothing.
+/// Fails if the repeated run differs from the original, because its trace then cannot explain the original violation.
 fn explain(
     scenario: &Scenario,
     outcome: &SimOutcome,
     assertions: &mut [AssertionResult],
-    panicked: Option<&mut Panicked>,
+    panicked: Option<&mut ProtocolPanic>,
 ) -> Result<(), RunDivergence> {
     let is_explainable = |result: &AssertionResult| explain::last_relevant_event(result).is_some();
     if !assertions.iter().any(is_explainable) && panicked.is_none() {
         return Ok(());
     }
-    let from_trace = |trace: &Trace, known, assertions: &mut [AssertionResult]| {
-        explain::explain(scenario, (trace, known), &outcome.faults, assertions);
+    let explain_from_trace = |trace: &Trace, last_known, assertions: &mut [AssertionResult]| {
+        explain::explain(scenario, (trace, last_known), &outcome.faults, assertions);
         for result in assertions {
             counterfactual::clear_unrelated_faults(scenario, outcome, result);
         }
@@ -448,17 +456,18 @@ fn explain(
             panicked.explanation = explain::explain_panic(scenario, trace, &outcome.faults);
         }
     };
-    let recorded = outcome
+    let recording = outcome
         .trace
         .as_ref()
-        .filter(|trace| scenario.trace == Level::Full && trace.left_out == 0);
-    if let Some(trace) = recorded {
-        from_trace(trace, u64::MAX, assertions);
+        .filter(|trace| scenario.trace == Level::Full && trace.unrecorded_events == 0);
+    if let Some(trace) = recording {
+        explain_from_trace(trace, u64::MAX, assertions);
         return Ok(());
     }
     let budget = event_budget(scenario, outcome);
-    // A message that is in flight when the trace is truncated may still arrive in time, so use only the first half.
-    let known = match outcome.events <= budget {
+    // If the trace is truncated, a message that is in flight at the cutoff looks lost even though it may still arrive
+    // in time. So explain only the violations in the first half of the trace.
+    let last_known = match outcome.events <= budget {
         true => u64::MAX,
         false => budget / 2,
     };
@@ -467,7 +476,7 @@ fn explain(
         return Err(describe_divergence(outcome, &repeated, false));
     }
     if let Some(trace) = &repeated.trace {
-        from_trace(trace, known, assertions);
+        explain_from_trace(trace, last_known, assertions);
     }
     let fallback = match outcome.events <= budget {
         true => "no event in this run caused the violation".to_owned(),
@@ -480,7 +489,7 @@ fn explain(
     let lacks_explanation =
         |result: &&mut AssertionResult| is_explainable(result) && result.explanation.is_empty();
     for result in assertions.iter_mut().filter(lacks_explanation) {
-        result.explanation.push(Reason {
+        result.explanation.push(ExplanationStep {
             event: 0,
             text: fallback.clone(),
             cause: None,
@@ -490,7 +499,7 @@ fn explain(
     Ok(())
 }
 
-/// Returns how many events an explanation can keep within the memory limit, after subtracting the node states.
+/// Returns how many trace events fit in the memory that the node states leave free under the memory limit.
 fn event_budget(scenario: &Scenario, outcome: &SimOutcome) -> u64 {
     let free = scenario.stop.memory.saturating_sub(outcome.state_bytes);
     (free / BYTES_PER_EVENT).min(RECORDED_FULL_MAX as u64)
@@ -498,19 +507,19 @@ fn event_budget(scenario: &Scenario, outcome: &SimOutcome) -> u64 {
 
 /// Repeats the first `events` events of the run with a full trace.
 fn rerun_prefix(scenario: &Scenario, events: u64) -> SimOutcome {
-    let mut all = build_cluster(
+    let mut experiment = build_cluster(
         scenario,
         LatencyMode::Configured,
         keys_from_seed(scenario.seed),
     );
-    let limits = &mut all.setup.limits;
+    let limits = &mut experiment.setup.limits;
     limits.max_events = limits.max_events.min(events);
-    let mut engine = scenario.protocol.build_engine(all);
-    let recorded = Some((FULL_RECORDING, None));
+    let mut engine = scenario.protocol.build_engine(experiment);
+    let recording = Some((FULL_RECORDING, None));
     simulate(
         &mut engine,
         scenario,
-        recorded,
+        recording,
         None,
         MetricSampler::default(),
     )
@@ -519,8 +528,8 @@ fn rerun_prefix(scenario: &Scenario, events: u64) -> SimOutcome {
 
 /// Returns the number of communication steps: the time of the last delivery if every message takes one time unit.
 ///
-/// If all latencies are equal, the run itself provides the number. Otherwise it takes a second run with unit latency,
-/// which happens only if the scenario requests a metric that `metrics` cannot provide without it.
+/// If all latencies are equal, the original run provides the number. If they differ, a second run with unit latency is
+/// needed. The second run happens only if the scenario uses `steps` or `rounds` and `metrics` lacks the value.
 fn communication_steps(
     scenario: &Scenario,
     outcome: &SimOutcome,
@@ -544,14 +553,14 @@ fn communication_steps(
 /// Repeats the run without taking metric snapshots.
 fn rerun(
     scenario: &Scenario,
-    recorded: Option<RecordingTarget<'_>>,
+    recording: Option<RecordingTarget<'_>>,
     latency: LatencyMode,
 ) -> SimOutcome {
     let mut engine = build_engine(scenario, latency);
     simulate(
         &mut engine,
         scenario,
-        recorded,
+        recording,
         None,
         MetricSampler::default(),
     )
@@ -564,8 +573,8 @@ fn find_divergence(
     level: Option<RecordingOptions>,
     first: &SimOutcome,
 ) -> Option<RunDivergence> {
-    let recorded = level.map(|level| (level, None));
-    let second = rerun(scenario, recorded, LatencyMode::Configured);
+    let recording = level.map(|level| (level, None));
+    let second = rerun(scenario, recording, LatencyMode::Configured);
     let is_same = (second.fingerprint, second.events) == (first.fingerprint, first.events);
     (!is_same).then(|| describe_divergence(first, &second, true))
 }
@@ -583,18 +592,25 @@ fn describe_divergence(
             fingerprints,
         };
     };
-    let line = |trace: &Trace, record: Option<&TraceEvent>| {
-        record.map(|record| text::line(trace, record).to_string())
+    let line = |trace: &Trace, event: Option<&TraceEvent>| {
+        event.map(|event| text::line(trace, event).to_string())
     };
-    let same = |(x, y): &(&TraceEvent, &TraceEvent)| x == y && line(a, Some(x)) == line(b, Some(y));
-    let index = a.records.iter().zip(&b.records).take_while(same).count();
+    let is_same_event =
+        |(x, y): &(&TraceEvent, &TraceEvent)| x == y && line(a, Some(x)) == line(b, Some(y));
+    let index = a
+        .events
+        .iter()
+        .zip(&b.events)
+        .take_while(is_same_event)
+        .count();
     RunDivergence {
-        lines: [line(a, a.records.get(index)), line(b, b.records.get(index))],
+        lines: [line(a, a.events.get(index)), line(b, b.events.get(index))],
         fingerprints,
     }
 }
 
-/// Formats an instant of virtual time: `5.795ms` below one second, and `44.127s` from one second on.
+/// Formats an instant of virtual time. Times below one second are in milliseconds (`5.795ms`), and later times are in
+/// seconds (`44.127s`).
 #[must_use]
 pub fn format_instant(at: SimTime) -> String {
     match at.as_nanos() / 1_000_000 {

@@ -15,10 +15,11 @@ use super::cluster::{LatencyMode, build_cluster, keys_from_seed, property_assert
 use super::{AssertionStatus, FULL_RECORDING, rerun};
 use crate::format::Scenario;
 
-/// Maximum number of events for which states are captured. For longer runs, the playback contains only the events.
+/// States are captured only if the run has at most this many events. For longer runs, the playback contains only the
+/// events.
 const EVENTS_MAX: u64 = 20_000;
-/// Maximum product of events and nodes. Every property is evaluated after each event, and most keep state for each
-/// node.
+/// States are captured only if events × nodes is at most this value. Every property is evaluated after each event, and
+/// most properties keep state for each node.
 const NODE_CHECKS_MAX: u64 = 20_000_000;
 /// Maximum total size of the captured states, in bytes.
 const STATE_BYTES_MAX: usize = 32 << 20;
@@ -63,7 +64,7 @@ pub struct StateChange {
 pub fn playback(scenario: &Scenario) -> Option<Playback> {
     let recorded = Some((FULL_RECORDING, None));
     let outcome = rerun(scenario, recorded, LatencyMode::Configured);
-    let trace = outcome.trace.filter(|trace| trace.left_out == 0)?;
+    let trace = outcome.trace.filter(|trace| trace.unrecorded_events == 0)?;
     let mut playback = Playback {
         trace,
         fingerprint: outcome.fingerprint,
@@ -90,12 +91,12 @@ impl Playback {
         let assertions: Vec<&String> = indices.map(|index| &scenario.expect[index].text).collect();
         let mut last_statuses = vec![None; assertions.len()];
         let mut last_states: BTreeMap<NodeId, String> = BTreeMap::new();
-        let (mut event, mut done, mut bytes_left) = (0, 0, STATE_BYTES_MAX);
+        let (mut event, mut previous, mut bytes_left) = (0, 0, STATE_BYTES_MAX);
         loop {
             // If the protocol panics, keep the changes captured before the panic.
             let is_running = catch_unwind(AssertUnwindSafe(|| engine.run_to(event)));
             let now = engine.position().event;
-            for node in self.active_nodes(scenario, done, now) {
+            for node in self.active_nodes(scenario, previous, now) {
                 let text = engine.format_state(node);
                 if last_states.get(&node) != Some(&text) {
                     bytes_left = bytes_left.saturating_sub(text.len());
@@ -103,14 +104,14 @@ impl Playback {
                     self.states.push(StateChange { event, node, text });
                 }
             }
-            for ((verdict, assertion), before) in engine
+            for ((verdict, assertion), last_status) in engine
                 .verdicts()
                 .iter()
                 .zip(&assertions)
                 .zip(&mut last_statuses)
             {
                 let status = status(verdict);
-                if before.replace(status) != Some(status) {
+                if last_status.replace(status) != Some(status) {
                     let assertion = (*assertion).clone();
                     self.statuses.push(StatusChange {
                         event,
@@ -123,28 +124,27 @@ impl Playback {
                 return;
             }
             // A step is atomic: the engine has also executed the immediate effects of the event.
-            (event, done) = (now + 1, now);
+            (event, previous) = (now + 1, now);
         }
     }
 
-    /// Returns the nodes that have an event after `done`, up to and including `now`. Returns all nodes if `done` is 0.
-    fn active_nodes(&self, scenario: &Scenario, done: u64, now: u64) -> BTreeSet<NodeId> {
-        if done == 0 {
+    /// Returns the nodes that have an event in the range `previous + 1..=now`. Returns all nodes if `previous` is 0.
+    fn active_nodes(&self, scenario: &Scenario, previous: u64, now: u64) -> BTreeSet<NodeId> {
+        if previous == 0 {
             return (0..scenario.nodes).map(NodeId).collect();
         }
-        let records = &self.trace.records;
-        let first = records.partition_point(|record| record.id <= done);
-        let new = records[first..]
-            .iter()
-            .take_while(|record| record.id <= now);
-        new.map(|record| record.node)
+        let events = &self.trace.events;
+        let first = events.partition_point(|event| event.id <= previous);
+        let new_events = events[first..].iter().take_while(|event| event.id <= now);
+        new_events
+            .map(|event| event.node)
             .filter(|node| *node != NodeId::ALL)
             .collect()
     }
 }
 
-/// Returns the current status of a property. An overdue obligation is still pending, because its deadline restarts when
-/// a fault ends.
+/// Returns the current status of a property. An overdue obligation counts as pending, because a fault that ends later
+/// in the run would restart its deadline.
 fn status(verdict: &PropertyVerdict) -> AssertionStatus {
     match verdict.result {
         property::CheckResult::Held(_) => AssertionStatus::Held,

@@ -20,10 +20,10 @@ pub struct Replications {
     scenario: Scenario,
     /// The seed from which the engine derives the keys of its nodes.
     seed: Rc<Cell<u64>>,
-    last: Option<(Roles, Box<AnyEngine<'static>>)>,
+    previous: Option<(Roles, Box<AnyEngine<'static>>)>,
 }
 
-/// The node roles that can depend on the seed but that an engine keeps when it restarts.
+/// The node roles that can depend on the seed. Resetting an engine does not update them.
 #[derive(PartialEq)]
 struct Roles {
     byzantine: BTreeMap<NodeId, Vec<ByzantineBehavior>>,
@@ -34,11 +34,11 @@ struct Roles {
 impl Replications {
     /// Creates a runner that starts with the scenario's seed.
     #[must_use]
-    pub fn of(scenario: Scenario) -> Replications {
+    pub fn new(scenario: Scenario) -> Replications {
         Replications {
             scenario,
             seed: Rc::default(),
-            last: None,
+            previous: None,
         }
     }
 
@@ -64,21 +64,22 @@ impl Replications {
         };
         let run = run_on(&mut *engine, &self.scenario, options, None);
         // A panic leaves the engine in the middle of a step, so it cannot be reused.
-        self.last = run.panicked.is_none().then_some((roles, engine));
+        self.previous = run.panicked.is_none().then_some((roles, engine));
         run
     }
 
-    /// Restarts the previous engine for the current seed. Returns `None` if there is none or the node roles differ.
+    /// Resets the previous engine for the current seed. Returns `None` if there is no previous engine or the node roles
+    /// differ.
     fn reuse_engine(&mut self) -> Option<(Roles, Box<AnyEngine<'static>>)> {
-        let (before, mut engine) = self.last.take()?;
+        let (previous_roles, mut engine) = self.previous.take()?;
         let scenario = &self.scenario;
-        let faults = plan::faults(scenario);
+        let faults = plan::plan_faults(scenario);
         let jobs = (0..scenario.workload.len()).map(|index| plan::scheduled_job(scenario, index));
         let roles = Roles {
             byzantine: faults.behaviors,
             job_nodes: jobs.map(|it| it.job.nodes).collect(),
         };
-        (roles == before).then(|| {
+        (roles == previous_roles).then(|| {
             self.seed.set(scenario.seed);
             engine.reset(plan::setup(scenario, faults.list, LatencyMode::Configured));
             (roles, engine)
@@ -92,7 +93,7 @@ impl Replications {
         let experiment = build_cluster(&self.scenario, LatencyMode::Configured, keys);
         let job_nodes = experiment.jobs.iter().map(|it| it.job.nodes.clone());
         let roles = Roles {
-            byzantine: experiment.behaviours.clone(),
+            byzantine: experiment.behaviors.clone(),
             job_nodes: job_nodes.collect(),
         };
         (roles, self.scenario.protocol.build_engine(experiment))

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind};
 use sim_core::kernel::property::{CheckResult, Moment};
 use sim_core::sim::{AnyEngine, CurrentActivity, SimOutcome};
 
-use super::Reason;
+use super::ExplanationStep;
 use super::cluster::{
     LatencyMode, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
 };
@@ -18,7 +18,7 @@ thread_local! {
     static PANIC_LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Records where this thread panicked, for [`Panicked::location`]. Call it from the panic hook.
+/// Records where this thread panicked, for [`ProtocolPanic::location`]. Call it from the panic hook.
 pub fn record_panic_location(panic: &PanicHookInfo<'_>) {
     let location = panic.location();
     PANIC_LOCATION.set(location.map(|at| format!("{}:{}", at.file(), at.line())));
@@ -26,7 +26,7 @@ pub fn record_panic_location(panic: &PanicHookInfo<'_>) {
 
 /// A panic in protocol code, which usually means that an internal invariant was violated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Panicked {
+pub struct ProtocolPanic {
     /// The last event before the panic.
     pub at: Moment,
     /// The panic message.
@@ -34,14 +34,14 @@ pub struct Panicked {
     /// The source location as `file:line`, if the panic hook calls [`record_panic_location`].
     pub location: Option<String>,
     /// The events that led to the panic, in causal order.
-    pub explanation: Vec<Reason>,
+    pub explanation: Vec<ExplanationStep>,
 }
 
-impl Panicked {
+impl ProtocolPanic {
     /// Returns a panic without a location or an explanation.
     #[must_use]
-    pub const fn new(at: Moment, message: String) -> Panicked {
-        Panicked {
+    pub const fn new(at: Moment, message: String) -> ProtocolPanic {
+        ProtocolPanic {
             at,
             message,
             location: None,
@@ -51,16 +51,16 @@ impl Panicked {
 
     /// Converts a payload that `catch_unwind` caught at the moment `at`.
     #[must_use]
-    pub fn from_payload(payload: &(dyn Any + Send), at: Moment) -> Panicked {
+    pub fn from_payload(payload: &(dyn Any + Send), at: Moment) -> ProtocolPanic {
         let text = payload
             .downcast_ref::<&str>()
             .map(|text| (*text).to_owned());
         let message = text
             .or_else(|| payload.downcast_ref::<String>().cloned())
             .unwrap_or_default();
-        Panicked {
+        ProtocolPanic {
             location: PANIC_LOCATION.take(),
-            ..Panicked::new(at, message)
+            ..ProtocolPanic::new(at, message)
         }
     }
 }
@@ -70,7 +70,7 @@ pub(super) struct SimulationResult {
     pub(super) outcome: SimOutcome,
     /// The sampler with the metric snapshots taken during the run.
     pub(super) sampler: MetricSampler,
-    pub(super) panicked: Option<Panicked>,
+    pub(super) panicked: Option<ProtocolPanic>,
 }
 
 /// Builds a new engine for the scenario.
@@ -95,8 +95,8 @@ pub(super) fn simulate<'s>(
     if let Some(activity) = activity {
         sim.report_activity_to(activity.clone());
     }
-    // A protocol panic is a result of the run. The engine is still consistent: it was waiting for a handler to return,
-    // and afterward it is only queried about earlier events.
+    // A protocol panic is reported as a result of the run. Catching it is safe, because the panic occurred inside a
+    // handler while the engine's own state was consistent. Afterward the engine is only queried about earlier events.
     let run = AssertUnwindSafe(|| {
         sampler.sample_run(sim);
         sim.run()
@@ -108,7 +108,7 @@ pub(super) fn simulate<'s>(
             sampler,
         },
         Err(payload) => {
-            let panicked = Panicked::from_payload(payload.as_ref(), sim.position());
+            let panicked = ProtocolPanic::from_payload(payload.as_ref(), sim.position());
             SimulationResult {
                 outcome: sim.outcome_after_panic(),
                 panicked: Some(panicked),
@@ -120,9 +120,9 @@ pub(super) fn simulate<'s>(
 
 /// Reports an undeclared mark or metric as a panic, in debug builds only.
 ///
-/// Protocols must declare their marks and observers their metrics, because the scenario parser validates names against
-/// these lists.
-fn check_declarations(scenario: &Scenario, outcome: &SimOutcome) -> Option<Panicked> {
+/// Protocols must declare their marks, and observers must declare their metrics, because the scenario parser validates
+/// names against these lists.
+fn check_declarations(scenario: &Scenario, outcome: &SimOutcome) -> Option<ProtocolPanic> {
     if !cfg!(debug_assertions) {
         return None;
     }
@@ -130,9 +130,9 @@ fn check_declarations(scenario: &Scenario, outcome: &SimOutcome) -> Option<Panic
     let mut recorded = outcome.marks.iter();
     if let Some((name, mark)) = recorded.find(|(name, _)| !marks.contains(name)) {
         let message = format!(
-            "the protocol recorded the mark `{name}`, which is not declared in the `MARKS` of its `ProtocolSpec`"
+            "the protocol emitted the mark `{name}`, which is not declared in the `MARKS` of its `ProtocolSpec`"
         );
-        return Some(Panicked::new(mark.first, message));
+        return Some(ProtocolPanic::new(mark.first, message));
     }
     let metrics = scenario.protocol.metrics();
     let measured = outcome
@@ -147,9 +147,9 @@ fn check_declarations(scenario: &Scenario, outcome: &SimOutcome) -> Option<Panic
         .map(|measure| measure.name)
         .find(|name| metrics.iter().all(|metric| metric.name != *name))?;
     let at = Moment {
-        at: outcome.at,
+        at: outcome.end_time,
         event: outcome.events,
     };
     let message = format!("the metric `{name}` was measured, but its observer does not declare it");
-    Some(Panicked::new(at, message))
+    Some(ProtocolPanic::new(at, message))
 }

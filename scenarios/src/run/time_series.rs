@@ -23,22 +23,23 @@ pub(super) struct MetricSampler {
     required_times: Vec<SimTime>,
     /// The interval between periodic snapshots, if they are enabled.
     interval: Option<SimDuration>,
-    snapshots: Vec<MetricSnapshot>,
+    snapshots: Vec<Sample>,
 }
 
 #[derive(Debug)]
-struct MetricSnapshot {
+struct Sample {
     reading: MetricsSnapshot,
     /// Whether an assertion requires a snapshot at exactly this time.
     is_required: bool,
 }
 
 impl MetricSampler {
-    /// Creates a sampler for the snapshots that the assertions require. `periodic` forces periodic snapshots.
-    pub(super) fn of(scenario: &Scenario, periodic: bool) -> MetricSampler {
+    /// Creates a sampler for the snapshots that the assertions require. If `periodic` is set, periodic snapshots are
+    /// taken even if no assertion requires them.
+    pub(super) fn new(scenario: &Scenario, periodic: bool) -> MetricSampler {
         let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
         // Memory usage is measured only when a snapshot is taken.
-        let (mut required_times, mut steps) =
+        let (mut required_times, mut is_periodic) =
             (Vec::new(), periodic || scenario.uses_metric(MEMORY.name));
         for assertion in enabled {
             match &assertion.kind {
@@ -47,7 +48,7 @@ impl MetricSampler {
                     required_times
                         .extend(ends.into_iter().flatten().map(|at| SimTime::ZERO.after(at)));
                 }
-                AssertionKind::Recovery { .. } => steps = true,
+                AssertionKind::Recovery { .. } => is_periodic = true,
                 _ => (),
             }
         }
@@ -55,19 +56,19 @@ impl MetricSampler {
         required_times.dedup();
         MetricSampler {
             required_times,
-            interval: steps.then_some(INITIAL_INTERVAL),
+            interval: is_periodic.then_some(INITIAL_INTERVAL),
             snapshots: Vec::new(),
         }
     }
 
     /// Advances the engine through all snapshot times and takes a snapshot at each one.
     pub(super) fn sample_run(&mut self, engine: &mut AnyEngine<'_>) {
-        while let Some((at, required)) = self.next() {
+        while let Some((at, required)) = self.next_snapshot_time() {
             if !engine.run_until(at) {
                 return;
             }
             let reading = engine.snapshot(at);
-            self.snapshots.push(MetricSnapshot {
+            self.snapshots.push(Sample {
                 reading,
                 is_required: required,
             });
@@ -76,32 +77,32 @@ impl MetricSampler {
     }
 
     /// Returns the time of the next snapshot, and whether an assertion requires it.
-    fn next(&self) -> Option<(SimTime, bool)> {
+    fn next_snapshot_time(&self) -> Option<(SimTime, bool)> {
         let last = self.snapshots.last().map(|snapshot| snapshot.reading.at);
-        let is_ahead = |at: &&SimTime| last.is_none_or(|last| **at > last);
-        let required = self.required_times.iter().find(is_ahead).copied();
-        let regular = self.interval.map(|interval| {
+        let is_future = |at: &&SimTime| last.is_none_or(|last| **at > last);
+        let required = self.required_times.iter().find(is_future).copied();
+        let periodic_samples = self.interval.map(|interval| {
             let steps = last.map_or(0, |last| last.as_nanos() / interval.as_nanos());
             SimTime::ZERO.after(interval.saturating_mul(steps + 1))
         });
-        let at = required.into_iter().chain(regular).min()?;
+        let at = required.into_iter().chain(periodic_samples).min()?;
         Some((at, required == Some(at)))
     }
 
-    /// If there are too many snapshots, doubles the interval and drops the periodic snapshots that are not aligned to
-    /// it.
+    /// If there are too many snapshots, doubles the interval and drops the periodic snapshots whose time is not a
+    /// multiple of the new interval.
     fn downsample(&mut self) {
-        let regular = self
+        let periodic_samples = self
             .snapshots
             .iter()
             .filter(|snapshot| !snapshot.is_required)
             .count();
-        let Some(interval) = self.interval.filter(|_| regular > SNAPSHOTS_MAX) else {
+        let Some(interval) = self.interval.filter(|_| periodic_samples > SNAPSHOTS_MAX) else {
             return;
         };
         let interval = interval.saturating_mul(2);
         self.interval = Some(interval);
-        let mut kept: Vec<MetricSnapshot> = Vec::with_capacity(self.snapshots.len());
+        let mut kept: Vec<Sample> = Vec::with_capacity(self.snapshots.len());
         for mut snapshot in self.snapshots.drain(..) {
             if let Some(dropped) = kept.pop_if(|last| {
                 !last.is_required
@@ -120,10 +121,10 @@ impl MetricSampler {
 
     /// Builds the time series from the snapshots and the final metrics of the run.
     pub(super) fn finish(self, scenario: &Scenario, end: Metrics) -> TimeSeries {
-        let metrics = |snapshot: MetricSnapshot| {
-            let of_port = scenario.protocol.metrics();
+        let metrics = |snapshot: Sample| {
+            let port_metrics = scenario.protocol.metrics();
             let moment = snapshot.reading.at;
-            let values = Metrics::so_far(snapshot.reading, scenario.nodes, of_port);
+            let values = Metrics::from_snapshot(snapshot.reading, scenario.nodes, port_metrics);
             (moment, values)
         };
         let mut snapshots: Vec<_> = self.snapshots.into_iter().map(metrics).collect();
@@ -139,7 +140,7 @@ fn merge_gauges(gauges: &mut Gauges, before: Gauges) {
     for (name, mut gauge) in before {
         match gauges.iter_mut().find(|(known, _)| *known == name) {
             Some((_, next)) => {
-                gauge.extend(next);
+                gauge.merge_next(next);
                 *next = gauge;
             }
             None => gauges.push((name, gauge)),
@@ -165,28 +166,31 @@ impl TimeSeries {
     pub(super) fn window(&self, window: TimeWindow) -> Option<Metrics> {
         let [from, to] = window.bounds().map(|at| Some(SimTime::ZERO.after(at?)));
         let (end, _) = self.snapshots.last()?;
-        let is_known =
-            |at: SimTime| at >= *end || self.snapshots.iter().any(|(read, _)| *read == at);
-        let are_known = from.into_iter().chain(to).all(is_known);
-        are_known.then(|| self.between(from, to))
+        let has_snapshot =
+            |at: SimTime| at >= *end || self.snapshots.iter().any(|(taken_at, _)| *taken_at == at);
+        let has_snapshots = from.into_iter().chain(to).all(has_snapshot);
+        has_snapshots.then(|| self.between(from, to))
     }
 
     fn between(&self, from: Option<SimTime>, to: Option<SimTime>) -> Metrics {
         let last = self.snapshots.len() - 1;
         let index = |at: SimTime| {
-            let found = self.snapshots.iter().position(|(read, _)| *read >= at);
+            let found = self
+                .snapshots
+                .iter()
+                .position(|(taken_at, _)| *taken_at >= at);
             found.unwrap_or(last)
         };
         let (from, to) = (from.map(index), to.map_or(last, index));
         let mut values = self.snapshots[to].1.clone();
         let first = from.map_or(0, |from| from + 1);
         for (_, earlier) in self.snapshots[first.min(to)..to].iter().rev() {
-            merge_gauges(&mut values.levels, earlier.levels.clone());
+            merge_gauges(&mut values.gauges, earlier.gauges.clone());
         }
         match from {
             // The run ended before the window began, so no gauge changed.
             Some(from) if from >= to => {
-                values.levels.clear();
+                values.gauges.clear();
                 values.since(&self.snapshots[from].1)
             }
             Some(from) => values.since(&self.snapshots[from].1),
@@ -194,7 +198,8 @@ impl TimeSeries {
         }
     }
 
-    /// Returns the end time and the metrics of each consecutive window from `since` on.
+    /// Divides the time after `since` into consecutive windows, and returns the end time and the metrics of each
+    /// window.
     ///
     /// Every window except the last is at least `length` long.
     pub fn windows(&self, since: SimTime, length: SimDuration) -> Vec<(SimTime, Metrics)> {

@@ -22,9 +22,9 @@ impl Baseline {
     /// Returns the nonzero timer durations, and the message kinds as they appear in `network.late` and
     /// `network.deliver`.
     pub(super) fn into_timers_and_messages(self) -> (Vec<SimDuration>, Vec<String>) {
-        let ends = self.timers.into_values();
-        let ends = ends.flat_map(|(min, max)| [min, max]);
-        let timers = ends
+        let durations = self.timers.into_values();
+        let durations = durations.flat_map(|(min, max)| [min, max]);
+        let timers = durations
             .filter(|duration| *duration > SimDuration::ZERO)
             .collect();
         (timers, self.messages.into_iter().collect())
@@ -32,9 +32,9 @@ impl Baseline {
 }
 
 impl TraceSink for Baseline {
-    fn write_chunk(&mut self, records: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
-        for record in records {
-            match record.what {
+    fn write_chunk(&mut self, events: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
+        for event in events {
+            match event.kind {
                 TraceEventKind::Arm(text, duration) => {
                     let kind = MessageScript::kind(&texts[text.0 as usize]);
                     if let Some((min, max)) = self.timers.get_mut(kind) {
@@ -43,7 +43,7 @@ impl TraceSink for Baseline {
                         self.timers.insert(kind.to_owned(), (duration, duration));
                     }
                 }
-                TraceEventKind::Send { to, text, .. } if to != record.node => {
+                TraceEventKind::Send { to, text, .. } if to != event.node => {
                     let kind = MessageScript::kind(&texts[text.0 as usize]);
                     if !self.messages.contains(kind) && self.messages.len() < KINDS_MAX {
                         self.messages.insert(kind.to_owned());

@@ -26,8 +26,8 @@ pub struct Chaos {
     /// Whether the user overrode the protocol's fault tolerance. If so, faulty nodes may also lose their disks or be
     /// isolated permanently.
     pub(super) overrides_tolerance: bool,
-    /// Whether the scenario's own faults already exceed the protocol's fault tolerance. If so, no run is discarded for
-    /// exceeding it.
+    /// Whether the scenario's own faults already exceed the protocol's fault tolerance. If so, runs that exceed the
+    /// tolerance are not discarded.
     baseline_exceeds_tolerance: bool,
     /// The inclusive range of nodes that may be faulty.
     pub(super) faulty_range: (u32, u32),
@@ -36,7 +36,7 @@ pub struct Chaos {
     pub(super) horizon: SimDuration,
     /// A longer horizon that some runs use, so that faults can last until long timers fire and trigger retries.
     pub(super) extended_horizon: SimDuration,
-    /// A later stop time, if the scenario's own leaves too little time to recover after the last fault.
+    /// A later stop time, if the scenario's stop time leaves too little time to recover after the last fault.
     extended_stop: Option<SimDuration>,
     /// The event limit that stops runaway executions. It is a large multiple of the number of events in the baseline
     /// run.
@@ -46,10 +46,10 @@ pub struct Chaos {
     /// Whether the scenario sets `network.between`.
     pub(super) has_link_overrides: bool,
     /// Whether the protocol writes to disk.
-    pub(super) writes: bool,
+    pub(super) writes_to_disk: bool,
     /// Whether messages may be duplicated. This is false for assumed links.
     pub(super) may_duplicate: bool,
-    /// The message kinds that can trigger a fault. The marks in `marks` can also trigger faults.
+    /// The message kinds that can trigger a fault. The entries of `marks` can also trigger faults.
     pub(super) kinds: Vec<&'static str>,
     pub(super) marks: Vec<&'static str>,
     /// The message kinds that were sent in the baseline run.
@@ -63,23 +63,28 @@ pub struct Chaos {
 }
 
 impl Chaos {
-    /// Creates a generator for those of `families` that the protocol must tolerate with this scenario's links.
+    /// Creates a generator for the given fault families. Skips the families that the protocol does not have to tolerate
+    /// with this scenario's links.
     ///
-    /// `faulty` overrides the number of faulty nodes that the protocol tolerates.
+    /// `max_faulty` overrides the number of faulty nodes that the protocol tolerates.
     #[must_use]
-    pub fn of(scenario: &Scenario, families: &[FaultFamily], faulty: Option<u32>) -> Chaos {
+    pub fn for_families(
+        scenario: &Scenario,
+        families: &[FaultFamily],
+        max_faulty: Option<u32>,
+    ) -> Chaos {
         let settings = ChaosSettings {
             is_explicit: false,
             families: families.to_vec(),
-            faulty,
+            max_faulty,
         };
         Chaos::new(scenario, &settings)
     }
 
-    /// Prepares fault injection as a scenario's `Chaos(..)` or the command line specifies it.
+    /// Creates a generator from the settings of a scenario's `Chaos(..)` or of the command line.
     #[must_use]
     pub fn new(scenario: &Scenario, settings: &ChaosSettings) -> Chaos {
-        let (families, faulty) = (&settings.families, settings.faulty);
+        let (families, faulty) = (&settings.families, settings.max_faulty);
         let mut profile = Baseline::default();
         let options = RunOptions {
             record_all: true,
@@ -91,32 +96,33 @@ impl Chaos {
         let is_authenticated = matches!(
             scenario.links,
             LinkSpec::Assumed(AssumedGuarantee::Authenticated)
-                | LinkSpec::Built(LinkLayerSpec::Authenticated(_))
+                | LinkSpec::Simulated(LinkLayerSpec::Authenticated(_))
         );
         // A protocol guarantees nothing under message loss if its links are weaker than it requires.
         let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));
         let tolerance = scenario.protocol.fault_tolerance(scenario.nodes);
-        let claimed = tolerance.map_or(scenario.nodes.saturating_sub(1), |tolerance| {
+        let declared_max_faulty = tolerance.map_or(scenario.nodes.saturating_sub(1), |tolerance| {
             tolerance.max_faulty
         });
-        let max_faulty = faulty.map_or(claimed, |faulty| faulty.min(scenario.nodes));
+        let max_faulty = faulty.map_or(declared_max_faulty, |faulty| faulty.min(scenario.nodes));
         let tolerance = tolerance.filter(|_| faulty.is_none());
         let is_single_node = scenario.nodes < 2;
         // An explicit `faulty` enables faults outside the protocol's fault model.
         let overrides_tolerance = faulty.is_some();
-        // A protocol that persists state evidently expects restarts, even if it does not declare that.
+        // A protocol that persists state is assumed to support restarts, even if it does not declare the
+        // crash-recovery model.
         let recovers = scenario.protocol.tolerates_restarts() || counters.writes > 0;
         let skip_reason = |family: FaultFamily| match family {
-            FaultFamily::Crashes | FaultFamily::Traitors if faulty == Some(0) => {
+            FaultFamily::Crashes | FaultFamily::Byzantine if faulty == Some(0) => {
                 Some("`faulty` is 0")
             }
-            FaultFamily::Crashes | FaultFamily::Traitors if max_faulty == 0 => Some(
+            FaultFamily::Crashes | FaultFamily::Byzantine if max_faulty == 0 => Some(
                 "the protocol does not tolerate faulty nodes (`--faulty 1` injects them anyway)",
             ),
             FaultFamily::Partitions
             | FaultFamily::Losses
             | FaultFamily::Delays
-            | FaultFamily::Latecomers
+            | FaultFamily::TargetedDelays
                 if is_single_node =>
             {
                 Some("the scenario has only one node")
@@ -125,8 +131,8 @@ impl Chaos {
                 Some("the protocol does not write to disk")
             }
             _ if overrides_tolerance => None,
-            _ if !settings.is_explicit && scenario.protocol.excludes(family).is_some() => {
-                scenario.protocol.excludes(family)
+            _ if !settings.is_explicit && scenario.protocol.exclusion_reason(family).is_some() => {
+                scenario.protocol.exclusion_reason(family)
             }
             FaultFamily::Restarts if !recovers && !settings.is_explicit => Some(
                 "the protocol does not declare the crash-recovery model (`--chaos restarts` injects them anyway)",
@@ -134,8 +140,8 @@ impl Chaos {
             FaultFamily::Losses | FaultFamily::Partitions if !may_lose => {
                 Some("the links are weaker than the protocol requires")
             }
-            FaultFamily::Traitors if !is_authenticated => Some("the links are not authenticated"),
-            FaultFamily::Traitors if tolerance.is_none() => {
+            FaultFamily::Byzantine if !is_authenticated => Some("the links are not authenticated"),
+            FaultFamily::Byzantine if tolerance.is_none() => {
                 Some("the protocol does not declare Byzantine fault tolerance")
             }
             _ => None,
@@ -155,8 +161,9 @@ impl Chaos {
             true => horizon.saturating_add(timeout_margin),
             false => horizon,
         };
-        let longest = scenario.network.latency.sampler();
-        let longest = longest.map_or(SimDuration::ZERO, |distribution| distribution.upper_bound());
+        let max_latency = scenario.network.latency.sampler();
+        let max_latency =
+            max_latency.map_or(SimDuration::ZERO, |distribution| distribution.upper_bound());
         let mut marks: Vec<&'static str> = baseline.marks.keys().copied().collect();
         marks.sort();
         Chaos {
@@ -168,16 +175,18 @@ impl Chaos {
             max_faulty,
             overrides_tolerance,
             baseline_exceeds_tolerance: baseline.too_many_faulty.is_some(),
-            faulty_range: tolerance.map_or(FaultTolerance::ANY_NODE, |tolerance| tolerance.among),
+            faulty_range: tolerance.map_or(FaultTolerance::ANY_NODE, |tolerance| {
+                tolerance.faultable_nodes
+            }),
             horizon,
             extended_horizon,
             extended_stop: (scenario.stop.at < extended_horizon.saturating_mul(2))
                 .then(|| scenario.stop.at.saturating_add(extended_horizon)),
             event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
                 .min(scenario.stop.events),
-            latency_bound: longest.clamp(SimDuration::from_micros(1), horizon),
-            has_link_overrides: !scenario.network.between.is_empty(),
-            writes: counters.writes > 0,
+            latency_bound: max_latency.clamp(SimDuration::from_micros(1), horizon),
+            has_link_overrides: !scenario.network.overrides.is_empty(),
+            writes_to_disk: counters.writes > 0,
             may_duplicate: !scenario.links.is_assumed(),
             kinds: scenario.protocol.message_kinds().unwrap_or_default(),
             baseline_kinds: counters.kinds.iter().map(|(kind, _)| kind).collect(),
@@ -188,7 +197,8 @@ impl Chaos {
         }
     }
 
-    /// Also samples the protocol settings that the scenario does not set, and adds operations to its workload.
+    /// Makes the search vary protocol settings and workloads in addition to faults. It samples the settings that the
+    /// scenario leaves unset, and adds operations to the workload.
     #[must_use]
     pub fn vary_settings(mut self) -> Chaos {
         self.varies_settings = true;
@@ -218,7 +228,7 @@ impl Chaos {
     /// Replaces the scenario's `Chaos(..)` with random faults, which are a deterministic function of `run`.
     pub(super) fn inject(&self, tree: &mut RonValue, run: u64) {
         self.set_limits(tree);
-        if let Some(RonValue::List(faults)) = tree.field("faults") {
+        if let Some(RonValue::List(faults)) = tree.field_mut("faults") {
             faults.retain(|fault| !matches!(fault, RonValue::Struct(name, _) if name == "Chaos"));
         }
         self.generate(run).apply(tree);
@@ -226,7 +236,7 @@ impl Chaos {
 
     /// Sets the event limit for runaway executions, and extends the stop time if necessary.
     fn set_limits(&self, tree: &mut RonValue) {
-        if let Some(stop) = tree.field("stop") {
+        if let Some(stop) = tree.field_mut("stop") {
             stop.set("events", RonValue::Leaf(self.event_limit.to_string()));
             if let Some(end) = self.extended_stop {
                 stop.set("at", RonValue::text(&end.to_string()));

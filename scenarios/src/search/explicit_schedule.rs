@@ -1,10 +1,10 @@
 //! Shrinks failures using an explicit schedule of message deliveries and timer firings, which does not depend on
 //! randomness.
 //!
-//! Many events in a run only suppress other events. For example, a leader's heartbeats postpone the next election. Few
-//! events can therefore be removed while timers fire on their own. Once every timer firing is scheduled explicitly, all
-//! events that the failure does not need can be removed. Scott et al. (2016) control the timers of real systems in the
-//! same way.
+//! Many events in a run only suppress other events. For example, a leader's heartbeats postpone the next election. As
+//! long as timers fire automatically, removing such an event changes the rest of the run, so few events can be removed.
+//! Once every timer firing is scheduled explicitly, all events that the failure does not need can be removed. Scott et
+//! al. (2016) control the timers of real systems in the same way.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,13 +27,13 @@ const FIRST_ATTEMPT_RUNS: u64 = 600;
 /// Maximum number of steps that may remain after the first attempt. A longer schedule is abandoned.
 const FIRST_ATTEMPT_STEPS_MAX: usize = 400;
 
-/// Maximum number of steps for which all pairs of steps are removed.
+/// Maximum length of a schedule, in steps, for which the shrinker tries to remove pairs of steps.
 const PAIRS_MAX: usize = 24;
 
-/// Maximum number of steps for which deliveries are replaced with alternative events.
+/// Maximum length of a schedule, in steps, for which the shrinker tries to replace deliveries with alternative events.
 const REPLACEMENT_STEPS_MAX: usize = 48;
 
-/// The factor by which an explicit schedule can be stretched, so that longer timers also have time to fire.
+/// The factor by which all times in an explicit schedule can be multiplied, so that longer timers have time to fire.
 pub(super) const STRETCH_FACTOR: u64 = 4;
 
 /// The faults that are kept in an explicit schedule because they do more than delay events. Pure delays are captured by
@@ -51,41 +51,42 @@ const PRESERVED_FAULTS: [&str; 9] = [
 ];
 
 impl Shrinker<'_> {
-    /// Runs a scenario and returns its schedule up to the violation, its trace and the violating event.
+    /// Runs a scenario and returns three things: the schedule up to the violation, the trace, and the number of the
+    /// violating event.
     ///
-    /// Returns `None` if the schedule is too long or no event caused the failure. An explicit schedule could violate
-    /// liveness trivially by delivering no messages.
+    /// Returns `None` if the schedule is too long or no event caused the failure, as in a liveness violation. Such
+    /// failures are excluded because an explicit schedule could reproduce them trivially, by delivering no messages.
     fn record_schedule(&mut self, scenario: &mut Scenario) -> Option<(RunSchedule, Trace, u64)> {
         scenario.trace = Level::Full;
         let run = self.run(scenario, true)?;
         let until = self.violation_moment(&run)?.event;
         let trace = run.trace?;
-        let schedule = RunSchedule::of(&trace, until);
+        let schedule = RunSchedule::from_trace(&trace, until);
         (schedule.len() <= STEPS_MAX).then_some((schedule, trace, until))
     }
 
     /// Lists all deliveries before the violation in `network.deliver`. Returns `None` if the failure disappears.
     ///
-    /// Without times, the listed messages use the network's latency.
+    /// If `with_times` is false, the entries have no delivery times, so the messages use the network's latency.
     fn with_explicit_deliveries(&mut self, tree: &RonValue, with_times: bool) -> Option<RonValue> {
         let mut scenario = self.loader.read(tree)?;
         let (schedule, ..) = self.record_schedule(&mut scenario)?;
-        let mut messages = schedule.without(&BTreeSet::new(), 1).messages;
+        let mut messages = schedule.without_steps(&BTreeSet::new(), 1).messages;
         if let RonValue::List(messages) = &mut messages
             && !with_times
         {
             for message in messages {
-                let text = message.line();
+                let text = message.to_line();
                 let text = text.trim_matches('"');
                 *message = RonValue::text(text.split(" at ").next().unwrap_or(text));
             }
         }
         let mut tree = scenario.tree.clone();
-        let network = tree.field("network")?;
+        let network = tree.field_mut("network")?;
         let field_names = ["latency", "between", "fifo"];
-        let kept = field_names.map(|name| Some((name, network.field(name)?.clone())));
+        let kept = field_names.map(|name| Some((name, network.field_mut(name)?.clone())));
         let kept = kept.into_iter().flatten();
-        *network.written() =
+        *network.expand_default() =
             RonValue::Struct(String::new(), kept.chain([("deliver", messages)]).collect());
         tree.set("trace", RonValue::Leaf("Off".to_owned()));
         self.test_candidate(&tree)
@@ -93,11 +94,12 @@ impl Shrinker<'_> {
 
     /// Lists the deliveries explicitly, if that preserves the failure, and then reduces the scenario.
     pub(super) fn reduce_deliveries(&mut self, tree: &mut RonValue) {
-        // A message to a paused node arrives before it is received, and the trace records only the receive time. Try
-        // again with times after the pauses have been removed.
+        // Explicit times can fail to reproduce a run with pauses, because the trace records when a paused node
+        // received a message, not when the message arrived. In that case, reduce without times, which may remove the
+        // pauses, and then try with times again.
         for with_times in [true, false, true] {
-            if let Some(exact) = self.with_explicit_deliveries(tree, with_times) {
-                *tree = exact;
+            if let Some(explicit) = self.with_explicit_deliveries(tree, with_times) {
+                *tree = explicit;
                 self.reduce(tree);
                 if with_times {
                     return;
@@ -109,8 +111,7 @@ impl Shrinker<'_> {
     /// Converts the run to an explicit schedule and reduces it. Keeps the result and returns `true` if it has fewer
     /// deliveries.
     ///
-    /// Skips runs with fewer steps than the given minimum. Uses the first factor in `stretches` that preserves the
-    /// failure.
+    /// Skips runs with fewer than `min_steps` steps. Uses the first factor in `stretches` that preserves the failure.
     pub(super) fn reduce_schedule(
         &mut self,
         tree: &mut RonValue,
@@ -147,7 +148,7 @@ impl Shrinker<'_> {
 
     /// Returns the scenario with explicit times for all deliveries, timers, requests and crashes.
     ///
-    /// Returns `None` if timers may not fire late or the failure disappears.
+    /// Returns `None` if `allows_late_timers` is false or the failure disappears.
     pub(super) fn with_explicit_schedule(
         &mut self,
         tree: &RonValue,
@@ -162,15 +163,16 @@ impl Shrinker<'_> {
         if schedule.len() < min_steps {
             return None;
         }
-        let records = trace.records.iter();
-        let records: Vec<&TraceEvent> = records.take_while(|record| record.id <= until).collect();
+        let events = trace.events.iter();
+        let events: Vec<&TraceEvent> = events.take_while(|event| event.id <= until).collect();
         for &stretch in stretches {
             // Approximate a crash in the middle of a step by a crash right after or right before that step.
             for crash in [Some(1), Some(0), None] {
                 let mut tree = scenario.tree.clone();
-                let explicit = schedule.without(&BTreeSet::new(), stretch);
+                let explicit = schedule.without_steps(&BTreeSet::new(), stretch);
                 apply_schedule(&mut tree, explicit);
-                // The last attempt keeps the original faults and, unless time is stretched, the original workload.
+                // The last attempt (`crash` is `None`) keeps the original faults. If `stretch` is 1, it also keeps the
+                // original workload.
                 if stretch > 1 || crash.is_some() {
                     let Some(workload) = expand_workload(&scenario, &trace, until, stretch) else {
                         continue;
@@ -178,12 +180,12 @@ impl Shrinker<'_> {
                     tree.set("workload", workload);
                 }
                 if let Some(offset) = crash {
-                    let fault_list = explicit_faults(&mut tree, &records, stretch, offset);
+                    let fault_list = explicit_faults(&mut tree, &events, stretch, offset);
                     tree.set("faults", fault_list);
-                } else if let Some(faults) = tree.field("faults") {
+                } else if let Some(faults) = tree.field_mut("faults") {
                     stretch_times(faults, stretch);
                 }
-                if let Some(stop) = tree.field("stop") {
+                if let Some(stop) = tree.field_mut("stop") {
                     stretch_times(stop, stretch);
                 }
                 tree.set("trace", RonValue::Leaf("Off".to_owned()));
@@ -206,7 +208,7 @@ impl Shrinker<'_> {
         while schedule.len() <= REPLACEMENT_STEPS_MAX
             && let Some(change) = schedule.replacements().get(index)
         {
-            let edited = schedule.with(change);
+            let edited = schedule.with_replacement(change);
             index = match self.try_schedule(&mut other, &mut schedule, edited) {
                 true => 0,
                 false => index + 1,
@@ -216,8 +218,8 @@ impl Shrinker<'_> {
         self.keep_if_smaller(tree, other)
     }
 
-    /// Redirects a request from the sender of a message to its receiver, which eliminates a message that only forwards
-    /// the request. Returns whether a message was eliminated.
+    /// Eliminates a message that only forwards a request, by issuing the request directly at the message's receiver.
+    /// Returns whether a message was eliminated.
     fn bypass_forwarding(&mut self, tree: &mut RonValue) -> bool {
         let Some(schedule) = self
             .schedule_of(tree)
@@ -226,7 +228,7 @@ impl Shrinker<'_> {
             return false;
         };
         let mut timed = tree.clone();
-        let edited = schedule.without(&BTreeSet::new(), 1);
+        let edited = schedule.without_steps(&BTreeSet::new(), 1);
         let (messages, jobs) = (edited.messages.item_lines().len(), edited.requests.len());
         apply_schedule(&mut timed, edited);
         let all = (0..messages).flat_map(|message| (0..jobs).map(move |job| (message, job)));
@@ -246,7 +248,7 @@ impl Shrinker<'_> {
 
     /// Replaces `tree` with `other` if `other` has fewer deliveries. Returns whether it did.
     fn keep_if_smaller(&mut self, tree: &mut RonValue, other: RonValue) -> bool {
-        let is_better = self.deliveries(&other) < self.deliveries(tree);
+        let is_better = self.count_deliveries(&other) < self.count_deliveries(tree);
         match is_better {
             true => *tree = other,
             false => self.backtrack(),
@@ -268,7 +270,7 @@ impl Shrinker<'_> {
     fn remove_steps_once(&mut self, tree: &mut RonValue, schedule: &mut RunSchedule) -> bool {
         let mut try_remove =
             |tree: &mut RonValue, schedule: &mut RunSchedule, removed: BTreeSet<usize>| {
-                let edited = schedule.without(&removed, 1);
+                let edited = schedule.without_steps(&removed, 1);
                 self.try_schedule(tree, schedule, edited)
             };
         let mut has_changed = false;
@@ -281,7 +283,7 @@ impl Shrinker<'_> {
         }
         let mut size = schedule.len().div_ceil(2);
         while size > 0 {
-            // Start at the end, because the fewest other steps depend on the last ones.
+            // Start at the end, because late steps have the fewest steps that depend on them.
             let mut end = schedule.len();
             while end > 0 {
                 let removed = (end.saturating_sub(size)..end).collect();
@@ -293,7 +295,8 @@ impl Shrinker<'_> {
         if has_changed || schedule.len() > PAIRS_MAX {
             return has_changed;
         }
-        let mut pairs = (0..schedule.len()).flat_map(|one| (0..one).map(move |other| [one, other]));
+        let mut pairs =
+            (0..schedule.len()).flat_map(|first| (0..first).map(move |other| [first, other]));
         pairs.any(|pair| try_remove(tree, schedule, pair.into()))
     }
 
@@ -312,10 +315,10 @@ impl Shrinker<'_> {
         let Some(other) = self.test_candidate(&other) else {
             return false;
         };
-        let Some(now) = self.schedule_of(&other) else {
+        let Some(updated) = self.schedule_of(&other) else {
             return false;
         };
-        (*tree, *schedule) = (other, now);
+        (*tree, *schedule) = (other, updated);
         true
     }
 
@@ -329,14 +332,14 @@ impl Shrinker<'_> {
 /// Writes an edited schedule into the scenario, and deletes the jobs of removed requests.
 fn apply_schedule(tree: &mut RonValue, edited: EditedSchedule) {
     // Preserve the FIFO order of links if the network guarantees it.
-    let network = tree.field("network");
-    let fifo = network.and_then(|network| Some(("fifo", network.field("fifo")?.clone())));
+    let network = tree.field_mut("network");
+    let fifo = network.and_then(|network| Some(("fifo", network.field_mut("fifo")?.clone())));
     let fields = fifo.into_iter().chain([("deliver", edited.messages)]);
     let network = RonValue::Struct(String::new(), fields.collect());
-    let timing = RonValue::Struct("Written".to_owned(), vec![("timers", edited.timers)]);
+    let timing = RonValue::Struct("Scripted".to_owned(), vec![("timers", edited.timers)]);
     tree.set("network", network);
     tree.set("timing", timing);
-    if let Some(RonValue::List(jobs)) = tree.field("workload").map(RonValue::written)
+    if let Some(RonValue::List(jobs)) = tree.field_mut("workload").map(RonValue::expand_default)
         && jobs.len() == edited.requests.len()
     {
         let mut is_kept = edited.requests.into_iter();
@@ -375,11 +378,12 @@ fn stretch_times(value: &mut RonValue, stretch: u64) {
 /// delay events.
 fn explicit_faults(
     tree: &mut RonValue,
-    records: &[&TraceEvent],
+    events: &[&TraceEvent],
     stretch: u64,
     offset: u64,
 ) -> RonValue {
-    let Some(RonValue::List(faults)) = tree.field("faults").map(RonValue::written) else {
+    let Some(RonValue::List(faults)) = tree.field_mut("faults").map(RonValue::expand_default)
+    else {
         return RonValue::List(Vec::new());
     };
     let is_preserved = |fault: &&RonValue| matches!(fault, RonValue::Struct(name, _) if PRESERVED_FAULTS.contains(&name.as_str()));
@@ -387,22 +391,22 @@ fn explicit_faults(
     all.iter_mut()
         .for_each(|fault| stretch_times(fault, stretch));
     let mut down: BTreeMap<NodeId, (usize, SimDuration)> = BTreeMap::new();
-    for record in records {
-        let at = SimDuration::from_nanos(record.at.as_nanos());
-        match record.what {
+    for event in events {
+        let at = SimDuration::from_nanos(event.at.as_nanos());
+        match event.kind {
             TraceEventKind::Crash(_) => {
                 let fields = vec![
-                    ("node", RonValue::Leaf(record.node.0.to_string())),
+                    ("node", RonValue::Leaf(event.node.0.to_string())),
                     (
                         "at",
                         stretched_time(at.saturating_add(SimDuration::from_nanos(offset)), stretch),
                     ),
                 ];
-                down.insert(record.node, (all.len(), at));
+                down.insert(event.node, (all.len(), at));
                 all.push(RonValue::Struct("Crash".to_owned(), fields));
             }
             TraceEventKind::Recover(_) => {
-                if let Some((index, since)) = down.remove(&record.node) {
+                if let Some((index, since)) = down.remove(&event.node) {
                     let downtime = (at.as_nanos() - since.as_nanos()).saturating_sub(offset);
                     let downtime = SimDuration::from_nanos(downtime);
                     all[index].set("for", stretched_time(downtime, stretch));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::run::{AssertionResult, Run, Verdict};
 
-/// Words that depend only on the length of a list, and are excluded from signatures.
+/// Words that appear in a violation message only when it lists many items. They are excluded from signatures.
 const LIST_WORDS: [&str; 4] = ["and", "or", "other", "more"];
 
 /// A violated property or assertion, with a signature of the violation.
@@ -24,12 +24,13 @@ pub struct Failure {
 impl Failure {
     /// Returns the unexpected violations of a run, earliest first, because an earlier violation may cause later ones.
     #[must_use]
-    pub fn all(run: &Run) -> Vec<Failure> {
+    pub fn from_run(run: &Run) -> Vec<Failure> {
         if run.verdict == Verdict::Nondeterministic {
             return vec![Failure::new("determinism", "")];
         }
         if let Some(panicked) = &run.panicked {
-            // One assertion can print many messages, and many `unwrap` calls print the same one.
+            // Use the location as the signature: one assertion can print many messages, and many `unwrap` calls print
+            // the same message.
             let mut failure = Failure::new("panic", &panicked.message);
             if let Some(location) = &panicked.location {
                 failure.signature = BTreeSet::from([location.clone()]);
@@ -47,7 +48,7 @@ impl Failure {
                 is_liveness: true,
                 ..Failure::new(&result.subject, "")
             },
-            None => Failure::named(&result.text, true),
+            None => Failure::from_name(&result.text, true),
         };
         let mut violated: Vec<&AssertionResult> = run.assertions.iter().filter(violated).collect();
         violated.sort_by_key(|result| {
@@ -60,7 +61,7 @@ impl Failure {
 
     /// Creates a failure without a signature from a property name or the text of a metric assertion.
     #[must_use]
-    pub fn named(property: &str, is_metric: bool) -> Failure {
+    pub fn from_name(property: &str, is_metric: bool) -> Failure {
         Failure {
             is_metric,
             ..Failure::new(property, "")
@@ -69,9 +70,9 @@ impl Failure {
 
     fn new(property: &str, message: &str) -> Failure {
         // Drop quoted strings and capitalized words, which are user data and protocol identifiers.
-        let plain: Vec<&str> = message.split('"').step_by(2).collect();
-        let plain = plain.join(" ");
-        let words = plain
+        let unquoted: Vec<&str> = message.split('"').step_by(2).collect();
+        let unquoted = unquoted.join(" ");
+        let words = unquoted
             .split(|c: char| !c.is_alphabetic())
             .filter(|word| !word.starts_with(char::is_uppercase))
             .map(|word| word.trim_end_matches('s'))
@@ -92,12 +93,12 @@ mod tests {
     #[test]
     fn signature_ignores_nodes_and_values() {
         let failure = |text| Failure::new("agreement", text);
-        let one = failure("2 of 5 correct nodes did not deliver \"hello\": node 1, node 3");
+        let first = failure("2 of 5 correct nodes did not deliver \"hello\": node 1, node 3");
         assert_eq!(
-            one,
+            first,
             failure("1 of 3 correct nodes did not deliver \"a b\": node 2")
         );
-        assert_ne!(one, failure("node 3 delivered \"hello\" twice"));
+        assert_ne!(first, failure("node 3 delivered \"hello\" twice"));
         assert_eq!(
             failure("was answered Absent, but it allows Is(1), Is(2) and others"),
             failure("was answered Is(1), but it allows Is(2)")

@@ -9,7 +9,7 @@ use crate::format::FaultFamily;
 use crate::reader::resolved::RonValue;
 
 /// Maximum number of nodes that are assigned a priority.
-const PRIORITIES: u32 = 5;
+const PRIORITIZED_NODES_MAX: u32 = 5;
 
 impl Chaos {
     /// Generates the faults of a run.
@@ -25,7 +25,7 @@ impl Chaos {
 
     fn generate_within_horizon(&self, run: u64, rng: &mut FaultRng) -> Perturbation {
         if rng.below(2) == 0
-            && let Some(perturbation) = self.storm(rng)
+            && let Some(perturbation) = self.generate_storm(rng)
         {
             return perturbation;
         }
@@ -49,7 +49,7 @@ impl Chaos {
             true => self.random_duration(rng),
             false => {
                 let quarter = rng.choose(&self.timers).as_nanos() / 4;
-                rounded((quarter * (1 + rng.below(6))).max(1))
+                round_duration((quarter * (1 + rng.below(6))).max(1))
             }
         };
         let distribution = format!("Uniform(\"0s\", \"{max}\")");
@@ -90,7 +90,7 @@ impl Chaos {
     ) {
         let faults = &mut perturbation.faults;
         let random_node = |rng: &mut FaultRng| rng.below(self.nodes.into());
-        let times = 1 + rng.below(3);
+        let count = 1 + rng.below(3);
         match family {
             FaultFamily::Crashes => {
                 for node in faulty_nodes {
@@ -98,9 +98,9 @@ impl Chaos {
                 }
             }
             FaultFamily::Restarts => {
-                for _ in 0..times {
+                for _ in 0..count {
                     let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
-                    let node = self.target(&trigger, rng);
+                    let node = self.random_target(&trigger, rng);
                     let may_fail = faulty_nodes
                         .iter()
                         .any(|faulty_node| faulty_node.to_string() == node);
@@ -114,7 +114,7 @@ impl Chaos {
                 }
             }
             FaultFamily::Partitions => {
-                for _ in 0..times {
+                for _ in 0..count {
                     let (node, other) = (random_node(rng), random_node(rng));
                     let (trigger, duration) = (self.global_trigger(rng), self.random_duration(rng));
                     if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.below(2) == 0 {
@@ -122,26 +122,28 @@ impl Chaos {
                         faults.push(format!("Isolate(node: {faulty_node}, {trigger})"));
                         continue;
                     }
-                    let when = format!("{trigger}, for: \"{duration}\"");
+                    let timing = format!("{trigger}, for: \"{duration}\"");
                     let last = self.nodes - 1;
                     faults.push(match rng.below(3) {
-                        0 if node != other => format!("OneWay(from: {node}, to: {other}, {when})"),
+                        0 if node != other => {
+                            format!("OneWay(from: {node}, to: {other}, {timing})")
+                        }
                         1 if self.nodes > 2 => {
-                            let cut = rng.below(last.into());
-                            let next = cut + 1;
-                            format!("Partition(groups: [0..={cut}, {next}..={last}], {when})")
+                            let split = rng.below(last.into());
+                            let next = split + 1;
+                            format!("Partition(groups: [0..={split}, {next}..={last}], {timing})")
                         }
                         _ => {
-                            let node = self.target(&trigger, rng);
-                            format!("Isolate(node: {node}, {when})")
+                            let node = self.random_target(&trigger, rng);
+                            format!("Isolate(node: {node}, {timing})")
                         }
                     });
                 }
             }
             FaultFamily::Pauses => {
-                for _ in 0..times {
+                for _ in 0..count {
                     let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
-                    let node = self.target(&trigger, rng);
+                    let node = self.random_target(&trigger, rng);
                     faults.push(format!(
                         "Pause(node: {node}, {trigger}, for: \"{duration}\")"
                     ));
@@ -152,7 +154,7 @@ impl Chaos {
                 if rng.below(2) == 0 {
                     return self.delay_all(rng, perturbation);
                 }
-                let links = (0..times).map(|_| {
+                let links = (0..count).map(|_| {
                     let from = random_node(rng);
                     let to = self.other_node(from, rng);
                     let duration = self.random_duration(rng);
@@ -163,22 +165,22 @@ impl Chaos {
                 perturbation.network.push(("between", between));
                 perturbation.timing = Some(self.partial_synchrony());
             }
-            FaultFamily::Latecomers => {
+            FaultFamily::TargetedDelays => {
                 if rng.below(2) == 0 && perturbation.network.is_empty() {
                     perturbation
                         .network
-                        .extend(self.priorities(rng).map(|links| ("between", links)));
+                        .extend(self.random_priorities(rng).map(|links| ("between", links)));
                 }
-                for _ in 0..=times {
+                for _ in 0..=count {
                     self.delay_message(rng, perturbation);
                 }
             }
             FaultFamily::Losses => {
-                let which = match self.may_duplicate {
+                let choice = match self.may_duplicate {
                     true => rng.below(3),
                     false => 1,
                 };
-                let (loses, duplicates) = (which != 0, which != 1);
+                let (loses, duplicates) = (choice != 0, choice != 1);
                 if duplicates {
                     let chance = format!("0.{}", 1 + rng.below(5));
                     perturbation
@@ -199,24 +201,24 @@ impl Chaos {
                 ));
             }
             FaultFamily::Clocks => {
-                for _ in 0..times {
-                    let (node, by) = (random_node(rng), self.random_duration(rng));
+                for _ in 0..count {
+                    let (node, offset) = (random_node(rng), self.random_duration(rng));
                     let sign = rng.choose(&["", "-"]);
                     faults.push(match rng.below(3) {
-                        0 => format!("Skew(node: {node}, by: \"{sign}{by}\")"),
+                        0 => format!("Skew(node: {node}, by: \"{sign}{offset}\")"),
                         1 => format!(
                             "Drift(node: {node}, ppm: {sign}{})",
                             10_000 * (1 + rng.below(10))
                         ),
                         _ => {
                             let at = self.random_time(rng);
-                            format!("Step(node: {node}, by: \"{sign}{by}\", at: \"{at}\")")
+                            format!("Step(node: {node}, by: \"{sign}{offset}\", at: \"{at}\")")
                         }
                     });
                 }
             }
             FaultFamily::Disks => faults.extend(self.disk_fault(faulty_nodes, rng)),
-            FaultFamily::Traitors => {
+            FaultFamily::Byzantine => {
                 if rng.below(3) == 0
                     && let Some(collusion) = self.collusion(faulty_nodes, rng)
                 {
@@ -232,7 +234,7 @@ impl Chaos {
                         5 => format!("Forge(sender: {to})"),
                         _ => format!("Delay(by: \"{}\")", self.random_duration(rng)),
                     };
-                    faults.push(format!("Byzantine(node: {node}, behaviour: [{behavior}])"));
+                    faults.push(format!("Byzantine(node: {node}, behavior: [{behavior}])"));
                 }
             }
         }
@@ -242,17 +244,17 @@ impl Chaos {
     ///
     /// If the user overrode the fault tolerance, a faulty node may also lose writes in a crash.
     fn disk_fault(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Vec<String> {
-        let which = rng.below(if self.overrides_tolerance { 5 } else { 3 });
+        let choice = rng.below(if self.overrides_tolerance { 5 } else { 3 });
         let faulty_node = faulty_nodes.get(rng.index(faulty_nodes));
         // A failed write stops the node permanently, so it counts as a crash.
         let may_stop = self.families.contains(&FaultFamily::Crashes);
-        match (which, faulty_node) {
+        match (choice, faulty_node) {
             (2, Some(node)) if may_stop => vec![format!(
                 "FailingDisk(node: {node}, p: 0.{})",
                 1 + rng.below(5)
             )],
             (3 | 4, Some(node)) => {
-                let fault = match which {
+                let fault = match choice {
                     3 => format!("TornWrite(node: {node})"),
                     _ => format!("LostWrites(node: {node}, count: {})", 1 + rng.below(3)),
                 };
@@ -263,12 +265,12 @@ impl Chaos {
                 ]
             }
             _ => {
-                let node = match which {
+                let node = match choice {
                     0 => "All".to_owned(),
                     _ => rng.below(self.nodes.into()).to_string(),
                 };
-                // The last slow write completes after the fault ends. Limit its latency so that it does not use up a
-                // property's deadline.
+                // A slow write that starts just before the fault ends completes afterward, when liveness deadlines are
+                // already running. Limit the latency so that this write does not use up a deadline.
                 let (max, end) = (
                     self.random_duration(rng).min(self.percent_of_horizon(10)),
                     self.horizon,
@@ -294,7 +296,8 @@ impl Chaos {
         format!("Equivocate(values: {values}, to: {to})")
     }
 
-    /// Returns a RON list of a workload payload and the value that a Byzantine node substitutes for it.
+    /// Returns a RON list with two strings: a payload from the workload, and the value that a Byzantine node sends
+    /// instead.
     fn conflicting_values(&self, rng: &mut FaultRng) -> String {
         let text = rng.choose(&self.payloads);
         let others = self.payloads.iter().filter(|other| *other != text);
@@ -318,15 +321,16 @@ impl Chaos {
         }
         let values = self.conflicting_values(rng);
         Some(format!(
-            "Byzantine(node: {faulty_nodes:?}, behaviour: [Equivocate(values: {values}, to: {deceived:?})])"
+            "Byzantine(node: {faulty_nodes:?}, behavior: [Equivocate(values: {values}, to: {deceived:?})])"
         ))
     }
 
     /// Assigns random priorities to nodes, as in probabilistic concurrency testing (Burckhardt et al. 2010).
     ///
-    /// Each priority has a quarter of the message latency of the next lower one. Delayed messages act as the priority
-    /// change points. Returns `None` if the scenario sets `network.between`.
-    fn priorities(&self, rng: &mut FaultRng) -> Option<RonValue> {
+    /// Messages from a node have a quarter of the latency of messages from the node with the next lower priority. The
+    /// messages that `delay_message` delays play the role of the paper's priority change points. Returns `None` if the
+    /// scenario sets `network.between`.
+    fn random_priorities(&self, rng: &mut FaultRng) -> Option<RonValue> {
         if self.has_link_overrides {
             return None;
         }
@@ -335,8 +339,11 @@ impl Chaos {
             .latency_bound
             .min(self.percent_of_horizon(10))
             .as_nanos();
-        let links = (0..self.nodes.min(PRIORITIES)).map(|_| {
-            let (from, latency) = (nodes.swap_remove(rng.index(&nodes)), rounded(nanos.max(1)));
+        let links = (0..self.nodes.min(PRIORITIZED_NODES_MAX)).map(|_| {
+            let (from, latency) = (
+                nodes.swap_remove(rng.index(&nodes)),
+                round_duration(nanos.max(1)),
+            );
             nanos /= 4;
             RonValue::Leaf(format!(
                 "(from: {from}, to: All, latency: Fixed(\"{latency}\"))"
@@ -345,8 +352,8 @@ impl Chaos {
         Some(RonValue::List(links.collect()))
     }
 
-    /// Delays one copy of a message, or all copies except one, so that a single node learns something before the
-    /// others.
+    /// Delays one copy of a message, or all copies except one. In the second case, a single node receives the message
+    /// before the others.
     pub(super) fn delay_message(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
         let from = rng.below(self.nodes.into());
         let to = self.other_node(from, rng);
@@ -373,7 +380,7 @@ impl Chaos {
     fn node_trigger(&self, rng: &mut FaultRng) -> String {
         match rng.below(7) {
             0 => format!("when: AfterSends({})", 1 + rng.below(6)),
-            1 if self.writes => format!("when: AfterWrites({})", 1 + rng.below(8)),
+            1 if self.writes_to_disk => format!("when: AfterWrites({})", 1 + rng.below(8)),
             2 => format!("when: AfterEffects({})", 1 + rng.below(20)),
             _ => self.global_trigger(rng),
         }
@@ -385,9 +392,8 @@ impl Chaos {
         (node + 1 + rng.below(nodes - 1)) % nodes
     }
 
-    /// Selects the target of a fault: a random node, or whichever node records the triggering mark, such as a new
-    /// leader.
-    fn target(&self, trigger: &str, rng: &mut FaultRng) -> String {
+    /// Selects the target of a fault: a random node, or whichever node emits the triggering mark, such as a new leader.
+    fn random_target(&self, trigger: &str, rng: &mut FaultRng) -> String {
         match trigger.contains("Mark") && rng.below(2) == 0 {
             true => "All".to_owned(),
             false => rng.below(self.nodes.into()).to_string(),
@@ -422,22 +428,22 @@ impl Chaos {
         if !self.timers.is_empty() && rng.below(2) == 0 {
             let half = rng.choose(&self.timers).as_nanos() / 2;
             let max = self.horizon.as_nanos();
-            return rounded((half * (1 + rng.below(8))).clamp(1, max));
+            return round_duration((half * (1 + rng.below(8))).clamp(1, max));
         }
         let max = (self.horizon.as_nanos() / 2).max(1);
         let doublings = (max / self.latency_bound.as_nanos().clamp(1, max)).ilog2();
         let upper = max >> rng.below(u64::from(doublings) + 1);
-        rounded((upper / 2 + rng.below(upper / 2 + 1)).max(1))
+        round_duration((upper / 2 + rng.below(upper / 2 + 1)).max(1))
     }
 
     /// Returns a percentage of the horizon, rounded down to two significant digits.
     fn percent_of_horizon(&self, percent: u64) -> SimDuration {
-        rounded(self.horizon.as_nanos() / 100 * percent)
+        round_duration(self.horizon.as_nanos() / 100 * percent)
     }
 }
 
 /// Rounds a duration down to two significant digits.
-pub(super) fn rounded(nanos: u64) -> SimDuration {
+pub(super) fn round_duration(nanos: u64) -> SimDuration {
     let digits = nanos.checked_ilog10().unwrap_or(0);
     let unit = 10_u64.pow(digits.saturating_sub(1));
     SimDuration::from_nanos(nanos / unit * unit)

@@ -21,7 +21,7 @@ impl Perturbation {
         if let Some(timing) = self.timing {
             tree.set("timing", timing);
         }
-        if let Some(network) = tree.field("network") {
+        if let Some(network) = tree.field_mut("network") {
             for (name, value) in self.network {
                 network.set(name, value);
             }
@@ -30,7 +30,8 @@ impl Perturbation {
                 network.set("late", RonValue::List(late.collect()));
             }
         }
-        if let Some(RonValue::List(faults)) = tree.field("faults").map(RonValue::written) {
+        if let Some(RonValue::List(faults)) = tree.field_mut("faults").map(RonValue::expand_default)
+        {
             faults.extend(self.faults.into_iter().map(RonValue::Leaf));
         }
     }

@@ -28,8 +28,8 @@ const PRESERVED_FIELDS: [&str; 13] = [
     "stop",
 ];
 
-/// Maximum length of a list for which all pairs of items are removed. Pairs matter because one item is often the
-/// response to another.
+/// Maximum length of a list for which the shrinker tries to remove pairs of items. Pairs matter because one item is
+/// often the response to another.
 const PAIRS_MAX: usize = 24;
 
 /// The fields that specify when a fault ends.
@@ -85,8 +85,9 @@ impl Reduction {
 
 /// Returns all reductions that remove or simplify one part of a scenario, larger removals first.
 ///
-/// A metric failure keeps the nodes and the workload, because changing them would change the meaning of the metric. A
-/// liveness failure keeps the end of each fault, because liveness is not guaranteed under permanent faults.
+/// If `failure` is a failed metric assertion, the nodes and the workload are kept, because changing them would change
+/// the meaning of the metric. If it is a liveness violation, the end of each fault is kept, because liveness is not
+/// guaranteed under permanent faults.
 pub(super) fn reductions(tree: &RonValue, failure: &Failure) -> Vec<Reduction> {
     let RonValue::Struct(_, fields) = tree else {
         return Vec::new();
@@ -109,7 +110,7 @@ pub(super) fn reductions(tree: &RonValue, failure: &Failure) -> Vec<Reduction> {
             all.add(Edit::Remove(index..index + 1));
         }
     }
-    all.all
+    all.reductions
 }
 
 /// Returns whether the scenario sets `network.latency` or `network.between`.
@@ -128,7 +129,7 @@ fn is_fifo(network: &RonValue) -> bool {
 /// A tree visitor that collects reductions and tracks its current path.
 #[derive(Default)]
 struct ReductionCollector {
-    all: Vec<Reduction>,
+    reductions: Vec<Reduction>,
     path: Vec<usize>,
     keeps_fault_ends: bool,
     keeps_targets: bool,
@@ -137,12 +138,13 @@ struct ReductionCollector {
 impl ReductionCollector {
     fn add(&mut self, edit: Edit) {
         let path = self.path.clone();
-        self.all.push(Reduction { path, edit });
+        self.reductions.push(Reduction { path, edit });
     }
 
     fn visit_child(&mut self, index: usize, value: &RonValue) {
         self.path.push(index);
-        // Any edit to a job changes its random node selection, so first replace the selection with a fixed node.
+        // A job's draws are keyed by its text, so any edit changes which nodes it selects at random. Therefore, first
+        // try to replace the random selection with a fixed node.
         if matches!(value, RonValue::Leaf(name) | RonValue::Struct(name, _) if name.starts_with("Random"))
         {
             self.add_replacements((0..NODES_MAX).map(|node| RonValue::Leaf(node.to_string())));
@@ -166,7 +168,7 @@ impl ReductionCollector {
                         self.add(Edit::Remove(index..index + 1));
                     }
                     match self.keeps_targets && NODE_FIELDS.contains(key) {
-                        true => self.fewer_nodes(index, value),
+                        true => self.add_node_subsets(index, value),
                         false => self.visit_child(index, value),
                     }
                 }
@@ -187,7 +189,7 @@ impl ReductionCollector {
     }
 
     /// Adds reductions that replace a node set with a subset.
-    fn fewer_nodes(&mut self, index: usize, nodes: &RonValue) {
+    fn add_node_subsets(&mut self, index: usize, nodes: &RonValue) {
         self.path.push(index);
         match nodes {
             RonValue::List(items) => self.add_removals(items),
@@ -234,20 +236,20 @@ impl ReductionCollector {
         }
     }
 
-    /// Adds reductions that replace a delivery with that of an earlier message of the same kind. Skips messages that
-    /// are already delivered, which would create duplicates.
+    /// Adds reductions that replace a delivered message with an earlier message of the same kind. An earlier message
+    /// that is already in the list is skipped, because it would be delivered twice.
     fn add_earlier_messages(&mut self, items: &[RonValue]) {
         let read = |item: &RonValue| {
-            item.line()
+            item.to_line()
                 .trim_matches('"')
                 .parse::<ScriptedDelivery>()
                 .ok()
         };
         let all: Vec<Option<ScriptedDelivery>> = items.iter().map(read).collect();
         let delivered: BTreeSet<&MessageSelector> =
-            all.iter().flatten().map(|one| &one.message).collect();
-        for (index, one) in all.iter().enumerate() {
-            let Some(ScriptedDelivery { message, at }) = one else {
+            all.iter().flatten().map(|entry| &entry.message).collect();
+        for (index, entry) in all.iter().enumerate() {
+            let Some(ScriptedDelivery { message, at }) = entry else {
                 continue;
             };
             let last = message.number;
@@ -276,9 +278,9 @@ impl ReductionCollector {
 
 /// Converts a repeated job into a single request. Returns `None` for any other value.
 fn single_request(name: &str, fields: &[(&'static str, RonValue)]) -> Option<RonValue> {
-    let named = |name: &str| fields.iter().find(|(key, _)| *key == name);
-    named("every").filter(|_| named("do").is_some())?;
-    let from = named("from").map(|(_, from)| from.clone());
+    let find_field = |name: &str| fields.iter().find(|(key, _)| *key == name);
+    find_field("every").filter(|_| find_field("do").is_some())?;
+    let from = find_field("from").map(|(_, from)| from.clone());
     let at = from.unwrap_or_else(|| RonValue::text("0s"));
     let repeated = ["every", "from", "until", "count", "numbered"];
     let others = fields.iter().filter(|(key, _)| !repeated.contains(key));
@@ -312,12 +314,12 @@ fn simpler_scalars(text: &str) -> Vec<RonValue> {
             return Vec::new();
         };
         let times = std::iter::once(None).chain(rounded_down(at).into_iter().map(Some));
-        let with = |at| ScriptedDelivery {
+        let with_time = |at| ScriptedDelivery {
             at,
             ..delivery.clone()
         };
         return times
-            .map(|at| RonValue::text(&with(at).to_string()))
+            .map(|at| RonValue::text(&with_time(at).to_string()))
             .collect();
     }
     if let Ok(expiry) = quoted.parse::<ScriptedTimer>() {
@@ -326,7 +328,9 @@ fn simpler_scalars(text: &str) -> Vec<RonValue> {
             at,
             ..expiry.clone()
         });
-        return later.map(|one| RonValue::text(&one.to_string())).collect();
+        return later
+            .map(|entry| RonValue::text(&entry.to_string()))
+            .collect();
     }
     let Ok(time) = quoted.parse::<SimDuration>() else {
         return Vec::new();
@@ -338,22 +342,22 @@ fn simpler_scalars(text: &str) -> Vec<RonValue> {
 
 /// Returns the duration rounded down to one and two significant digits.
 fn rounded_down(time: SimDuration) -> Vec<SimDuration> {
-    rounded(time, 2, |nanos, unit| nanos / unit * unit)
+    roundings(time, 2, |nanos, unit| nanos / unit * unit)
 }
 
 /// Returns the duration rounded up to one, two and three significant digits.
 fn rounded_up(time: SimDuration) -> Vec<SimDuration> {
-    rounded(time, 3, u64::next_multiple_of)
+    roundings(time, 3, u64::next_multiple_of)
 }
 
-fn rounded(
+fn roundings(
     time: SimDuration,
     max_digits: u32,
     round: impl Fn(u64, u64) -> u64,
 ) -> Vec<SimDuration> {
     let nanos = time.as_nanos();
     let digits = nanos.checked_ilog10().unwrap_or(0);
-    let units = (0..max_digits).map(|more| 10_u64.pow(digits.saturating_sub(more)));
+    let units = (0..max_digits).map(|extra_digits| 10_u64.pow(digits.saturating_sub(extra_digits)));
     let mut all: Vec<u64> = units.map(|unit| round(nanos, unit)).collect();
     all.retain(|other| *other != nanos);
     all.dedup();
@@ -367,8 +371,8 @@ mod tests {
     fn reduced_values(value: RonValue) -> Vec<String> {
         let mut collector = ReductionCollector::default();
         collector.visit(&value);
-        let all = collector.all.iter();
-        all.map(|reduction| reduction.apply(&value).line())
+        let all = collector.reductions.iter();
+        all.map(|reduction| reduction.apply(&value).to_line())
             .collect()
     }
 
@@ -392,13 +396,13 @@ mod tests {
             String::new(),
             vec![("nodes", RonValue::Leaf("2".to_owned())), faults],
         );
-        let all = reductions(&tree, &Failure::named("agreement", false));
+        let all = reductions(&tree, &Failure::from_name("agreement", false));
         let texts = all.iter().map(|reduction| match &reduction.edit {
-            Edit::Replace(other) => other.line().len(),
+            Edit::Replace(other) => other.to_line().len(),
             Edit::Remove(_) | Edit::RemovePair(..) => 0,
         });
         assert!(all.len() > 3_000 && texts.max() < Some(20));
-        assert!(all[2].apply(&tree).line().len() < 50);
+        assert!(all[2].apply(&tree).to_line().len() < 50);
     }
 
     /// Substituting a message that is already delivered would duplicate it.
@@ -409,10 +413,10 @@ mod tests {
         };
         let earlier = |items: &[&str]| {
             let others = reduced_values(list(items));
-            let is_as_long = |other: &&String| other.matches("Vote").count() == items.len();
+            let has_same_length = |other: &&String| other.matches("Vote").count() == items.len();
             others
                 .iter()
-                .filter(is_as_long)
+                .filter(has_same_length)
                 .cloned()
                 .collect::<Vec<_>>()
         };
@@ -431,8 +435,8 @@ mod tests {
         };
         let others = |text: &str| {
             let tree = RonValue::Struct(String::new(), vec![("faults", crash(text))]);
-            let all = reductions(&tree, &Failure::named("agreement", false));
-            let all = all.iter().map(|reduction| reduction.apply(&tree).line());
+            let all = reductions(&tree, &Failure::from_name("agreement", false));
+            let all = all.iter().map(|reduction| reduction.apply(&tree).to_line());
             all.filter(|line| line.contains("node")).collect::<Vec<_>>()
         };
         assert_eq!(others("2"), [""; 0]);

@@ -10,11 +10,11 @@ use crate::reader::resolved::RonValue;
 /// The fields that contain node IDs or node sets.
 pub(super) const NODE_FIELDS: [&str; 5] = ["node", "from", "to", "groups", "sender"];
 
-/// Returns the scenario without a node and all references to it. Returns `None` for a single-node scenario or a metric
-/// failure.
+/// Removes a node and all references to it. Returns `None` if the scenario has only one node or if `failure` is a
+/// failed metric assertion.
 ///
-/// Higher node IDs are decremented, which changes their keyed draws. Only removing the last node leaves all other draws
-/// unchanged.
+/// Higher node IDs are decremented, which changes the keyed draws of those nodes. The other nodes' draws therefore all
+/// stay the same only if the removed node has the highest ID.
 pub(super) fn without_node(tree: &RonValue, removed: u32, failure: &Failure) -> Option<RonValue> {
     if failure.is_metric {
         return None;
@@ -25,37 +25,40 @@ pub(super) fn without_node(tree: &RonValue, removed: u32, failure: &Failure) -> 
         .filter(|remaining| *remaining > 0)?;
     tree.set("nodes", RonValue::Leaf(remaining.to_string()));
     for name in ["faults", "workload"] {
-        if let Some(RonValue::List(items)) = tree.field(name).map(RonValue::written) {
+        if let Some(RonValue::List(items)) = tree.field_mut(name).map(RonValue::expand_default) {
             items.retain_mut(|item| renumber_item(item, removed));
         }
     }
     if let Some(network) = tree
-        .field("network")
+        .field_mut("network")
         .filter(|network| !network.is_default())
     {
-        if let Some(RonValue::List(links)) = network.field("between") {
+        if let Some(RonValue::List(links)) = network.field_mut("between") {
             links.retain_mut(|link| renumber_item(link, removed));
         }
         let is_kept = |message: &mut MessageSelector| {
             renumber_node(&mut message.from, removed) && renumber_node(&mut message.to, removed)
         };
-        retain_parsed(network.field("deliver"), |one: &mut ScriptedDelivery| {
-            is_kept(&mut one.message)
-        });
-        retain_parsed(network.field("late"), |one: &mut DelayedMessage| {
-            is_kept(&mut one.message)
+        retain_parsed(
+            network.field_mut("deliver"),
+            |entry: &mut ScriptedDelivery| is_kept(&mut entry.message),
+        );
+        retain_parsed(network.field_mut("late"), |entry: &mut DelayedMessage| {
+            is_kept(&mut entry.message)
         });
     }
-    let timers = tree.field("timing").and_then(|it| it.field("timers"));
-    retain_parsed(timers, |one: &mut ScriptedTimer| {
-        renumber_node(&mut one.node, removed)
+    let timers = tree
+        .field_mut("timing")
+        .and_then(|it| it.field_mut("timers"));
+    retain_parsed(timers, |entry: &mut ScriptedTimer| {
+        renumber_node(&mut entry.node, removed)
     });
     Some(tree)
 }
 
 /// Returns the number of nodes.
 pub(super) fn node_count(tree: &mut RonValue) -> Option<u32> {
-    match tree.field("nodes")?.written() {
+    match tree.field_mut("nodes")?.expand_default() {
         RonValue::Leaf(nodes) => nodes.parse().ok(),
         _ => None,
     }
@@ -72,12 +75,12 @@ const fn renumber_node(node: &mut u32, removed: u32) -> bool {
 
 /// Renumbers the nodes in an item such as a fault. Returns `false` if the item is meaningless without the removed node.
 fn renumber_item(item: &mut RonValue, removed: u32) -> bool {
-    let RonValue::Struct(_, fields) = item.written() else {
+    let RonValue::Struct(_, fields) = item.expand_default() else {
         return true;
     };
     fields.iter_mut().all(|(key, value)| match (*key, value) {
-        ("behaviour", RonValue::List(all)) => {
-            all.retain_mut(|one| renumber_item(one, removed));
+        ("behavior", RonValue::List(all)) => {
+            all.retain_mut(|entry| renumber_item(entry, removed));
             !all.is_empty()
         }
         ("groups", groups) => {
@@ -121,13 +124,13 @@ fn retain_parsed<T: FromStr + Display>(
     list: Option<&mut RonValue>,
     is_kept: impl Fn(&mut T) -> bool,
 ) {
-    if let Some(RonValue::List(items)) = list.map(RonValue::written) {
+    if let Some(RonValue::List(items)) = list.map(RonValue::expand_default) {
         items.retain_mut(|item| {
-            let Ok(mut one) = item.line().trim_matches('"').parse::<T>() else {
+            let Ok(mut entry) = item.to_line().trim_matches('"').parse::<T>() else {
                 return true;
             };
-            let is_kept = is_kept(&mut one);
-            *item = RonValue::text(&one.to_string());
+            let is_kept = is_kept(&mut entry);
+            *item = RonValue::text(&entry.to_string());
             is_kept
         });
     }
@@ -146,23 +149,23 @@ mod tests {
             let node = ("node", RonValue::Leaf(node.to_owned()));
             RonValue::Struct("Crash".to_owned(), vec![node])
         };
-        let of = |nodes: &str, faults, deliver| {
+        let scenario = |nodes: &str, faults, deliver| {
             let network = RonValue::Struct(String::new(), vec![("deliver", list(deliver))]);
             let nodes = ("nodes", RonValue::Leaf(nodes.to_owned()));
             let faults = ("faults", RonValue::List(faults));
             RonValue::Struct(String::new(), vec![nodes, faults, ("network", network)])
         };
-        let four = of(
+        let four = scenario(
             "4",
             vec![crash("3"), crash("1")],
             &["0->3 Vote #1", "0->1 Vote #1 at 5ms", "3->0 Yes #1"],
         );
-        let three = of("3", vec![crash("1")], &["0->1 Vote #1 at 5ms"]);
-        let failure = Failure::named("agreement", false);
+        let three = scenario("3", vec![crash("1")], &["0->1 Vote #1 at 5ms"]);
+        let failure = Failure::from_name("agreement", false);
         assert_eq!(without_node(&four, 3, &failure), Some(three));
-        let renumbered = of("3", vec![crash("2")], &["0->2 Vote #1", "2->0 Yes #1"]);
+        let renumbered = scenario("3", vec![crash("2")], &["0->2 Vote #1", "2->0 Yes #1"]);
         assert_eq!(without_node(&four, 1, &failure), Some(renumbered));
-        assert_eq!(without_node(&of("1", vec![], &[]), 0, &failure), None);
+        assert_eq!(without_node(&scenario("1", vec![], &[]), 0, &failure), None);
     }
 
     /// Renumbering must preserve each node's role, or the scenario could fail differently.
@@ -171,7 +174,7 @@ mod tests {
         let leaf = |text: &str| RonValue::Leaf(text.to_owned());
         let without_1 = |set: RonValue| {
             let mut set = set;
-            renumber_set(&mut set, 1).then(|| set.line())
+            renumber_set(&mut set, 1).then(|| set.to_line())
         };
         assert_eq!(without_1(leaf("0..=3")).as_deref(), Some("0..=2"));
         assert_eq!(without_1(leaf("1..=2")).as_deref(), Some("1"));
@@ -182,9 +185,9 @@ mod tests {
             let groups = RonValue::List(ends.map(leaf).to_vec());
             RonValue::Struct("Partition".to_owned(), vec![("groups", groups)])
         };
-        let mut cut = groups(["0..=1", "2..=3"]);
-        assert!(renumber_item(&mut cut, 1));
-        assert_eq!(cut, groups(["0", "1..=2"]));
+        let mut partition = groups(["0..=1", "2..=3"]);
+        assert!(renumber_item(&mut partition, 1));
+        assert_eq!(partition, groups(["0", "1..=2"]));
         // A partition with only one remaining group is removed.
         assert!(!renumber_item(&mut groups(["0", "1"]), 1));
     }

@@ -11,7 +11,8 @@ use crate::reader::resolved::RonValue;
 /// Returns one job for each request up to the event `until`, with all times multiplied by the stretch factor.
 ///
 /// A trace does not record which job issued a request. This function picks the job that shares the most words with the
-/// request, and breaks ties in favor of a job that was due. Returns `None` if no job targets the request's node.
+/// request. In a tie, it prefers a job that was scheduled for the time of the request. Returns `None` if no job targets
+/// the request's node.
 pub(super) fn expand_workload(
     scenario: &Scenario,
     trace: &Trace,
@@ -19,40 +20,41 @@ pub(super) fn expand_workload(
     stretch: u64,
 ) -> Option<RonValue> {
     let mut tree = scenario.tree.clone();
-    let RonValue::List(jobs) = tree.field("workload")?.written() else {
+    let RonValue::List(jobs) = tree.field_mut("workload")?.expand_default() else {
         return None;
     };
     let operations = jobs
         .iter_mut()
-        .map(|job| job.field("do").map(|it| it.without_defaults()));
+        .map(|job| job.field_mut("do").map(|it| it.without_defaults()));
     let operations: Vec<RonValue> = operations.collect::<Option<_>>()?;
     let (mut all, mut counts) = (Vec::new(), BTreeMap::new());
-    for record in trace.records.iter().take_while(|record| record.id <= until) {
-        let (TraceEventKind::Request(text) | TraceEventKind::Skip(text)) = record.what else {
+    for event in trace.events.iter().take_while(|event| event.id <= until) {
+        let (TraceEventKind::Request(text) | TraceEventKind::Skip(text)) = event.kind else {
             continue;
         };
         let (at, summary) = (
-            SimDuration::from_nanos(record.at.as_nanos()),
-            trace.text(text),
+            SimDuration::from_nanos(event.at.as_nanos()),
+            trace.string(text),
         );
         let may_target_node = |job: &WorkloadEntry| {
-            let has = |(first, last): &(u32, u32)| (*first..=*last).contains(&record.node.0);
+            let contains_node =
+                |(first, last): &(u32, u32)| (*first..=*last).contains(&event.node.0);
             let nodes = job.node.static_ranges(scenario.nodes);
-            nodes.is_none_or(|all| all.iter().any(has))
+            nodes.is_none_or(|all| all.iter().any(contains_node))
         };
         let jobs = scenario.workload.iter().enumerate();
         let jobs = jobs.filter(|(_, job)| may_target_node(job));
         // A request to a paused node is recorded later than it was due, so the time is only a tiebreaker.
         let (index, job) = jobs.max_by_key(|(index, job)| {
             (
-                shared_words(&operations[*index].line(), summary),
+                shared_words(&operations[*index].to_line(), summary),
                 is_due(&job.schedule, at),
             )
         })?;
-        let count: &mut u64 = counts.entry((index, record.node)).or_default();
+        let count: &mut u64 = counts.entry((index, event.node)).or_default();
         *count += 1;
         let mut operation = operations[index].clone();
-        if job.numbered && *count > 1 {
+        if job.is_numbered && *count > 1 {
             add_number(&mut operation, *count, summary);
         }
         let fields = vec![
@@ -60,7 +62,7 @@ pub(super) fn expand_workload(
                 "at",
                 RonValue::text(&at.saturating_mul(stretch).to_string()),
             ),
-            ("node", RonValue::Leaf(record.node.0.to_string())),
+            ("node", RonValue::Leaf(event.node.0.to_string())),
             ("do", operation),
         ];
         all.push(RonValue::Struct(String::new(), fields));
@@ -73,20 +75,20 @@ pub(super) fn expand_workload(
 /// Returns `None` if the job does not target the sender of the message.
 pub(super) fn redirect_request(tree: &RonValue, message: usize, job: usize) -> Option<RonValue> {
     let mut tree = tree.clone();
-    let RonValue::List(messages) = tree.field("network")?.field("deliver")? else {
+    let RonValue::List(messages) = tree.field_mut("network")?.field_mut("deliver")? else {
         return None;
     };
     let ScriptedDelivery { message, at } = messages
         .remove(message)
-        .line()
+        .to_line()
         .trim_matches('"')
         .parse()
         .ok()?;
-    let RonValue::List(jobs) = tree.field("workload")? else {
+    let RonValue::List(jobs) = tree.field_mut("workload")? else {
         return None;
     };
     let job = jobs.get_mut(job)?;
-    if job.field("node")?.line() != message.from.to_string() {
+    if job.field_mut("node")?.to_line() != message.from.to_string() {
         return None;
     }
     job.set("node", RonValue::Leaf(message.to.to_string()));
@@ -115,10 +117,10 @@ fn shared_words(operation: &str, summary: &str) -> usize {
         .count()
 }
 
-/// Appends `number` to the string argument that is numbered in `summary`: the value of `Put("key", "new 2")`, not its
-/// key.
+/// Appends `number` to the string argument of `operation` that appears with that number in `summary`. For example, if
+/// `summary` is `Put("key", "new 2")`, the number is appended to the value, not to the key.
 fn add_number(operation: &mut RonValue, number: u64, summary: &str) -> bool {
-    let inside = |value| add_number(value, number, summary);
+    let visit = |value| add_number(value, number, summary);
     match operation {
         RonValue::Leaf(text) => {
             let numbered = text
@@ -128,8 +130,8 @@ fn add_number(operation: &mut RonValue, number: u64, summary: &str) -> bool {
             let numbered = numbered.filter(|it| summary.contains(it) || summary.ends_with('…'));
             numbered.map(|numbered| *text = numbered).is_some()
         }
-        RonValue::Struct(_, fields) => fields.iter_mut().rev().map(|(_, value)| value).any(inside),
-        RonValue::Tuple(_, items) | RonValue::List(items) => items.iter_mut().rev().any(inside),
+        RonValue::Struct(_, fields) => fields.iter_mut().rev().map(|(_, value)| value).any(visit),
+        RonValue::Tuple(_, items) | RonValue::List(items) => items.iter_mut().rev().any(visit),
         _ => false,
     }
 }
@@ -144,7 +146,7 @@ mod tests {
             let mut operation =
                 RonValue::List(texts.iter().map(|text| RonValue::text(text)).collect());
             add_number(&mut operation, 2, summary);
-            operation.line()
+            operation.to_line()
         };
         assert_eq!(
             numbered(&["key", "new"], r#"Put("key", "new 2")"#),

@@ -19,59 +19,66 @@ impl Shrinker<'_> {
     /// Searches for a seed that reproduces the failure of a long run with fewer messages. Tries halving the request
     /// rate first.
     pub(super) fn with_another_seed(&mut self, tree: &RonValue) -> Option<RonValue> {
-        self.deliveries(tree)
+        self.count_deliveries(tree)
             .filter(|count| *count > LONG_RUN_MESSAGES)?;
         let jobs = self.loader.read(tree)?.workload.len();
         let slower = (0..jobs).filter_map(|job| halve_rate(tree, job));
         slower
             .chain([tree.clone()])
-            .find_map(|other| self.shorter_than(tree, other))
+            .find_map(|candidate| self.find_shorter_run(tree, candidate))
     }
 
-    /// Replaces the link layer with an assumed link, which has no acknowledgments or retransmissions, if the failure
-    /// persists.
+    /// Replaces the link layer with an assumed link, which has no acknowledgments or retransmissions. Returns `None`
+    /// unless the failure still occurs, and after fewer messages.
     pub(super) fn with_assumed_links(&mut self, tree: &RonValue) -> Option<RonValue> {
         let links = self.loader.read(tree)?.links;
-        let LinkSpec::Built(
+        let LinkSpec::Simulated(
             LinkLayerSpec::Reliable(_) | LinkLayerSpec::Fifo(_) | LinkLayerSpec::Authenticated(_),
         ) = links
         else {
             return None;
         };
-        // Convert event triggers to times, because a fault may be triggered by an acknowledgment.
-        let mut other = self
+        // Convert event triggers to times, because a fault may be triggered by an acknowledgment, which an assumed
+        // link never sends.
+        let mut candidate = self
             .replace_trigger_with_time(tree, "when")
             .unwrap_or_else(|| tree.clone());
-        other.set(
+        candidate.set(
             "links",
             RonValue::Leaf(format!("Assumed({})", links.guarantee().name())),
         );
-        if let RonValue::Struct(_, fields) = other.field("network")? {
+        if let RonValue::Struct(_, fields) = candidate.field_mut("network")? {
             fields.retain(|(name, _)| !matches!(*name, "loss" | "duplicate" | "corrupt"));
         }
-        self.shorter_than(tree, other)
+        self.find_shorter_run(tree, candidate)
     }
 
-    /// Returns `other` with the seed that fails after the fewest messages, or `None` if no seed needs fewer than
-    /// `long`.
-    fn shorter_than(&mut self, long: &RonValue, mut other: RonValue) -> Option<RonValue> {
+    /// Returns `candidate` with the seed that fails after the fewest messages, or `None` if no seed needs fewer
+    /// messages than `original`.
+    fn find_shorter_run(
+        &mut self,
+        original: &RonValue,
+        mut candidate: RonValue,
+    ) -> Option<RonValue> {
         // Liveness and metric failures have no violating event that could occur earlier.
         if self.failure.is_liveness || self.failure.is_metric {
             return None;
         }
-        let mut fewest = self.deliveries(long)?;
+        let mut fewest = self.count_deliveries(original)?;
         let mut best = None;
-        let own = self.loader.read(long)?.seed;
-        for seed in [own].into_iter().chain(0..SEEDS) {
+        let original_seed = self.loader.read(original)?.seed;
+        for seed in [original_seed].into_iter().chain(0..SEEDS) {
             if self.should_stop() {
                 break;
             }
-            other.set("seed", RonValue::Leaf(seed.to_string()));
-            if let Some(failed) = self.test_candidate(&other)
-                && let Some(count) = self.deliveries(&failed).filter(|count| *count < fewest)
+            candidate.set("seed", RonValue::Leaf(seed.to_string()));
+            if let Some(failed) = self.test_candidate(&candidate)
+                && let Some(count) = self
+                    .count_deliveries(&failed)
+                    .filter(|count| *count < fewest)
             {
-                other = self.stop_after_violation(&failed).unwrap_or(failed);
-                (fewest, best) = (count, Some(other.clone()));
+                candidate = self.stop_after_violation(&failed).unwrap_or(failed);
+                (fewest, best) = (count, Some(candidate.clone()));
             }
         }
         best
@@ -81,11 +88,11 @@ impl Shrinker<'_> {
 /// Doubles the period of a job. Returns `None` if the job has no fixed period.
 fn halve_rate(tree: &RonValue, job: usize) -> Option<RonValue> {
     let mut tree = tree.clone();
-    let RonValue::List(jobs) = tree.field("workload")? else {
+    let RonValue::List(jobs) = tree.field_mut("workload")? else {
         return None;
     };
-    let every = jobs.get_mut(job)?.field("every")?;
-    let period: SimDuration = every.line().trim_matches('"').parse().ok()?;
+    let every = jobs.get_mut(job)?.field_mut("every")?;
+    let period: SimDuration = every.to_line().trim_matches('"').parse().ok()?;
     *every = RonValue::text(&period.saturating_mul(2).to_string());
     Some(tree)
 }

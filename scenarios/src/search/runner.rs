@@ -13,7 +13,7 @@ use super::settings;
 use super::shrink::{ProgressCallback, run_without_explanations};
 use crate::format::Scenario;
 use crate::format::{Assertion, AssertionKind};
-use crate::pool::in_order;
+use crate::pool::run_in_order;
 use crate::reader::resolved::RonValue;
 use crate::run::{AssertionResult, Replications, Run, format_instant};
 
@@ -25,15 +25,15 @@ pub struct Search<'h> {
     pub scenario: &'h Scenario,
     /// The generator of random faults, if any are injected in addition to the scenario's own.
     pub chaos: Option<&'h Chaos>,
-    /// The source text of the assertions that are always checked.
+    /// The source text of the assertions that the user requested explicitly. These are always checked.
     ///
-    /// With random faults, the search otherwise skips metric assertions, whose bounds apply to the unmodified scenario,
-    /// and properties that the protocol guarantees only in fault-free runs.
+    /// With random faults, the search skips two kinds of unrequested assertions: metric bounds, which apply only to the
+    /// unmodified scenario, and properties that the protocol guarantees only in fault-free runs.
     pub requested: &'h [String],
 }
 
-/// Number of consecutive seeds that share their settings. Each combination costs one fault-free run, which
-/// calibrates the faults.
+/// Number of consecutive seeds that share one combination of sampled settings. Seeds share a combination because each
+/// new one needs an extra fault-free run to calibrate the fault generator.
 const RUNS_PER_COMBINATION: u64 = 10;
 
 /// A scenario with sampled settings, and the fault generator calibrated for it.
@@ -50,14 +50,14 @@ pub struct Trial {
     pub seed: u64,
     /// The failures of the run.
     pub failures: Vec<Failure>,
-    /// The number of events until the first violation, or in the whole run if no event caused one. Shorter runs are
-    /// preferred for shrinking.
+    /// The number of events up to the first violation, or the total number of events if no event caused a violation.
+    /// Shorter runs are preferred for shrinking.
     pub events_to_failure: u64,
     /// The reason why the run was inconclusive, if it was: the assertion, its result and how the run ended.
     pub inconclusive: Option<String>,
     /// The goals that this run reached. See [`Search::goals`].
     pub reached_goals: Vec<String>,
-    /// The names of the recorded marks.
+    /// The names of the emitted marks.
     pub marks: Vec<&'static str>,
     /// The IDs of the scenario's own faults that should have fired but did not, such as `faults[0]`.
     pub unfired_faults: Vec<String>,
@@ -89,11 +89,11 @@ impl Search<'_> {
                         .take()
                         .filter(is_current)
                         .or_else(|| self.combination(seed));
-                    let search = self.with(combination.as_ref());
+                    let search = self.with_combination(combination.as_ref());
                     let reused = last.take().filter(|_| self.chaos.is_none());
                     let reused = reused.and_then(|last| last.with_seed(seed));
                     let mut replications =
-                        reused.or_else(|| search.untraced_scenario(seed).map(Replications::of))?;
+                        reused.or_else(|| search.untraced_scenario(seed).map(Replications::new))?;
                     let trial = search.evaluate(seed, &replications.run());
                     last = Some(replications);
                     Some(trial)
@@ -101,7 +101,7 @@ impl Search<'_> {
             }
         };
         let mut invalid = 0;
-        in_order(runs.count(), jobs, worker, |trial| match trial {
+        run_in_order(runs.count(), jobs, worker, |trial| match trial {
             Some(Some(trial)) => on_trial(trial),
             Some(None) => {
                 invalid += 1;
@@ -114,8 +114,8 @@ impl Search<'_> {
 
     /// Returns whether the search checks this assertion.
     ///
-    /// Under injected faults it skips metrics, and properties that the protocol guarantees only in
-    /// fault-free runs, unless they were requested explicitly.
+    /// If the search injects faults, it skips metric assertions and the properties that the protocol guarantees only in
+    /// fault-free runs. Assertions in `requested` are never skipped.
     #[must_use]
     pub fn checks(&self, assertion: &Assertion) -> bool {
         let needs_fault_free_run = match &assertion.kind {
@@ -154,7 +154,7 @@ impl Search<'_> {
             self.chaos.is_none() || assertions.any(|it| it.text == result.text && self.checks(it))
         };
         let results: Vec<&AssertionResult> = run.assertions.iter().filter(is_checked).collect();
-        let mut trial = Trial::of(seed, base_faults, run, &results);
+        let mut trial = Trial::from_run(seed, base_faults, run, &results);
         if let Some(chaos) = self.chaos {
             let is_tolerable = chaos.is_within_fault_model(run);
             if !is_tolerable {
@@ -179,14 +179,14 @@ impl Search<'_> {
     pub fn scenario(&self, seed: u64) -> Option<Scenario> {
         let combination = self.combination(seed);
         self.loader
-            .read(&self.with(combination.as_ref()).tree(seed))
+            .read(&self.with_combination(combination.as_ref()).tree(seed))
     }
 
     /// Returns the scenario of a failed run, with only those sampled settings that the failure needs.
     #[must_use]
     pub fn scenario_to_shrink(&self, seed: u64, failure: &Failure) -> Option<Scenario> {
         let still_fails = |scenario: &Scenario| {
-            Failure::all(&run_without_explanations(scenario, false)).contains(failure)
+            Failure::from_run(&run_without_explanations(scenario, false)).contains(failure)
         };
         let failed = self.scenario(seed)?;
         Some(settings::reset_unneeded(
@@ -209,8 +209,8 @@ impl Search<'_> {
         })
     }
 
-    /// Returns this search, applied to a combination of settings if there is one.
-    fn with<'c>(&'c self, combination: Option<&'c Combination>) -> Search<'c> {
+    /// Returns a copy of this search that uses the scenario and fault generator of `combination`, if given.
+    fn with_combination<'c>(&'c self, combination: Option<&'c Combination>) -> Search<'c> {
         Search {
             scenario: combination.map_or(self.scenario, |it| &it.scenario),
             chaos: combination.map(|it| &it.chaos).or(self.chaos),
@@ -236,8 +236,8 @@ impl Search<'_> {
 }
 
 impl Trial {
-    /// Summarizes a run. `base_faults` is the number of leading faults that come from the base scenario.
-    fn of(seed: u64, base_faults: usize, run: &Run, results: &[&AssertionResult]) -> Trial {
+    /// Summarizes a run. The first `base_faults` faults of the run come from the base scenario.
+    fn from_run(seed: u64, base_faults: usize, run: &Run, results: &[&AssertionResult]) -> Trial {
         let is_goal =
             |result: &&&AssertionResult| result.kind == "sometimes" || result.expects_violation;
         let goals = results.iter().filter(is_goal);
@@ -245,12 +245,14 @@ impl Trial {
             .assertions
             .iter()
             .filter_map(|result| result.violating_event());
-        let listed = run.faults.iter();
-        let listed = listed.filter(|fault| fault.id.starts_with("faults["));
-        let unfired = listed.take(base_faults).filter(|fault| fault.is_vacuous());
+        let scenario_faults = run.faults.iter();
+        let scenario_faults = scenario_faults.filter(|fault| fault.id.starts_with("faults["));
+        let unfired = scenario_faults
+            .take(base_faults)
+            .filter(|fault| fault.is_vacuous());
         Trial {
             seed,
-            failures: Failure::all(run),
+            failures: Failure::from_run(run),
             events_to_failure: violations
                 .map(|moment| moment.event)
                 .min()
@@ -267,7 +269,7 @@ impl Trial {
                     let (assertion, detail, events) =
                         (&result.text, &result.detail, run.metrics.events);
                     let at = SimTime::from_nanos(run.metrics.virtual_time_ns);
-                    let end = match run.ended {
+                    let end = match run.stop_reason {
                         StopReason::Events => {
                             format!("the run did not settle and was stopped after {events} events")
                         }

@@ -70,15 +70,16 @@ pub(super) struct RunSchedule {
 
 impl RunSchedule {
     /// Extracts the schedule from a trace, up to and including the event `until`.
-    pub(super) fn of(trace: &Trace, until: u64) -> RunSchedule {
+    pub(super) fn from_trace(trace: &Trace, until: u64) -> RunSchedule {
         let (mut entries, mut steps, mut copies) = (Vec::new(), 0, 0);
-        // A timer needs its full name if its node has set other timers of the same kind.
+        // The timers that each node has set, by kind. If a node has set several timers of one kind, the schedule must
+        // use their full names.
         let mut armed: BTreeMap<(NodeId, &str), BTreeSet<&str>> = BTreeMap::new();
         let mut in_flight = BTreeMap::new();
         // The current step. All sends of a step are recorded before the next step starts.
         let mut step = None;
         let mut last = 0;
-        let mut push_step = |node, at: u64, what, entries: &mut Vec<ScheduleEntry>| {
+        let mut push_step = |node, at: u64, step_kind, entries: &mut Vec<ScheduleEntry>| {
             // A resumed node processes its queued events at the same instant. Make the times distinct to preserve
             // their order.
             last = at.max(last + 1);
@@ -86,17 +87,17 @@ impl RunSchedule {
             entries.push(ScheduleEntry::Step(ScheduleStep {
                 node,
                 at,
-                kind: what,
+                kind: step_kind,
             }));
             steps += 1;
             Some(steps - 1)
         };
-        for record in trace.records.iter().take_while(|record| record.id <= until) {
-            let (node, at) = (record.node, record.at.as_nanos());
-            match record.what {
+        for event in trace.events.iter().take_while(|event| event.id <= until) {
+            let (node, at) = (event.node, event.at.as_nanos());
+            match event.kind {
                 TraceEventKind::Send { msg, to, text } => {
                     if to != node {
-                        let kind = MessageScript::kind(trace.text(text)).to_owned();
+                        let kind = MessageScript::kind(trace.string(text)).to_owned();
                         entries.push(ScheduleEntry::Sent((node, to, kind), step));
                         copies += 1;
                     }
@@ -108,16 +109,16 @@ impl RunSchedule {
                     };
                     in_flight.insert(msg, copy);
                 }
-                // Keep the entry, because the message may be duplicated.
+                // Leave the message in `in_flight`, because a duplicate may arrive later.
                 TraceEventKind::Recv { msg, .. } => match in_flight.get(&msg) {
                     Some(Ok(copy)) => {
                         step = push_step(node, at, StepKind::Message(*copy), &mut entries)
                     }
-                    Some(Err(sent_at)) => step = *sent_at,
+                    Some(Err(sent_in_step)) => step = *sent_in_step,
                     None => step = None,
                 },
                 TraceEventKind::Timer(text) => {
-                    let name = trace.text(text);
+                    let name = trace.string(text);
                     let kind = MessageScript::kind(name);
                     let is_unambiguous =
                         armed.get(&(node, kind)).is_none_or(|names| names.len() < 2);
@@ -125,7 +126,7 @@ impl RunSchedule {
                     step = push_step(node, at, StepKind::Timer(label.to_owned()), &mut entries);
                 }
                 TraceEventKind::Arm(text, _) => {
-                    let name = trace.text(text);
+                    let name = trace.string(text);
                     armed
                         .entry((node, MessageScript::kind(name)))
                         .or_default()
@@ -153,7 +154,7 @@ impl RunSchedule {
     /// A group contains the deliveries of one message kind on one link, the timers of one kind on one node, the
     /// requests to one node, or all steps of one node.
     pub(super) fn similar_groups(&self) -> Vec<BTreeSet<usize>> {
-        let sent = self.sent();
+        let sent = self.sent_messages();
         let mut groups: BTreeMap<(NodeId, Option<NodeId>, &str), BTreeSet<usize>> = BTreeMap::new();
         for (number, step) in self.steps() {
             let (from, kind) = match &step.kind {
@@ -181,7 +182,7 @@ impl RunSchedule {
     /// Returns the possible replacements for each delivery: an extra firing of a timer on the same node, or an earlier
     /// message to that node that was never delivered.
     pub(super) fn replacements(&self) -> Vec<Replacement> {
-        let (sent, steps) = (self.sent(), self.steps().collect::<Vec<_>>());
+        let (sent, steps) = (self.sent_messages(), self.steps().collect::<Vec<_>>());
         let delivered = steps.iter().filter_map(|(_, step)| match step.kind {
             StepKind::Message(copy) => Some(copy),
             _ => None,
@@ -194,14 +195,14 @@ impl RunSchedule {
             };
             let on_same_node = |(_, other): &&(usize, &ScheduleStep)| other.node == step.node;
             let mut kinds = BTreeSet::new();
-            for (like, later) in steps[number + 1..].iter().filter(on_same_node) {
+            for (similar_index, later) in steps[number + 1..].iter().filter(on_same_node) {
                 if let StepKind::Timer(kind) = &later.kind
                     && kinds.insert(kind)
                 {
                     all.push(Replacement {
                         step: *number,
                         kind: later.kind.clone(),
-                        similar_step: Some(*like),
+                        similar_step: Some(*similar_index),
                     });
                 }
             }
@@ -213,7 +214,10 @@ impl RunSchedule {
                 all.push(Replacement {
                     step: *number,
                     kind: StepKind::Message(earlier),
-                    similar_step: steps.iter().find(is_similar).map(|(like, _)| *like),
+                    similar_step: steps
+                        .iter()
+                        .find(is_similar)
+                        .map(|(similar_index, _)| *similar_index),
                 });
             }
         }
@@ -229,7 +233,7 @@ impl RunSchedule {
     }
 
     /// Returns all sent messages, in order.
-    fn sent(&self) -> Vec<&MessageKey> {
+    fn sent_messages(&self) -> Vec<&MessageKey> {
         let sent = self.entries.iter().filter_map(|entry| match entry {
             ScheduleEntry::Sent(key, _) => Some(key),
             ScheduleEntry::Step(_) => None,
@@ -238,7 +242,7 @@ impl RunSchedule {
     }
 
     /// Returns the messages sent in a step.
-    fn sent_at(&self, step: Option<usize>) -> impl Iterator<Item = &MessageKey> {
+    fn sent_in_step(&self, step: Option<usize>) -> impl Iterator<Item = &MessageKey> {
         self.entries.iter().filter_map(move |entry| match entry {
             ScheduleEntry::Sent(key, at) if at.is_some() && *at == step => Some(key),
             _ => None,
@@ -249,12 +253,12 @@ impl RunSchedule {
     ///
     /// All times are multiplied by the stretch factor, which leaves room for timers that are longer than those of the
     /// original run.
-    pub(super) fn without(&self, removed: &BTreeSet<usize>, stretch: u64) -> EditedSchedule {
+    pub(super) fn without_steps(&self, removed: &BTreeSet<usize>, stretch: u64) -> EditedSchedule {
         self.edit(removed, None, stretch)
     }
 
     /// Returns the schedule with one delivery replaced.
-    pub(super) fn with(&self, other: &Replacement) -> EditedSchedule {
+    pub(super) fn with_replacement(&self, other: &Replacement) -> EditedSchedule {
         self.edit(&BTreeSet::new(), Some(other), 1)
     }
 
@@ -290,17 +294,17 @@ impl RunSchedule {
                 ScheduleEntry::Step(ScheduleStep {
                     node,
                     at,
-                    kind: what,
+                    kind: step_kind,
                 }) => {
                     let at = at.saturating_mul(stretch);
                     let other = other.filter(|other| other.step == number);
                     for key in other
                         .into_iter()
-                        .flat_map(|other| self.sent_at(other.similar_step))
+                        .flat_map(|other| self.sent_in_step(other.similar_step))
                     {
                         *counts.entry(key).or_default() += 1;
                     }
-                    match other.map_or(what, |other| &other.kind) {
+                    match other.map_or(step_kind, |other| &other.kind) {
                         StepKind::Request => requests.push(!removed.contains(&number)),
                         _ if removed.contains(&number) => {}
                         StepKind::Message(copy) => match copies[*copy].clone() {
@@ -363,8 +367,8 @@ mod tests {
     }
 
     fn without_steps(schedule: &RunSchedule, removed: &[usize]) -> [String; 2] {
-        let edited = schedule.without(&removed.iter().copied().collect(), 1);
-        [edited.messages.line(), edited.timers.line()]
+        let edited = schedule.without_steps(&removed.iter().copied().collect(), 1);
+        [edited.messages.to_line(), edited.timers.to_line()]
     }
 
     #[test]
@@ -386,7 +390,9 @@ mod tests {
         assert_eq!(messages, r#"["0->1 Ask #1 at 3ms", "1->0 Yes #1 at 4ms"]"#);
         // Without the second request, no message is delivered.
         assert_eq!(without_steps(&two_requests(), &[1])[0], "[]");
-        let requests = two_requests().without(&BTreeSet::from([0]), 1).requests;
+        let requests = two_requests()
+            .without_steps(&BTreeSet::from([0]), 1)
+            .requests;
         assert_eq!(requests, [false, true]);
     }
 
@@ -394,9 +400,9 @@ mod tests {
     fn delivery_can_be_replaced_by_message_or_timer() {
         let schedule = two_requests();
         let all = schedule.replacements();
-        let all = all.iter().map(|other| schedule.with(other));
+        let all = all.iter().map(|other| schedule.with_replacement(other));
         let all: Vec<[String; 2]> = all
-            .map(|edited| [edited.messages.line(), edited.timers.line()])
+            .map(|edited| [edited.messages.to_line(), edited.timers.to_line()])
             .collect();
         // The first `Ask` replaces the second, and its receiver sends the same response.
         let first = r#"["0->1 Ask #1 at 3ms", "#;

@@ -16,7 +16,7 @@ pub struct SearchSeeds {
 impl SearchSeeds {
     /// Returns the unsharded range from `first` to `last`, inclusive.
     #[must_use]
-    pub fn all(first: u64, last: u64) -> SearchSeeds {
+    pub fn unsharded(first: u64, last: u64) -> SearchSeeds {
         SearchSeeds {
             first,
             last,
@@ -29,15 +29,15 @@ impl SearchSeeds {
     pub fn count(&self) -> u64 {
         let all = (self.last.saturating_sub(self.first)).saturating_add(1);
         let Shard { index, count } = self.shard;
-        let others = u64::from(index) - 1;
-        all.saturating_sub(others).div_ceil(count.into())
+        let earlier_shards = u64::from(index) - 1;
+        all.saturating_sub(earlier_shards).div_ceil(count.into())
     }
 
     /// Returns the seed at a zero-based position within this shard.
     pub(super) fn seed(&self, position: u64) -> u64 {
         let Shard { index, count } = self.shard;
-        let before = position.saturating_mul(count.into()) + u64::from(index) - 1;
-        self.first.saturating_add(before)
+        let offset = position.saturating_mul(count.into()) + u64::from(index) - 1;
+        self.first.saturating_add(offset)
     }
 }
 
@@ -48,17 +48,17 @@ mod tests {
     #[test]
     fn each_seed_belongs_to_exactly_one_shard() {
         for count in 1..5 {
-            let mut done = Vec::new();
+            let mut covered = Vec::new();
             for index in 1..=count {
                 let shard = Shard { index, count };
                 let runs = SearchSeeds {
                     shard,
-                    ..SearchSeeds::all(130, 141)
+                    ..SearchSeeds::unsharded(130, 141)
                 };
-                done.extend((0..runs.count()).map(|position| runs.seed(position)));
+                covered.extend((0..runs.count()).map(|position| runs.seed(position)));
             }
-            done.sort();
-            assert!(done.into_iter().eq(130..=141), "{count} shards");
+            covered.sort();
+            assert!(covered.into_iter().eq(130..=141), "{count} shards");
         }
     }
 }

@@ -4,7 +4,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
 
 use super::ScenarioLoader;
-use super::generate::rounded;
+use super::generate::round_duration;
 use super::rng::FaultRng;
 use crate::format::{AssertionKind, RequestSchedule, Scenario, Variation};
 use crate::reader::resolved::RonValue;
@@ -28,20 +28,20 @@ impl Scenario {
     pub fn sampled_settings(&self, base: &Scenario) -> Vec<String> {
         let mut tree = self.tree.clone();
         let assignment = |setting: &FreeSetting| {
-            let value = parent(&mut tree, setting)?.field(setting.name)?;
+            let value = parent(&mut tree, setting)?.field_mut(setting.name)?;
             let path: Vec<&str> = parent_fields(setting).chain([setting.name]).collect();
-            (!value.is_default()).then(|| format!("{}={}", path.join("."), value.line()))
+            (!value.is_default()).then(|| format!("{}={}", path.join("."), value.to_line()))
         };
         base.free_settings.iter().filter_map(assignment).collect()
     }
 
     fn eligible_settings(&self) -> impl Iterator<Item = &FreeSetting> {
         let settings = self.free_settings.iter();
-        settings.filter(|setting| self.admits(&setting.variation))
+        settings.filter(|setting| self.allows_variation(&setting.variation))
     }
 
     /// Returns whether the variation preserves all properties that the scenario asserts.
-    fn admits(&self, variation: &Variation) -> bool {
+    fn allows_variation(&self, variation: &Variation) -> bool {
         !self.expect.iter().any(|it| match &it.kind {
             AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
                 variation.forfeits.contains(&property.as_str())
@@ -72,12 +72,12 @@ pub(super) fn sample(
     for setting in base.eligible_settings() {
         if rng.below(100) < percent && !setting.variation.values.is_empty() {
             let value = rng.choose(setting.variation.values);
-            apply(&|tree| set(tree, setting, value));
+            apply(&|tree| set_value(tree, setting, value));
         }
     }
-    for job in jobs(base, &mut rng) {
+    for job in random_jobs(base, &mut rng) {
         apply(&|tree| {
-            let RonValue::List(jobs) = tree.field("workload")?.written() else {
+            let RonValue::List(jobs) = tree.field_mut("workload")?.expand_default() else {
                 return None;
             };
             jobs.push(RonValue::Leaf(job.clone()));
@@ -94,7 +94,7 @@ pub(super) fn reset_unneeded(
     mut varied: Scenario,
     still_fails: impl Fn(&Scenario) -> bool,
 ) -> Scenario {
-    // A later setting may require an earlier one.
+    // Go in reverse order, because a later setting may require an earlier one.
     for setting in base.free_settings.iter().rev() {
         let mut tree = varied.tree.clone();
         if let Some(RonValue::Struct(_, fields)) = parent(&mut tree, setting) {
@@ -109,18 +109,18 @@ pub(super) fn reset_unneeded(
     varied
 }
 
-/// Returns the fields that lead to a setting. Its path also contains variant names, such as `Raft`.
+/// Returns the names of the fields on the path to a setting, without variant names such as `Raft`.
 fn parent_fields(setting: &FreeSetting) -> impl Iterator<Item = &str> {
     let names = setting.parent.split('.').skip(1);
     names.filter(|name| !name.starts_with(char::is_uppercase))
 }
 
 fn parent<'t>(tree: &'t mut RonValue, setting: &FreeSetting) -> Option<&'t mut RonValue> {
-    parent_fields(setting).try_fold(tree, |parent, name| parent.field(name))
+    parent_fields(setting).try_fold(tree, |parent, name| parent.field_mut(name))
 }
 
-fn set(tree: &mut RonValue, setting: &FreeSetting, value: &str) -> Option<()> {
-    let parent = parent(tree, setting)?.written();
+fn set_value(tree: &mut RonValue, setting: &FreeSetting, value: &str) -> Option<()> {
+    let parent = parent(tree, setting)?.expand_default();
     if let RonValue::Tuple(name, items) = parent
         && items.is_empty()
     {
@@ -131,10 +131,10 @@ fn set(tree: &mut RonValue, setting: &FreeSetting, value: &str) -> Option<()> {
 }
 
 /// Returns random jobs in RON syntax, scheduled around the same time as the scenario's own jobs.
-fn jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
+fn random_jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
     let variations = base.protocol.sample_operations().iter();
     let operations: Vec<&str> = variations
-        .filter(|variation| base.admits(variation))
+        .filter(|variation| base.allows_variation(variation))
         .flat_map(|variation| variation.values.iter().copied())
         .collect();
     let takes_requests = |node: &u32| base.protocol.accepts_requests(NodeId(*node));
@@ -157,7 +157,7 @@ fn jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
             .choose(&operations)
             .replace("{n}", &number.to_string())
             .replace("{node}", &rng.below(base.nodes.into()).to_string());
-        let (at, node) = (rounded(rng.below(window)), rng.choose(&clients));
+        let (at, node) = (round_duration(rng.below(window)), rng.choose(&clients));
         format!("(at: \"{at}\", node: {node}, do: {operation})")
     };
     (1..=count).map(job).collect()

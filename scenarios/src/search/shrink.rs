@@ -20,17 +20,17 @@ use super::failure::Failure;
 use super::reductions::reductions;
 use super::remove_node::{node_count, without_node};
 use crate::format::{Scenario, TraceLevel as Level};
-use crate::pool::in_order;
+use crate::pool::run_in_order;
 use crate::reader::resolved::RonValue;
 use crate::run::{Run, RunOptions, run};
 
-/// The number of steps from which a run is converted to an explicit schedule before other reductions are tried.
+/// A run with at least this many steps is converted to an explicit schedule before other reductions are tried.
 const LARGE_SCHEDULE_STEPS: usize = 100;
 
-/// The number of steps below which a run is small enough without an explicit schedule.
+/// A run with fewer steps than this is not converted to an explicit schedule.
 const SMALL_SCHEDULE_STEPS: usize = 12;
 
-/// Maximum number of nodes to try when removing a node or replacing a random node selection.
+/// Maximum number of candidate nodes to try when the shrinker removes a node or replaces a random node selection.
 pub(super) const NODES_MAX: usize = 9;
 
 /// Runs a scenario without explaining its violations.
@@ -59,7 +59,7 @@ pub struct MinimizedScenario {
 }
 
 impl MinimizedScenario {
-    /// Returns the contents of a scenario file for the same directory as the original.
+    /// Returns the contents of a scenario file that will be saved next to the original.
     #[must_use]
     pub fn text(&self) -> String {
         let property = &self.failure.property;
@@ -69,14 +69,14 @@ impl MinimizedScenario {
                 "// Partially minimized scenario (shrinking stopped early) that violates: {property}\n"
             ),
         };
-        header + &self.tree.file()
+        header + &self.tree.to_file_text()
     }
 
-    /// Returns the contents of a scenario file for an existing directory. File references are made relative to that
-    /// directory.
+    /// Returns the contents of a scenario file that will be saved in `directory`, which must exist. File references are
+    /// made relative to that directory.
     #[must_use]
     pub fn text_in(&self, directory: &Path) -> String {
-        let tree = self.tree.with_files(&|file| file.seen_from(directory));
+        let tree = self.tree.map_file_names(&|file| file.path_from(directory));
         let failure = self.failure.clone();
         MinimizedScenario {
             failure,
@@ -100,16 +100,16 @@ pub fn shrink_to_smallest(
     jobs: usize,
     progress: &ProgressCallback<'_>,
 ) -> Option<MinimizedScenario> {
-    let one = |index: u64| {
+    let shrink_one = |index: u64| {
         let (scenario, failure) = scenarios.get(usize::try_from(index).ok()?)?;
         let minimized = shrink(loader, scenario, failure, runs_max, progress);
         Some(minimized)
     };
     let mut all = Vec::new();
-    in_order(
+    run_in_order(
         scenarios.len() as u64,
         jobs,
-        || one,
+        || shrink_one,
         |shrunk| {
             all.extend(shrunk);
             ControlFlow::Continue(())
@@ -152,7 +152,7 @@ pub fn shrink(
         RonValue::Default(Box::new(RonValue::List(vec![]))),
     );
     let first = shrinker.run(scenario, false);
-    if let (Some(run), Some(stop)) = (&first, tree.field("stop")) {
+    if let (Some(run), Some(stop)) = (&first, tree.field_mut("stop")) {
         // Limit the number of events, so that a candidate that never settles is rejected quickly.
         let limit = (2 * run.metrics.events + 1_000).min(scenario.stop.events);
         stop.set("events", RonValue::Leaf(limit.to_string()));
@@ -171,10 +171,10 @@ pub fn shrink(
         shrinker.reduce(&mut tree);
         shrinker.reduce_deliveries(&mut tree);
     }
-    // An explicit schedule that did not reproduce the long run may reproduce the shorter one.
+    // Try an explicit schedule again. Even if that failed for the original run, it may work for the reduced run.
     shrinker.reduce_schedule(&mut tree, SMALL_SCHEDULE_STEPS, &[STRETCH_FACTOR, 1]);
-    if let Some(any) = shrinker.without_seed(&tree) {
-        tree = any;
+    if let Some(unseeded) = shrinker.without_seed(&tree) {
+        tree = unseeded;
         shrinker.reduce(&mut tree);
     }
     // The reduced scenario may fail earlier.
@@ -191,7 +191,7 @@ pub fn shrink(
     tree = loader.without_params(tree);
     MinimizedScenario {
         runs: shrinker.runs,
-        deliveries: shrinker.deliveries(&tree).unwrap_or_default(),
+        deliveries: shrinker.count_deliveries(&tree).unwrap_or_default(),
         is_minimal: !shrinker.is_stopped && shrinker.runs < runs_max,
         failure: failure.clone(),
         tree: tree.without_defaults(),
@@ -202,15 +202,15 @@ impl ScenarioLoader<'_> {
     /// Removes `about` and the `where` conditions of the remaining assertions. Also removes `params`, whose values are
     /// already substituted, unless an assertion refers to them.
     fn without_params(&self, mut tree: RonValue) -> RonValue {
-        let without = |tree: &RonValue, name: &str| {
+        let remove_field = |tree: &RonValue, name: &str| {
             let mut tree = tree.clone();
             if let RonValue::Struct(_, fields) = &mut tree {
                 fields.retain(|(key, _)| *key != name);
             }
             tree
         };
-        tree = without(&tree, "about");
-        if let Some(RonValue::List(expect)) = tree.field("expect") {
+        tree = remove_field(&tree, "about");
+        if let Some(RonValue::List(expect)) = tree.field_mut("expect") {
             for assertion in expect {
                 if let RonValue::Leaf(text) = assertion
                     && let Some((unconditional, _)) = text.split_once(" where ")
@@ -219,9 +219,9 @@ impl ScenarioLoader<'_> {
                 }
             }
         }
-        let short = without(&tree, "params");
-        match self.read(&short) {
-            Some(_) => short,
+        let without_params = remove_field(&tree, "params");
+        match self.read(&without_params) {
+            Some(_) => without_params,
             None => tree,
         }
     }
@@ -233,16 +233,16 @@ pub(super) struct Shrinker<'s> {
     /// The hash of each tested candidate, and whether it reproduced the failure. Hashes save memory, because scenarios
     /// can be large.
     tested: BTreeMap<u64, bool>,
-    /// Whether the failure depends on a deliberate bug in the protocol. If so, every candidate must also depend on it,
-    /// or it would show a different failure.
+    /// Whether the failure depends on a deliberate bug in the protocol. If so, a candidate is accepted only if its
+    /// failure depends on the bug too. Any other candidate shows a different failure.
     needs_bug: bool,
     /// Whether timers may fire late.
     ///
     /// Many properties rely on timely timers. Late timers are therefore allowed only if the failure depends on a
     /// deliberate bug, or if the original scenario already has timing faults.
     pub(super) allows_late_timers: bool,
-    /// Whether the original run exceeded the protocol's fault tolerance. If not, candidates must not exceed it either,
-    /// because the protocol's guarantees would no longer apply.
+    /// Whether the original run exceeded the protocol's fault tolerance. If it did not, candidates that exceed the
+    /// tolerance are rejected, because the protocol's guarantees do not apply to them.
     exceeds_tolerance: bool,
     runs: u64,
     runs_max: u64,
@@ -254,8 +254,8 @@ impl Shrinker<'_> {
     /// Applies reductions until none of them preserves the failure.
     pub(super) fn reduce(&mut self, tree: &mut RonValue) {
         loop {
-            while let Some(fewer) = self.without_one_node(tree) {
-                *tree = fewer;
+            while let Some(smaller_cluster) = self.without_one_node(tree) {
+                *tree = smaller_cluster;
             }
             let (mut index, mut changed) = (0, false);
             let mut candidates = reductions(tree, self.failure);
@@ -278,7 +278,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Keeps the settings that the run's warnings name in the output, even if they have their default values.
+    /// Finds the protocol settings that the run's warnings mention, and makes them explicit. The minimized scenario
+    /// then shows these settings even if they have their default values.
     fn show_implicated_settings(&self, tree: &mut RonValue) {
         let Some(scenario) = self.loader.read(tree) else {
             return;
@@ -286,32 +287,32 @@ impl Shrinker<'_> {
         let marks = run_without_explanations(&scenario, false).marks;
         let warnings = marks
             .keys()
-            .filter_map(|name| scenario.protocol.warning(name));
+            .filter_map(|name| scenario.protocol.warning_mark(name));
         for name in warnings.flat_map(|mark| mark.description.split('`').skip(1).step_by(2)) {
-            if let Some(setting) = tree.field("protocol").and_then(|it| it.field(name)) {
-                setting.written();
+            if let Some(setting) = tree.field_mut("protocol").and_then(|it| it.field_mut(name)) {
+                setting.expand_default();
             }
         }
     }
 
     /// Returns the scenario with one node removed, if the failure persists.
     fn without_one_node(&mut self, tree: &mut RonValue) -> Option<RonValue> {
-        // Try only the last few nodes. If none of them can be removed, the others rarely can.
+        // Try only the nodes with the highest IDs. If none of them can be removed, the others rarely can.
         let mut all = (0..node_count(tree)?).rev().take(NODES_MAX);
         all.find_map(|node| {
-            let fewer = without_node(tree, node, self.failure)?;
-            self.test_candidate(&fewer)
+            let smaller_cluster = without_node(tree, node, self.failure)?;
+            self.test_candidate(&smaller_cluster)
         })
     }
 
     /// Returns the number of messages received before the violation, or `None` if the scenario is invalid.
-    pub(super) fn deliveries(&mut self, tree: &RonValue) -> Option<u64> {
+    pub(super) fn count_deliveries(&mut self, tree: &RonValue) -> Option<u64> {
         let mut scenario = self.loader.read(tree)?;
         self.runs += u64::from(!self.should_stop());
         let mut run = run_without_explanations(&scenario, false);
-        if let Some(broken) = self.violation_moment(&run) {
+        if let Some(violation) = self.violation_moment(&run) {
             self.runs += u64::from(!self.should_stop());
-            scenario.stop.events = broken.event;
+            scenario.stop.events = violation.event;
             run = run_without_explanations(&scenario, false);
         }
         Some(run.metrics.counters.received)
@@ -321,9 +322,9 @@ impl Shrinker<'_> {
     pub(super) fn with_budget<T>(&mut self, runs: u64, work: impl FnOnce(&mut Self) -> T) -> T {
         let all = self.runs_max;
         self.runs_max = all.min(self.runs + runs);
-        let done = work(self);
+        let result = work(self);
         self.runs_max = all;
-        done
+        result
     }
 
     /// Returns whether the run budget is exhausted or the shrinker was stopped.
@@ -334,9 +335,9 @@ impl Shrinker<'_> {
     /// Tests a candidate and returns its parsed tree if it reproduces the failure. Returns `None` for a candidate that
     /// was already tested.
     pub(super) fn test_candidate(&mut self, tree: &RonValue) -> Option<RonValue> {
-        let mut fold = StableHasher::default();
-        fold.write_bytes(tree.without_defaults().line().as_bytes());
-        let digest = fold.finish();
+        let mut hasher = StableHasher::default();
+        hasher.write_bytes(tree.without_defaults().to_line().as_bytes());
+        let digest = hasher.finish();
         if self.tested.insert(digest, false).is_some() {
             return None;
         }
@@ -345,7 +346,7 @@ impl Shrinker<'_> {
         failed
     }
 
-    /// Allows candidates that reproduced the failure to be tested again. Call this after abandoning a line of
+    /// Allows candidates that reproduced the failure to be tested again. Call this after abandoning a sequence of
     /// reductions.
     pub(super) fn backtrack(&mut self) {
         self.tested.retain(|_, failed| !*failed);
@@ -357,24 +358,24 @@ impl Shrinker<'_> {
         if run.too_many_faulty.is_some() && !self.exceeds_tolerance {
             return None;
         }
-        let is_match = Failure::all(&run).contains(self.failure);
+        let is_match = Failure::from_run(&run).contains(self.failure);
         let is_match = is_match && (!self.needs_bug || self.holds_without_bug(tree));
         is_match.then_some(scenario.tree)
     }
 
     /// Returns the failures of a scenario, or `None` if the shrinker was stopped.
     fn failures(&mut self, scenario: &Scenario) -> Option<Vec<Failure>> {
-        self.run(scenario, false).map(|run| Failure::all(&run))
+        self.run(scenario, false).map(|run| Failure::from_run(&run))
     }
 
-    /// Returns whether the protocol has a deliberate bug and the property holds without it.
+    /// Returns whether the protocol has a deliberate bug and the violated property holds once that bug is disabled.
     fn holds_without_bug(&mut self, tree: &RonValue) -> bool {
         let mut tree = tree.clone();
-        let had_bug = tree.field("protocol").is_some_and(remove_bugs);
+        let had_bug = tree.field_mut("protocol").is_some_and(remove_bugs);
         let correct = had_bug.then(|| self.loader.read(&tree)).flatten();
-        let broken = correct.and_then(|scenario| self.failures(&scenario));
+        let failures = correct.and_then(|scenario| self.failures(&scenario));
         let is_match = |other: &Failure| other.property == self.failure.property;
-        broken.is_some_and(|broken| !broken.iter().any(is_match))
+        failures.is_some_and(|failures| !failures.iter().any(is_match))
     }
 
     pub(super) fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
@@ -400,8 +401,8 @@ impl Shrinker<'_> {
     pub(super) fn stop_after_violation(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self.loader.read(tree)?;
         let run = self.run(&scenario, false)?;
-        let broken = self.violation_moment(&run)?;
-        self.with_stop_time(tree, broken.at.as_nanos() + 1)
+        let violation = self.violation_moment(&run)?;
+        self.with_stop_time(tree, violation.at.as_nanos() + 1)
     }
 
     /// Halves the stop time repeatedly while a liveness violation persists. Skips scenarios with faults, which need
@@ -413,11 +414,11 @@ impl Shrinker<'_> {
         }
         let run = self.run(&scenario, false)?;
         let half = scenario.stop.at.as_nanos() / 2;
-        let less = match run.ended {
+        let halved = match run.stop_reason {
             StopReason::Time if half > 0 => self.with_stop_time(tree, half)?,
             _ => return None,
         };
-        Some(self.halve_stop_time(&less).unwrap_or(less))
+        Some(self.halve_stop_time(&halved).unwrap_or(halved))
     }
 
     /// Sets the stop time to `nanos`, rounded up to two significant digits, if the failure persists.
@@ -425,15 +426,15 @@ impl Shrinker<'_> {
         let unit = 10_u64.pow(nanos.ilog10().saturating_sub(1));
         let end = SimDuration::from_nanos(nanos.next_multiple_of(unit));
         let mut tree = tree.clone();
-        tree.field("stop")?
+        tree.field_mut("stop")?
             .set("at", RonValue::text(&end.to_string()));
         self.test_candidate(&tree)
     }
 
-    /// Resets the seed to its default, if the failure persists. A protocol with random timeouts needs an explicit
-    /// schedule for this.
+    /// Resets the seed to its default, if the failure persists. If the protocol has random timeouts, the failure
+    /// depends on the seed, so a second attempt uses an explicit schedule.
     fn without_seed(&mut self, tree: &RonValue) -> Option<RonValue> {
-        let unseeded = |mut tree: RonValue| {
+        let remove_seed = |mut tree: RonValue| {
             tree.set(
                 "seed",
                 RonValue::Default(Box::new(RonValue::Leaf("0".to_owned()))),
@@ -443,10 +444,10 @@ impl Shrinker<'_> {
         if self.loader.read(tree)?.seed == 0 {
             return None;
         }
-        self.test_candidate(&unseeded(tree.clone())).or_else(|| {
+        self.test_candidate(&remove_seed(tree.clone())).or_else(|| {
             self.backtrack();
             let explicit = self.with_explicit_schedule(tree, 0, &[STRETCH_FACTOR])?;
-            self.test_candidate(&unseeded(explicit))
+            self.test_candidate(&remove_seed(explicit))
         })
     }
 
@@ -454,7 +455,7 @@ impl Shrinker<'_> {
     fn without_event_limit(&mut self, tree: &RonValue) -> Option<RonValue> {
         let mut tree = tree.clone();
         let default = RonValue::Default(Box::new(RonValue::Leaf(String::new())));
-        tree.field("stop")?.set("events", default);
+        tree.field_mut("stop")?.set("events", default);
         self.test_candidate(&tree)
     }
 
@@ -464,8 +465,8 @@ impl Shrinker<'_> {
         self.test_candidate(&timed)
     }
 
-    /// Replaces the field `trigger` of each fault with the time at which the fault first fired. Returns `None` if no
-    /// such fault fired.
+    /// In each fault, replaces the field whose name is `trigger` with the time at which the fault first fired. Returns
+    /// `None` if no fault with that field fired.
     pub(super) fn replace_trigger_with_time(
         &mut self,
         tree: &RonValue,
@@ -475,19 +476,19 @@ impl Shrinker<'_> {
         scenario.trace = Level::Messages;
         let trace = self.run(&scenario, true)?.trace?;
         let mut tree = tree.clone();
-        let RonValue::List(faults) = tree.field("faults").map(RonValue::written)? else {
+        let RonValue::List(faults) = tree.field_mut("faults").map(RonValue::expand_default)? else {
             return None;
         };
         let mut changed = false;
         for (number, fault) in (0..).zip(faults) {
-            let fires = |what| matches!(what, TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Away(it) if it == number);
-            let joins = |what| what == TraceEventKind::Join(number);
+            let fires = |kind| matches!(kind, TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Absent(it) if it == number);
+            let joins = |kind| kind == TraceEventKind::Join(number);
             // A `Join` fault first records that the node is absent, so prefer the join event.
             let first = |is_match: &dyn Fn(TraceEventKind) -> bool| {
-                trace.records.iter().find(|record| is_match(record.what))
+                trace.events.iter().find(|record| is_match(record.kind))
             };
             let fired = first(&joins).or_else(|| first(&fires));
-            if let (Some(record), RonValue::Struct(_, fields)) = (fired, fault.written()) {
+            if let (Some(record), RonValue::Struct(_, fields)) = (fired, fault.expand_default()) {
                 let at = SimDuration::from_nanos(record.at.as_nanos()).to_string();
                 for (name, value) in fields.iter_mut().filter(|(name, _)| *name == trigger) {
                     (*name, *value, changed) = ("at", RonValue::text(&at), true);
@@ -504,23 +505,23 @@ impl Shrinker<'_> {
         scenario.trace = Level::Messages;
         let trace = self.run(&scenario, true)?.trace?;
         let mut targets: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
-        for record in &trace.records {
-            if let TraceEventKind::Crash(fault) | TraceEventKind::Fault(fault) = record.what {
+        for record in &trace.events {
+            if let TraceEventKind::Crash(fault) | TraceEventKind::Fault(fault) = record.kind {
                 targets.entry(fault).or_default().insert(record.node.0);
             }
         }
         let mut tree = tree.clone();
-        let RonValue::List(faults) = tree.field("faults").map(RonValue::written)? else {
+        let RonValue::List(faults) = tree.field_mut("faults").map(RonValue::expand_default)? else {
             return None;
         };
         let mut changed = false;
         for (number, fault) in (0..).zip(faults) {
             // `Isolate` affects the links to other nodes, so the trace does not identify its targets.
-            let is_cut = matches!(fault, RonValue::Struct(name, _) if name == "Isolate");
-            let (Some(nodes), Some(node)) = (targets.get(&number), fault.field("node")) else {
+            let is_isolation = matches!(fault, RonValue::Struct(name, _) if name == "Isolate");
+            let (Some(nodes), Some(node)) = (targets.get(&number), fault.field_mut("node")) else {
                 continue;
             };
-            if !is_cut && matches!(node, RonValue::Leaf(text) if text == "All") {
+            if !is_isolation && matches!(node, RonValue::Leaf(text) if text == "All") {
                 let nodes = nodes.iter().map(|node| RonValue::Leaf(node.to_string()));
                 (*node, changed) = (RonValue::List(nodes.collect()), true);
             }
@@ -531,9 +532,9 @@ impl Shrinker<'_> {
 
 /// Returns whether the scenario pauses or slows a node, or makes a clock drift.
 fn has_timing_faults(scenario: &Scenario) -> bool {
-    let late = ["Pause", "Slow", "BrownOut", "Drift"];
+    let timing_faults = ["Pause", "Slow", "BrownOut", "Drift"];
     let mut texts = scenario.faults.iter().map(|fault| fault.text.as_str());
-    texts.any(|text| late.iter().any(|name| text.starts_with(name)))
+    texts.any(|text| timing_faults.iter().any(|name| text.starts_with(name)))
 }
 
 /// Removes deliberate bugs from a protocol and its nested protocols. Returns whether there were any.

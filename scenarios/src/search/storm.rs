@@ -8,11 +8,11 @@ use crate::format::FaultFamily;
 use crate::reader::resolved::RonValue;
 
 impl Chaos {
-    /// Generates a storm: a fault that fires after every few events of one kind, usually with latencies close to the
-    /// timer durations.
+    /// Generates a storm: a fault that fires again after every few events of one kind. Most storms also raise message
+    /// latencies to about the length of the protocol's timers.
     ///
     /// Returns `None` if no repeatable fault family is enabled or no event can serve as a trigger.
-    pub(super) fn storm(&self, rng: &mut FaultRng) -> Option<Perturbation> {
+    pub(super) fn generate_storm(&self, rng: &mut FaultRng) -> Option<Perturbation> {
         let repeatable = [
             ("Crash", FaultFamily::Restarts),
             ("Pause", FaultFamily::Pauses),
@@ -40,7 +40,7 @@ impl Chaos {
                 .network
                 .push(("duplicate", RonValue::Leaf(chance)));
         }
-        if self.families.contains(&FaultFamily::Latecomers) && rng.below(6) == 0 {
+        if self.families.contains(&FaultFamily::TargetedDelays) && rng.below(6) == 0 {
             self.delay_message(rng, &mut perturbation);
         }
         Some(perturbation)
@@ -56,7 +56,7 @@ impl Chaos {
         let fault = *rng.choose(faults);
         let event = rng.below((self.marks.len() + self.baseline_kinds.len()) as u64);
         let event = usize::try_from(event).unwrap_or(0);
-        let (first, times) = (1 + rng.below(4), 4 + rng.below(10));
+        let (first, repetitions) = (1 + rng.below(4), 4 + rng.below(10));
         // Fire after every event, or after every few events.
         let step = match rng.below(4) == 0 {
             true => 1,
@@ -67,14 +67,14 @@ impl Chaos {
             true => self.latency_bound,
             false => self.random_duration(rng),
         };
-        // Isolate either the node that last recorded a mark, such as the leader, or a random node.
+        // Isolate either the node that last emitted a mark, such as the leader, or a random node.
         let target_mark = match fault == "Isolate" && rng.below(2) == 0 {
             true => self.marks.get(rng.index(&self.marks)),
             false => None,
         };
-        for time in 0..times {
-            let count = first + time * step;
-            let when = match self.marks.get(event) {
+        for repetition in 0..repetitions {
+            let count = first + repetition * step;
+            let trigger = match self.marks.get(event) {
                 Some(mark) => format!("Mark(\"{mark}\", {count})"),
                 None => {
                     let kind = self.baseline_kinds[event - self.marks.len()];
@@ -87,7 +87,7 @@ impl Chaos {
                 ("Isolate", None) => rng.below(self.nodes.into()).to_string(),
                 _ => "All".to_owned(),
             };
-            let fault = format!("{fault}(node: {node}, when: {when}, for: \"{duration}\")");
+            let fault = format!("{fault}(node: {node}, when: {trigger}, for: \"{duration}\")");
             perturbation.faults.push(fault);
         }
     }

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use stats::{ComplexityRanking, Mean, PowerLaw, exact_formula};
 
 use super::plan::SweepDescription;
-use super::points::{SweepPoint, points, statistic};
-use super::row::{RunRow, VIOLATION_PREFIX, decimal};
+use super::points::{SweepPoint, group_by_point, statistic};
+use super::row::{RunRow, VIOLATION_PREFIX, format_number};
 use crate::format::{
-    Comparison, Statistic, SweepAssertion, SweepAssertionKind, SweepMetric, Value, bound, value,
+    Comparison, Statistic, SweepAssertion, SweepAssertionKind, SweepMetric, Value,
+    evaluate_expression, evaluate_threshold,
 };
 
 /// The verdict of a sweep assertion.
@@ -47,17 +48,21 @@ pub struct SweepAssertionResult {
     pub fits: Vec<String>,
 }
 
-/// Evaluates a complete sweep. First checks the goals that each point must reach in at least one run. Then evaluates
-/// the sweep assertions on the base scenario, or on the first variant if the base scenario was not run.
+/// Evaluates a complete sweep.
+///
+/// First checks that each point reached every goal in at least one run. Then evaluates the sweep assertions on the base
+/// scenario, or on the first variant if the base scenario was not run.
 #[must_use]
 pub fn evaluate_assertions(
     description: &SweepDescription,
     rows: &[RunRow],
 ) -> Vec<SweepAssertionResult> {
-    let all = points(rows);
-    let of = description.variants.first().cloned().unwrap_or_default();
-    let base_points: Vec<&SweepPoint<'_>> =
-        all.iter().filter(|point| point.variant() == of).collect();
+    let all = group_by_point(rows);
+    let base_variant = description.variants.first().cloned().unwrap_or_default();
+    let base_points: Vec<&SweepPoint<'_>> = all
+        .iter()
+        .filter(|point| point.variant() == base_variant)
+        .collect();
     let mut results = missed_goals(description, &all);
     for text in &description.expect {
         results.push(match SweepAssertion::parse(text) {
@@ -66,7 +71,7 @@ pub fn evaluate_assertions(
                 assertion: &assertion,
             }
             .evaluate(&base_points),
-            Err((_, why)) => inconclusive(text, why),
+            Err((_, reason)) => inconclusive(text, reason),
         });
     }
     results
@@ -81,8 +86,8 @@ fn inconclusive(text: &str, detail: impl Into<String>) -> SweepAssertionResult {
     }
 }
 
-/// Reports the goals that some point reached in none of its runs. `sometimes` assertions and expected violations are
-/// checked per point.
+/// Reports each goal that was missed by all runs of at least one sweep point. Goals are `sometimes` assertions and
+/// expected violations.
 fn missed_goals(
     description: &SweepDescription,
     points: &[SweepPoint<'_>],
@@ -91,11 +96,11 @@ fn missed_goals(
     for point in points {
         let variant = point.variant();
         let name = [variant, point.name(description)].join(" ");
-        for goal in point.unreached() {
+        for goal in point.unreached_goals() {
             missed.entry(goal).or_default().push(name.trim().to_owned());
         }
     }
-    let describe = |(goal, at): (String, Vec<String>)| {
+    let describe = |(goal, missed_points): (String, Vec<String>)| {
         let (text, verdict) = match goal.strip_prefix(VIOLATION_PREFIX) {
             Some(property) => (
                 format!("expected violation of {property}"),
@@ -103,11 +108,11 @@ fn missed_goals(
             ),
             None => (format!("sometimes {goal}"), SweepVerdict::Inconclusive),
         };
-        let first = at.first().filter(|first| !first.is_empty());
+        let first = missed_points.first().filter(|first| !first.is_empty());
         let detail = match first {
             Some(first) => format!(
                 "not observed in any run at {} of {} points, such as {first}",
-                at.len(),
+                missed_points.len(),
                 points.len()
             ),
             None => "not observed in any run".to_owned(),
@@ -124,7 +129,7 @@ fn missed_goals(
 
 /// Returns the name of the column that holds a per-run metric.
 #[must_use]
-pub fn column(term: &SweepMetric) -> String {
+pub fn column_name(term: &SweepMetric) -> String {
     match (&term.statistic, term.name.as_str()) {
         (Some(statistic), name) => format!("{name}_ns_{statistic}"),
         (None, "virtual_time") => "virtual_time_ns".to_owned(),
@@ -156,66 +161,69 @@ impl Evaluator<'_> {
                 param,
                 low,
                 high,
-            } => self.exponent(&selected, metric, param, [low, high]),
+            } => self.check_exponent(&selected, metric, param, [low, high]),
             SweepAssertionKind::Statistic {
                 statistic,
                 metric,
                 comparison,
                 bound,
-            } => self.statistic(&selected, *statistic, metric, *comparison, bound),
+            } => self.check_statistic(&selected, *statistic, metric, *comparison, bound),
         }
     }
 
     fn applies_to(&self, point: &SweepPoint<'_>) -> bool {
         self.assertion.condition.as_ref().is_none_or(|condition| {
-            value(condition, &|name| point.param(name)) == Some(Value::Bool(true))
+            evaluate_expression(condition, &|name| point.param(name)) == Some(Value::Bool(true))
         })
     }
 
-    fn statistic(
+    fn check_statistic(
         &self,
         points: &[&SweepPoint<'_>],
-        which: Statistic,
+        statistic_kind: Statistic,
         metric: &SweepMetric,
         comparison: Comparison,
         limit: &str,
     ) -> SweepAssertionResult {
         let mut worst: Option<(bool, f64, f64, &SweepPoint<'_>)> = None;
-        let mut broken = 0;
+        let mut violated = 0;
         for point in points {
-            let numbers = point.numbers(&column(metric));
-            let found = statistic(&numbers, which);
-            let limit = bound(limit, &|name| point.param(name));
-            let (Some(found), Some(limit)) = (found, limit) else {
+            let numbers = point.numbers(&column_name(metric));
+            let observed = statistic(&numbers, statistic_kind);
+            let limit = evaluate_threshold(limit, &|name| point.param(name));
+            let (Some(observed), Some(limit)) = (observed, limit) else {
                 let detail = format!("nothing to measure at {}", point.name(self.description));
                 return inconclusive(&self.assertion.text, detail);
             };
-            let holds = comparison.holds(&found, &limit);
-            broken += usize::from(!holds);
+            let holds = comparison.holds(&observed, &limit);
+            violated += usize::from(!holds);
             // Rank points by their signed distance past the bound.
             let excess = match comparison {
-                Comparison::Less | Comparison::AtMost => found - limit,
-                Comparison::Greater | Comparison::AtLeast => limit - found,
-                Comparison::Equal => (found - limit).abs(),
-                Comparison::NotEqual => -(found - limit).abs(),
+                Comparison::Less | Comparison::AtMost => observed - limit,
+                Comparison::Greater | Comparison::AtLeast => limit - observed,
+                Comparison::Equal => (observed - limit).abs(),
+                Comparison::NotEqual => -(observed - limit).abs(),
             };
-            if worst.is_none_or(|(_, most, ..)| excess > most) {
-                worst = Some((holds, excess, found, point));
+            if worst.is_none_or(|(_, max_excess, ..)| excess > max_excess) {
+                worst = Some((holds, excess, observed, point));
             }
         }
-        let detail = worst.map_or(String::new(), |(_, _, found, point)| {
+        let detail = worst.map_or(String::new(), |(_, _, observed, point)| {
             format!(
                 "worst {} at {}",
-                format_value(metric, found),
+                format_value(metric, observed),
                 point.name(self.description)
             )
         });
-        let (verdict, detail) = if broken == 0 {
+        let (verdict, detail) = if violated == 0 {
             (SweepVerdict::Held, detail)
         } else {
             (
                 SweepVerdict::Violated,
-                format!("{detail}; violated at {broken} of {} points", points.len()),
+                format!(
+                    "{detail}; violated at {violated} of {} points",
+                    points.len()
+                ),
             )
         };
         SweepAssertionResult {
@@ -226,7 +234,7 @@ impl Evaluator<'_> {
         }
     }
 
-    fn exponent(
+    fn check_exponent(
         &self,
         points: &[&SweepPoint<'_>],
         metric: &SweepMetric,
@@ -236,10 +244,12 @@ impl Evaluator<'_> {
         let mut series: Vec<(String, Vec<(f64, f64)>)> = Vec::new();
         let mut skipped = 0;
         for point in points {
-            let Some(x) = point.param(param).and_then(|value| value.number()) else {
+            let Some(x) = point.param(param).and_then(|value| value.as_number()) else {
                 return inconclusive(&self.assertion.text, format!("`{param}` is not numeric"));
             };
-            let Some(Mean { value: y, .. }) = Mean::of(&point.numbers(&column(metric))) else {
+            let Some(Mean { value: y, .. }) =
+                Mean::from_samples(&point.numbers(&column_name(metric)))
+            else {
                 skipped += 1;
                 continue;
             };
@@ -247,22 +257,22 @@ impl Evaluator<'_> {
                 skipped += 1;
                 continue;
             }
-            let name = self.series(point, param);
+            let name = self.series_name(point, param);
             match series.iter_mut().find(|(known, _)| *known == name) {
                 Some((_, series)) => series.push((x, y)),
                 None => series.push((name, vec![(x, y)])),
             }
         }
         // Bounds that use parameters are evaluated at the first point.
-        let limits = limits.map(|limit| bound(limit, &|name| points[0].param(name)));
+        let limits = limits.map(|limit| evaluate_threshold(limit, &|name| points[0].param(name)));
         let [Some(low), Some(high)] = limits else {
             return inconclusive(&self.assertion.text, "the bounds cannot be evaluated");
         };
         self.check_exponents(series, param, metric, skipped, [low, high])
     }
 
-    /// Checks the exponent of each series against the bounds and reports the worst. The exponent is the degree of the
-    /// exact formula if there is one, and otherwise the slope of a log-log fit.
+    /// Checks the exponent of each series against the bounds and reports the worst one. If an exact formula matches the
+    /// series, the exponent is the degree of that formula. If none matches, it is the slope of a log-log fit.
     fn check_exponents(
         &self,
         series: Vec<(String, Vec<(f64, f64)>)>,
@@ -273,7 +283,7 @@ impl Evaluator<'_> {
     ) -> SweepAssertionResult {
         let mut fits = Vec::new();
         let mut worst: Option<(f64, f64, String)> = None;
-        let mut broken = false;
+        let mut violated = false;
         for (name, series) in series {
             let Some(fit) = PowerLaw::fit(&series) else {
                 continue;
@@ -282,9 +292,12 @@ impl Evaluator<'_> {
             let degree = exact_formula(&series, param).and_then(|formula| formula.degree);
             let exponent = degree.unwrap_or(fit.exponent);
             let excess = (low - exponent).max(exponent - high);
-            broken |= excess > 0.0;
-            fits.extend(fitted(&name, &column(metric), param, &series));
-            if worst.as_ref().is_none_or(|(most, ..)| excess > *most) {
+            violated |= excess > 0.0;
+            fits.extend(describe_fit(&name, &column_name(metric), param, &series));
+            if worst
+                .as_ref()
+                .is_none_or(|(max_excess, ..)| excess > *max_excess)
+            {
                 worst = Some((excess, exponent, name));
             }
         }
@@ -299,7 +312,7 @@ impl Evaluator<'_> {
         if skipped > 0 {
             detail.push_str(&format!("; {skipped} points skipped: no usable value"));
         }
-        let verdict = if broken {
+        let verdict = if violated {
             SweepVerdict::Violated
         } else {
             SweepVerdict::Held
@@ -313,7 +326,7 @@ impl Evaluator<'_> {
     }
 
     /// Returns the name of the point's series: its values on all axes except `param`.
-    fn series(&self, point: &SweepPoint<'_>, param: &str) -> String {
+    fn series_name(&self, point: &SweepPoint<'_>, param: &str) -> String {
         let others = self
             .description
             .axes
@@ -325,10 +338,16 @@ impl Evaluator<'_> {
     }
 }
 
-/// Describes the growth of a series. Reports an exact formula if one matches all points, otherwise a power law or
-/// common complexity class that fits well, otherwise that nothing fits. Returns `None` for fewer than two points.
+/// Describes the growth of a series. Prefers an exact formula that matches all points, then a power law or common
+/// complexity class that fits well. If neither exists, the description states that nothing fits. Returns `None` if
+/// there are fewer than two points.
 #[must_use]
-pub fn fitted(series: &str, metric: &str, param: &str, points: &[(f64, f64)]) -> Option<String> {
+pub fn describe_fit(
+    series: &str,
+    metric: &str,
+    param: &str,
+    points: &[(f64, f64)],
+) -> Option<String> {
     let power_law = PowerLaw::fit(points)?;
     let series = if series.is_empty() {
         String::new()
@@ -358,11 +377,11 @@ pub fn fitted(series: &str, metric: &str, param: &str, points: &[(f64, f64)]) ->
 
 /// Formats a metric value for display, with durations in milliseconds.
 fn format_value(metric: &SweepMetric, metric_value: f64) -> String {
-    if column(metric).contains("_ns") {
+    if column_name(metric).contains("_ns") {
         return format!("{:.3}ms", metric_value / 1e6);
     }
     let rounded = (metric_value * 1e6).round() / 1e6;
-    decimal(rounded)
+    format_number(rounded)
 }
 
 #[cfg(test)]
@@ -372,7 +391,7 @@ mod tests {
     fn description(axes: &str, variants: &str, expect: &[&str]) -> SweepDescription {
         let expect = serde_json::to_string(expect).unwrap();
         let json = format!(
-            r#"{{"stormglass":"0","format":1,"model_version":1,"scenario":"s","scenario_hash":"0","protocol":"P","about":"",
+            r#"{{"stormglass":"0","format":1,"model_version":1,"scenario":"s","scenario_hash":"0","protocol":"P","description":"",
             "axes":{axes},"seeds":2,"variants":{variants},"points":0,"runs":0,"expect":{expect}}}"#
         );
         serde_json::from_str(&json).unwrap()
@@ -500,7 +519,7 @@ mod tests {
 
     #[test]
     fn first_variant_is_evaluated_without_base_scenario() {
-        let only: Vec<RunRow> = table()
+        let linear_rows: Vec<RunRow> = table()
             .into_iter()
             .filter(|row| row.get("variant").as_deref() == Some("linear"))
             .collect();
@@ -510,7 +529,7 @@ mod tests {
                 r#"["linear"]"#,
                 &["exponent(messages, n) in 0.9 .. 1.1"],
             ),
-            &only,
+            &linear_rows,
         );
         assert_eq!(results[0].verdict, SweepVerdict::Held, "{results:?}");
         assert_eq!(results[0].fits.len(), 2);
@@ -521,7 +540,8 @@ mod tests {
     fn only_good_fits_are_reported() {
         let describe = |cost: fn(f64) -> f64| {
             let points = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0].map(|n| (n, cost(n)));
-            fitted("", "messages", "n", &points).expect("there are points")
+            describe_fit("", "messages", "n", &points)
+                .expect("six points should be enough for a fit")
         };
         assert_eq!(
             describe(|n| n * (n - 1.0)),
@@ -535,7 +555,7 @@ mod tests {
             describe(|n| n * n + 40.0 * n),
             "messages: no power law in n or common growth function fits"
         );
-        let two = fitted("k=1", "messages", "n", &[(4.0, 9.0), (8.0, 13.0)]);
+        let two = describe_fit("k=1", "messages", "n", &[(4.0, 9.0), (8.0, 13.0)]);
         assert_eq!(
             two.as_deref(),
             Some("k=1   messages: too few points for a fit")
@@ -558,7 +578,7 @@ mod tests {
         let results = evaluate_assertions(&description(axes, r#"[""]"#, &[]), &rows);
         let detail: Vec<_> = results
             .iter()
-            .map(|one| (one.text.as_str(), one.verdict, one.detail.as_str()))
+            .map(|result| (result.text.as_str(), result.verdict, result.detail.as_str()))
             .collect();
         assert_eq!(
             detail,

@@ -5,10 +5,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::plan::Plan;
-use super::points::{SweepPoint, points};
+use super::points::{SweepPoint, group_by_point};
 use super::row::RunRow;
 use crate::format::{RegistryEntry, Sources};
-use crate::run_directory::{at, put};
+use crate::run_directory::{error_with_path, write_atomically};
 
 /// Maximum number of points for which examples are saved.
 const POINTS_MAX: usize = 100;
@@ -44,7 +44,7 @@ pub fn save_examples(
     registry: &[&dyn RegistryEntry],
     rows: &[RunRow],
 ) -> io::Result<()> {
-    for point in points(rows).iter().take(POINTS_MAX) {
+    for point in group_by_point(rows).iter().take(POINTS_MAX) {
         for row in point.examples().into_iter().flatten() {
             let id = row.id();
             let path = example_path(directory, &id);
@@ -74,24 +74,32 @@ pub fn save_examples(
 /// Returns any I/O error, with the path in its message.
 #[expect(
     clippy::disallowed_methods,
-    reason = "files are copied by their names, in whatever order"
+    reason = "the order in which files are copied does not affect the result"
 )]
-pub fn copy_examples(directory: &Path, parts: &[PathBuf], rows: &[RunRow]) -> io::Result<()> {
-    let others = || parts.iter().filter(|part| part.as_path() != directory);
-    for point in points(rows).iter().take(POINTS_MAX) {
+pub fn copy_examples(
+    directory: &Path,
+    shard_directories: &[PathBuf],
+    rows: &[RunRow],
+) -> io::Result<()> {
+    let others = || {
+        shard_directories
+            .iter()
+            .filter(|shard_directory| shard_directory.as_path() != directory)
+    };
+    for point in group_by_point(rows).iter().take(POINTS_MAX) {
         for row in point.examples().into_iter().flatten() {
             let id = row.id();
-            let mut kept = others().map(|part| example_path(part, &id));
-            if let Some(from) = kept.find(|path| path.exists()) {
+            let mut candidates = others().map(|shard_directory| example_path(shard_directory, &id));
+            if let Some(from) = candidates.find(|path| path.exists()) {
                 copy_if_absent(&from, &example_path(directory, &id))?;
             }
         }
     }
     let files = |directory: &Path| example_path(directory, "").with_file_name(FILES);
-    for part in others().filter(|part| files(part).is_dir()) {
-        let from = files(part);
-        for entry in fs::read_dir(&from).map_err(|error| at(&from, &error))? {
-            let entry = entry.map_err(|error| at(&from, &error))?;
+    for shard_directory in others().filter(|shard_directory| files(shard_directory).is_dir()) {
+        let from = files(shard_directory);
+        for entry in fs::read_dir(&from).map_err(|error| error_with_path(&from, &error))? {
+            let entry = entry.map_err(|error| error_with_path(&from, &error))?;
             copy_if_absent(&entry.path(), &files(directory).join(entry.file_name()))?;
         }
     }
@@ -99,7 +107,7 @@ pub fn copy_examples(directory: &Path, parts: &[PathBuf], rows: &[RunRow]) -> io
 }
 
 fn copy_if_absent(from: &Path, to: &Path) -> io::Result<()> {
-    let bytes = fs::read(from).map_err(|error| at(from, &error))?;
+    let bytes = fs::read(from).map_err(|error| error_with_path(from, &error))?;
     write_if_absent(to, &bytes)
 }
 
@@ -109,7 +117,7 @@ fn write_if_absent(path: &Path, bytes: &[u8]) -> io::Result<()> {
         return Ok(());
     }
     if let Some(parent) = path.parent() {
-        fs::create_dir_all(parent).map_err(|error| at(parent, &error))?;
+        fs::create_dir_all(parent).map_err(|error| error_with_path(parent, &error))?;
     }
-    put(path, bytes)
+    write_atomically(path, bytes)
 }

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use super::plan::{Plan, PlannedRun};
 use super::row::RunRow;
 use crate::format::{RegistryEntry, Sources};
-use crate::pool::in_order;
+use crate::pool::run_in_order;
 use crate::run::Replications;
 
 /// Executes the runs at the given plan indices, at most `jobs` at a time. `on_row` receives the rows in the order of
-/// `indices`, regardless of completion order. If it breaks, runs in progress finish and their results are discarded.
+/// `indices`, regardless of completion order. If `on_row` returns `Break`, runs in progress finish and their results
+/// are discarded.
 ///
 /// # Errors
 /// Returns the rendered diagnostics if the scenario of a run is invalid.
@@ -31,7 +32,7 @@ pub fn execute(
             let index = usize::try_from(job_index)
                 .ok()
                 .and_then(|job_index| indices.get(job_index));
-            let planned = &plan.runs[*index.expect("the job index is in range")];
+            let planned = &plan.runs[*index.expect("the job index should be in range")];
             let same_point_and_variant = |other: &PlannedRun| {
                 (other.point, other.variant) == (planned.point, planned.variant)
             };
@@ -40,7 +41,7 @@ pub fn execute(
                 .filter(|(other, _)| same_point_and_variant(other));
             let mut replications = match cached.and_then(|(_, last)| last.with_seed(planned.seed)) {
                 Some(replications) => replications,
-                None => Replications::of(plan.scenario(sources, planned, registry)?),
+                None => Replications::new(plan.scenario(sources, planned, registry)?),
             };
             let run = replications.run();
             let row =
@@ -49,7 +50,7 @@ pub fn execute(
             Ok(row.share_names(&mut names))
         }
     };
-    in_order(indices.len() as u64, jobs, worker, |done| match done {
+    run_in_order(indices.len() as u64, jobs, worker, |result| match result {
         Ok(row) => on_row(row),
         Err(error) => {
             outcome = Err(error);

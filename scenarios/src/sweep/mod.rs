@@ -3,7 +3,7 @@
 //! ```text
 //! file ──plan──▶ Plan: runs in order, each with its id ──execute──▶ rows ──ShardFile──▶ part-<i>-of-<n>.jsonl
 //!                                                                                      │ merge
-//!                           runs.jsonl, runs.csv, sweep.json ◀──judge, finish── all rows, in the order of the plan
+//!                           runs.jsonl, runs.csv, sweep.json ◀──write_results── all rows, in the order of the plan
 //! ```
 //!
 //! **Invariant:** the merged output is byte-identical for any number of shards, any execution order, and any sequence
@@ -11,14 +11,14 @@
 //! everything the run depends on. A run's seed is derived from the base seed, the point and the replicate number. Shard
 //! files are append-only, and all later output is computed from their rows.
 //!
-//! Results also depend on the executable. Run IDs do not include it, so that directory names survive a rebuild.
-//! Instead, each row in a shard file records the build that produced it, and a resumed sweep reuses only rows from the
-//! current build.
+//! Results also depend on the build of the executable. Run IDs do not include the build, so that directory names
+//! survive a rebuild. Instead, each row in a shard file records the build that produced it, and a resumed sweep reuses
+//! only rows from the current build.
 
 mod assertions;
 mod examples;
 mod execute;
-mod finish;
+mod output;
 mod packed_strings;
 mod plan;
 mod points;
@@ -28,15 +28,17 @@ mod shard_file;
 mod theory;
 mod unmet;
 
-pub use assertions::{SweepAssertionResult, SweepVerdict, column, evaluate_assertions, fitted};
+pub use assertions::{
+    SweepAssertionResult, SweepVerdict, column_name, describe_fit, evaluate_assertions,
+};
 pub use examples::{copy_examples, example_path, save_examples};
 pub use execute::execute;
-pub use finish::{SweepResults, finish, results};
-pub use plan::{Axis, Plan, PlannedRun, SweepDescription, Theory, folder, plan};
-pub use points::{SweepPoint, points};
+pub use output::{SweepResults, point_summaries, write_results};
+pub use plan::{Axis, Plan, PlannedRun, SweepDescription, Theory, directory, plan};
+pub use points::{SweepPoint, group_by_point};
 pub use row::RunRow;
 pub use shard::Shard;
 pub use shard_file::{
-    Builds, CompletedRuns, MergedSweep, ShardContents, ShardError, ShardFile, merge, read,
+    BuildSelection, CompletedRuns, MergedSweep, ShardContents, ShardError, ShardFile, merge, read,
 };
 pub use unmet::{UnmetAssertion, VerdictCounts};

@@ -1,4 +1,5 @@
-//! A list of short strings in a shared buffer. Allocating a `String` per cell would take longer than a short run.
+//! A list of short strings in a shared buffer. For a short run, allocating one `String` per table cell would take
+//! longer than the simulation.
 
 use std::fmt::{Display, Write};
 
@@ -10,7 +11,7 @@ pub(super) struct PackedStrings {
 }
 
 impl PackedStrings {
-    /// Creates a list with capacity for the cells of a typical row, totaling `bytes` bytes.
+    /// Creates a list with room for the cells of a typical row and for `bytes` bytes of text.
     pub(super) fn with_capacity(bytes: usize) -> PackedStrings {
         PackedStrings {
             buffer: String::with_capacity(bytes),
@@ -19,11 +20,13 @@ impl PackedStrings {
     }
 
     pub(super) fn push(&mut self, text: &str) {
-        self.push_with(|all| all.push_str(text));
+        self.push_with(|buffer| buffer.push_str(text));
     }
 
     pub(super) fn push_number(&mut self, number: impl Display) {
-        self.push_with(|all| write!(all, "{number}").expect("writing to a String cannot fail"));
+        self.push_with(|buffer| {
+            write!(buffer, "{number}").expect("writing to a String cannot fail")
+        });
     }
 
     /// Pushes the string that `write` appends to the buffer.
@@ -38,12 +41,14 @@ impl PackedStrings {
     }
 
     #[inline]
-    pub(super) fn at(&self, index: usize) -> &str {
-        let start = index.checked_sub(1).map_or(0, |before| self.ends[before]);
+    pub(super) fn get(&self, index: usize) -> &str {
+        let start = index
+            .checked_sub(1)
+            .map_or(0, |previous| self.ends[previous]);
         &self.buffer[start..self.ends[index]]
     }
 
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &str> {
-        (0..self.ends.len()).map(|index| self.at(index))
+        (0..self.ends.len()).map(|index| self.get(index))
     }
 }

@@ -68,7 +68,7 @@ struct AxisOverride {
 
 /// Returns the sweep's directory relative to the runs root, for example `eager/sweep-77c0aa`.
 #[must_use]
-pub fn folder(description: &SweepDescription) -> PathBuf {
+pub fn directory(description: &SweepDescription) -> PathBuf {
     let hash = description.scenario_hash.get(..6).unwrap_or_default();
     format!("{}/sweep-{hash}", description.scenario).into()
 }
@@ -106,7 +106,7 @@ pub fn plan(
             .any(|(name, _)| name.trim() == axis.name)
     };
     scenario.sweep.axes.retain(|axis| !set(axis));
-    let (settings, points) = grid(sources, file, &base, &scenario.sweep)?;
+    let (settings, points) = expand_grid(sources, file, &base, &scenario.sweep)?;
     let seeds = scenario.sweep.seeds.count() as usize;
     let runs = points
         .len()
@@ -114,9 +114,9 @@ pub fn plan(
         .saturating_mul(seeds);
     if runs > RUNS_MAX {
         let axis = scenario.sweep.axes.first();
-        let place = axis.map_or(sources.whole(file), |axis| axis.span);
+        let span = axis.map_or(sources.full_span(file), |axis| axis.span);
         let title = format!("this sweep has {runs} runs, and the limit is {RUNS_MAX}");
-        let diagnostic = Diagnostic::error(format::Code::S140, place, title);
+        let diagnostic = Diagnostic::error(format::Code::S140, span, title);
         return Err(vec![
             diagnostic.label("use fewer values, variants or seeds"),
         ]);
@@ -148,8 +148,8 @@ fn add_requested_metrics(
     overrides: &Overrides,
     scenario: &mut Scenario,
 ) -> Result<(), Vec<Diagnostic>> {
-    let known = metrics::all(scenario.protocol.metrics());
-    let known: Vec<&str> = known.map(|about| about.name).collect();
+    let known = metrics::available_metrics(scenario.protocol.metrics());
+    let known: Vec<&str> = known.map(|info| info.name).collect();
     let mut unknown = Vec::new();
     for id in &overrides.measures {
         let name = sources.text(*id);
@@ -157,13 +157,13 @@ fn add_requested_metrics(
             scenario.sweep.measure.push(name.to_owned());
             continue;
         }
-        let place = format::SourceSpan {
+        let span = format::SourceSpan {
             source: *id,
             start: 0,
             end: name.len(),
         };
         let title = format!("unknown metric `{name}`");
-        let diagnostic = Diagnostic::error(format::Code::S130, place, title);
+        let diagnostic = Diagnostic::error(format::Code::S130, span, title);
         unknown.push(
             diagnostic
                 .label("unknown")
@@ -193,18 +193,18 @@ fn measured_metrics(scenario: &Scenario) -> Vec<String> {
         .theory
         .iter()
         .map(|prediction| prediction.metric.clone());
-    let named = scenario.sweep.measure.iter().cloned();
+    let listed_metrics = scenario.sweep.measure.iter().cloned();
     sweep_assertion_metrics
         .chain(expected)
         .chain(prediction)
-        .chain(named)
+        .chain(listed_metrics)
         .collect()
 }
 
 type Grid = (Vec<Vec<AxisOverride>>, Vec<Vec<(String, String)>>);
 
 /// Expands the axes into points and returns the overrides and values of each point.
-fn grid(
+fn expand_grid(
     sources: &mut Sources,
     file: SourceId,
     overrides: &Overrides,
@@ -216,7 +216,7 @@ fn grid(
     for axis in &sweep.axes {
         let is_zipped = sweep.zip.contains(&axis.name);
         match zipped.filter(|_| is_zipped) {
-            Some(place) => dimensions[place].push(axis),
+            Some(index) => dimensions[index].push(axis),
             None => {
                 if is_zipped {
                     zipped = Some(dimensions.len());
@@ -232,10 +232,10 @@ fn grid(
     let count = product
         .filter(|count| *count <= POINTS_MAX)
         .ok_or_else(|| {
-            let place = sweep.axes[0].span;
+            let span = sweep.axes[0].span;
             let title = format!("these axes have more than {POINTS_MAX} points");
             vec![
-                Diagnostic::error(format::Code::S140, place, title)
+                Diagnostic::error(format::Code::S140, span, title)
                     .label("use fewer values, or vary axes together with `zip`"),
             ]
         })?;
@@ -259,23 +259,23 @@ fn grid(
             axes.iter().map(set).collect()
         })
         .collect();
-    let (mut chosen, mut points) = (Vec::new(), Vec::new());
-    for at in 0..count {
-        let mut rest = at;
+    let (mut point_settings, mut points) = (Vec::new(), Vec::new());
+    for point_index in 0..count {
+        let mut rest = point_index;
         let mut indices = vec![0; lengths.len()];
-        for (place, length) in indices.iter_mut().zip(&lengths).rev() {
-            (*place, rest) = (rest % length, rest / length);
+        for (index, length) in indices.iter_mut().zip(&lengths).rev() {
+            (*index, rest) = (rest % length, rest / length);
         }
         let mut sets = Vec::new();
         let mut point = Vec::new();
-        for ((axes, ids), place) in dimensions.iter().zip(&settings).zip(&indices) {
-            sets.extend(ids.iter().map(|ids| ids[*place]));
+        for ((axes, ids), index) in dimensions.iter().zip(&settings).zip(&indices) {
+            sets.extend(ids.iter().map(|ids| ids[*index]));
             let values = axes
                 .iter()
-                .map(|axis| (axis.name.clone(), axis.values[*place].to_string()));
+                .map(|axis| (axis.name.clone(), axis.values[*index].to_string()));
             point.extend(values);
         }
-        let meant = match &sweep.condition {
+        let is_included = match &sweep.condition {
             None => true,
             Some(condition) => {
                 let point_overrides = with_axis_overrides(overrides, &sets);
@@ -283,12 +283,12 @@ fn grid(
                     .map_err(|diagnostics| annotate_with_point(diagnostics, &point))?
             }
         };
-        if meant {
-            chosen.push(sets);
+        if is_included {
+            point_settings.push(sets);
             points.push(point);
         }
     }
-    Ok((chosen, points))
+    Ok((point_settings, points))
 }
 
 /// Estimates the memory that the largest point of a sweep needs, in bytes.
@@ -314,7 +314,7 @@ fn with_axis_overrides(overrides: &Overrides, settings: &[AxisOverride]) -> Over
     point_overrides
 }
 
-/// Adds a note with the point's axis values to each diagnostic, because it may apply only to that point.
+/// Adds a note with the point's axis values to each diagnostic, because a diagnostic may apply only to that point.
 fn annotate_with_point(
     diagnostics: Vec<Diagnostic>,
     point: &[(String, String)],
@@ -342,11 +342,11 @@ impl Plan {
         for (point, values) in self.points.iter().enumerate() {
             for variant in 0..self.variants.len() {
                 let overrides = self.overrides_at(point, variant);
-                let reading = read(sources, self.file, &overrides, registry);
-                let Some(scenario) = reading.scenario else {
-                    return Err(annotate_with_point(reading.diagnostics, values));
+                let result = read(sources, self.file, &overrides, registry);
+                let Some(scenario) = result.scenario else {
+                    return Err(annotate_with_point(result.diagnostics, values));
                 };
-                for diagnostic in reading
+                for diagnostic in result
                     .diagnostics
                     .into_iter()
                     .filter(|diagnostic| diagnostic.severity == Severity::Warning)
@@ -387,9 +387,9 @@ impl Plan {
                 for replicate in 0..self.description.seeds {
                     let seed = match &base.sweep.seeds {
                         SweepSeeds::Explicit(seeds) => seeds[replicate as usize],
-                        SweepSeeds::Derived(_) => seed(base.seed, values, replicate),
+                        SweepSeeds::Derived(_) => derive_seed(base.seed, values, replicate),
                     };
-                    let id = id(&identity, seed);
+                    let id = run_id(&identity, seed);
                     hash.write_word(id);
                     self.runs.push(PlannedRun {
                         id: format!("{id:016x}"),
@@ -442,12 +442,12 @@ impl Plan {
         overrides
             .sets
             .push(sources.add("seed", format!("seed={}", run.seed)));
-        let reading = read(&sources, self.file, &overrides, registry);
-        let mut scenario = reading.scenario.ok_or_else(|| {
-            let diagnostics = annotate_with_point(reading.diagnostics, &self.points[run.point]);
-            let texts = diagnostics
-                .iter()
-                .map(|diagnostic| format::human(&sources, diagnostic, format::Look::Plain));
+        let result = read(&sources, self.file, &overrides, registry);
+        let mut scenario = result.scenario.ok_or_else(|| {
+            let diagnostics = annotate_with_point(result.diagnostics, &self.points[run.point]);
+            let texts = diagnostics.iter().map(|diagnostic| {
+                format::render_diagnostic(&sources, diagnostic, format::DiagnosticStyle::Plain)
+            });
             texts.collect::<Vec<_>>().join("\n")
         })?;
         // Swept fields get table columns next to the parameters.
@@ -465,14 +465,14 @@ impl Plan {
 
     /// Returns the theoretical predictions for the metrics of a run.
     pub(super) fn theory(&self, run: &PlannedRun) -> &[(String, Option<f64>)] {
-        let place = run.point * self.variants.len() + run.variant;
-        self.theory.get(place).map_or(&[], Vec::as_slice)
+        let index = run.point * self.variants.len() + run.variant;
+        self.theory.get(index).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the axis values of a run as assignments such as `n=4`: first the parameters (for `-p`), then the fields
     /// (for `--set`).
     #[must_use]
-    pub fn values(&self, run: &PlannedRun) -> [Vec<String>; 2] {
+    pub fn assignments(&self, run: &PlannedRun) -> [Vec<String>; 2] {
         let mut values = [vec![], vec![]];
         for ((name, value), set) in self.points[run.point].iter().zip(&self.settings[run.point]) {
             values[usize::from(set.is_field)].push(format!("{name}={value}"));
@@ -487,32 +487,28 @@ impl Plan {
     }
 }
 
-/// Finds an axis whose parameter resolved to a value other than the point's. String values are skipped because the
-/// scenario evaluates them.
+/// Finds an axis whose parameter has a different value in `scenario` than in `point`. String values are not compared,
+/// because resolving the scenario evaluates them and may change their text.
 fn find_overridden_axis<'a>(
     axes: &'a [format::SweepAxis],
     point: &[(String, String)],
     scenario: &Scenario,
 ) -> Option<&'a format::SweepAxis> {
     axes.iter().filter(|axis| !axis.is_field).find(|axis| {
-        let point_overrides = |(name, _): &&(String, String)| *name == axis.name;
-        let meant = point.iter().find(point_overrides).map(|(_, value)| value);
-        let actual = scenario
-            .params
-            .iter()
-            .find(point_overrides)
-            .map(|(_, value)| value);
+        let is_axis = |(name, _): &&(String, String)| *name == axis.name;
+        let expected = point.iter().find(is_axis).map(|(_, value)| value);
+        let actual = scenario.params.iter().find(is_axis).map(|(_, value)| value);
         let is_text = axis
             .values
             .iter()
-            .any(|value| matches!(value, Value::Text(_)) && Some(&value.to_string()) == meant);
-        !is_text && meant != actual
+            .any(|value| matches!(value, Value::Text(_)) && Some(&value.to_string()) == expected);
+        !is_text && expected != actual
     })
 }
 
 /// Computes a run ID by hashing the scenario identity (which includes the variant and all parameters), the seed and the
 /// model version.
-fn id(identity: &str, seed: u64) -> u64 {
+fn run_id(identity: &str, seed: u64) -> u64 {
     let mut hasher = StableHasher::default();
     hasher.write_bytes(identity.as_bytes());
     hasher.write_word(seed);
@@ -521,10 +517,10 @@ fn id(identity: &str, seed: u64) -> u64 {
 }
 
 /// Derives the seed of a run. The seed does not depend on the variant, so variants are compared on common random
-/// numbers. It has 53 bits, so an `f64` represents it exactly.
-fn seed(master: u64, point: &[(String, String)], replicate: u32) -> u64 {
+/// numbers. The seed has 53 bits, so an `f64` represents it exactly.
+fn derive_seed(base_seed: u64, point: &[(String, String)], replicate: u32) -> u64 {
     let mut hasher = StableHasher::default();
-    hasher.write_word(master);
+    hasher.write_word(base_seed);
     for (name, value) in point {
         hasher.write_bytes(name.as_bytes());
         hasher.write_bytes(value.as_bytes());

@@ -15,7 +15,7 @@ pub struct SweepPoint<'r> {
 
 /// Groups consecutive rows by point and variant.
 #[must_use]
-pub fn points(rows: &[RunRow]) -> Vec<SweepPoint<'_>> {
+pub fn group_by_point(rows: &[RunRow]) -> Vec<SweepPoint<'_>> {
     let mut points: Vec<SweepPoint<'_>> = Vec::new();
     for row in rows {
         let key = |row| (RunRow::json(row, "point"), RunRow::json(row, "variant"));
@@ -38,12 +38,12 @@ impl SweepPoint<'_> {
     #[must_use]
     pub fn param(&self, name: &str) -> Option<Value> {
         let row = self.rows[0];
-        let column = row.param(name)?;
+        let column = row.param_column(name)?;
         Some(match (row.json(column)?, row.number(column)) {
             (_, Some(number)) => Value::Number(number),
             ("true", _) => Value::Bool(true),
             ("false", _) => Value::Bool(false),
-            _ => Value::told(&row.get(column)?),
+            _ => Value::parse(&row.get(column)?),
         })
     }
 
@@ -75,20 +75,20 @@ impl SweepPoint<'_> {
 
     /// Returns the goals that none of the point's runs reached.
     #[must_use]
-    pub fn unreached(&self) -> Vec<String> {
-        let of = |row: &RunRow| -> Vec<String> {
+    pub fn unreached_goals(&self) -> Vec<String> {
+        let unreached_in = |row: &RunRow| -> Vec<String> {
             let text = row.get(UNREACHED).unwrap_or_default();
             text.split(SEPARATOR)
                 .filter(|one| !one.is_empty())
                 .map(str::to_owned)
                 .collect()
         };
-        let mut goals = of(self.rows[0]);
+        let mut goals = unreached_in(self.rows[0]);
         for row in &self.rows[1..] {
             if goals.is_empty() {
                 break;
             }
-            let others = of(row);
+            let others = unreached_in(row);
             goals.retain(|goal| others.contains(goal));
         }
         goals
@@ -99,7 +99,7 @@ impl SweepPoint<'_> {
 #[must_use]
 pub fn statistic(numbers: &[f64], statistic: Statistic) -> Option<f64> {
     match statistic {
-        Statistic::Mean => Mean::of(numbers).map(|mean| mean.value),
+        Statistic::Mean => Mean::from_samples(numbers).map(|mean| mean.value),
         Statistic::Min => numbers.iter().copied().min_by(f64::total_cmp),
         Statistic::Max => numbers.iter().copied().max_by(f64::total_cmp),
         Statistic::Percentile(thousandths) => percentile(numbers, thousandths),

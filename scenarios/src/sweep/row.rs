@@ -20,13 +20,13 @@ pub(super) const LEADING_COLUMNS: [&str; 6] =
     ["run", "point", "replicate", "seed", "variant", "protocol"];
 /// First column after the parameters.
 pub(super) const VERDICT: &str = "verdict";
-/// Column of the `sometimes` goals and expected violations that the run did not reach. Each point must reach them in at
-/// least one run.
+/// Column that lists the `sometimes` goals and expected violations that the run did not reach. Each point must reach
+/// every goal in at least one run.
 pub(super) const UNREACHED: &str = "unreached";
 /// Column of the assertions that the run violated.
 pub(super) const VIOLATED: &str = "violated";
 /// Column of the assertions that were inconclusive or not exercised.
-pub(super) const INCONCLUSIVE: &str = "undecided";
+pub(super) const INCONCLUSIVE: &str = "inconclusive";
 /// Separator between multiple entries in one cell.
 pub(super) const SEPARATOR: &str = "; ";
 /// Prefix of the trailing columns, which hold theoretical predictions.
@@ -54,17 +54,17 @@ impl RowBuilder {
         }
     }
 
-    fn put(&mut self, name: &str, json: impl AsRef<str>) {
+    fn push_json(&mut self, name: &str, json: impl AsRef<str>) {
         self.names.push(name);
         self.values.push(json.as_ref());
     }
 
-    fn number(&mut self, name: &str, number: impl fmt::Display) {
+    fn push_number(&mut self, name: &str, number: impl fmt::Display) {
         self.names.push(name);
         self.values.push_number(number);
     }
 
-    fn text(&mut self, name: &str, text: &str) {
+    fn push_string(&mut self, name: &str, text: &str) {
         self.names.push(name);
         self.values.push_with(|json| quote(json, text));
     }
@@ -88,13 +88,13 @@ impl RunRow {
     ) -> RunRow {
         let (_, variant) = scenario.name_and_variant();
         let mut row = RowBuilder::new();
-        row.text("run", &planned.id);
-        row.number("point", planned.point);
-        row.number("replicate", planned.replicate);
-        row.number("seed", planned.seed);
-        row.text("variant", variant.unwrap_or_default());
-        row.text("protocol", &scenario.protocol_text);
-        let metric_values = run.metrics.single();
+        row.push_string("run", &planned.id);
+        row.push_number("point", planned.point);
+        row.push_number("replicate", planned.replicate);
+        row.push_number("seed", planned.seed);
+        row.push_string("variant", variant.unwrap_or_default());
+        row.push_string("protocol", &scenario.protocol_text);
+        let metric_values = run.metrics.scalars();
         for (name, value) in &scenario.params {
             let clashes = metric_values
                 .iter()
@@ -104,62 +104,62 @@ impl RunRow {
                 || name.starts_with(THEORY_PREFIX)
                 || run
                     .metrics
-                    .sampled()
+                    .histograms()
                     .any(|(sampled, _)| name.starts_with(&sampled));
             let name = if clashes {
                 format!("param_{name}")
             } else {
                 name.clone()
             };
-            row.put(&name, json::parameter(value).to_string());
+            row.push_json(&name, json::parameter_to_json(value).to_string());
         }
         // If the topology comes from a file, no parameter gives the number of nodes.
         if scenario.params.iter().all(|(name, _)| name != "n") {
-            row.number("n", scenario.nodes);
+            row.push_number("n", scenario.nodes);
         }
         let UnmetAssertions {
             unreached,
             violated,
-            undecided,
-        } = UnmetAssertions::of(run);
-        let others_fine = violated.is_empty() && undecided.is_empty();
-        let verdict = verdict(run, others_fine && !unreached.is_empty());
-        row.text(VERDICT, verdict.as_str());
+            inconclusive,
+        } = UnmetAssertions::from_run(run);
+        let others_held = violated.is_empty() && inconclusive.is_empty();
+        let verdict = verdict(run, others_held && !unreached.is_empty());
+        row.push_string(VERDICT, verdict.as_str());
         for (column, names) in [
             (UNREACHED, unreached),
             (VIOLATED, violated),
-            (INCONCLUSIVE, undecided),
+            (INCONCLUSIVE, inconclusive),
         ] {
             if names.is_empty() {
-                row.put(column, "null");
+                row.push_json(column, "null");
             } else {
-                row.text(column, &names.join(SEPARATOR));
+                row.push_string(column, &names.join(SEPARATOR));
             }
         }
         for (name, metric_value) in metric_values {
             match metric_value {
-                None => row.put(name, "null"),
-                Some(MetricValue::Whole(count)) => row.number(name, count),
-                Some(ratio) => row.put(name, decimal(ratio.number())),
+                None => row.push_json(name, "null"),
+                Some(MetricValue::Integer(count)) => row.push_number(name, count),
+                Some(ratio) => row.push_json(name, format_number(ratio.to_f64())),
             }
         }
-        for (name, times) in run.metrics.sampled() {
+        for (name, times) in run.metrics.histograms() {
             for (statistic, value) in statistics(times) {
                 if statistic != "count" {
                     let text = value.map_or("null".to_owned(), |value| value.to_string());
-                    row.put(&format!("{name}_{statistic}"), text);
+                    row.push_json(&format!("{name}_{statistic}"), text);
                 }
             }
         }
         for (metric, value) in theory {
-            let text = value.map_or("null".to_owned(), decimal);
-            row.put(&format!("{THEORY_PREFIX}{metric}"), text);
+            let text = value.map_or("null".to_owned(), format_number);
+            row.push_json(&format!("{THEORY_PREFIX}{metric}"), text);
         }
         row.build()
     }
 
-    /// Shares the previous row's column names if they are equal. Otherwise stores this row's names in `names` for the
-    /// next row.
+    /// Lets consecutive rows share one copy of their column names. `names` holds the previous row's column names. If
+    /// this row's names are equal, the row reuses them. If they differ, they replace `names`.
     pub(super) fn share_names(mut self, names: &mut Arc<PackedStrings>) -> RunRow {
         match self.names == *names {
             true => self.names = Arc::clone(names),
@@ -207,15 +207,15 @@ impl RunRow {
 
     /// Serializes the row as a JSON line without a trailing newline.
     #[must_use]
-    pub fn line(&self) -> String {
-        object(self.names().zip(self.values.iter()))
+    pub fn to_json_line(&self) -> String {
+        json_object(self.names().zip(self.values.iter()))
     }
 
     /// Serializes the row for a shard file, with an extra `build` column.
     pub(super) fn line_with_build(&self, build: &str) -> String {
         let mut json = String::new();
         quote(&mut json, build);
-        object(
+        json_object(
             self.names()
                 .zip(self.values.iter())
                 .chain([(BUILD, json.as_str())]),
@@ -241,7 +241,7 @@ impl RunRow {
     /// Returns a column's value as JSON, or `None` if it is absent or null.
     #[must_use]
     pub fn json(&self, name: &str) -> Option<&str> {
-        let value = self.values.at(self.column_index(name)?);
+        let value = self.values.get(self.column_index(name)?);
         (value != "null").then_some(value)
     }
 
@@ -260,12 +260,12 @@ impl RunRow {
     /// Returns the numeric values of one column across `rows`.
     pub(super) fn numbers(rows: &[&RunRow], column: &str) -> Vec<f64> {
         let mut numbers = Vec::new();
-        for alike in rows.chunk_by(|one, next| one.has_same_columns(next)) {
-            if let Some(index) = alike[0].column_index(column) {
+        for group in rows.chunk_by(|one, next| one.has_same_columns(next)) {
+            if let Some(index) = group[0].column_index(column) {
                 numbers.extend(
-                    alike
+                    group
                         .iter()
-                        .filter_map(|row| row.values.at(index).parse::<f64>().ok()),
+                        .filter_map(|row| row.values.get(index).parse::<f64>().ok()),
                 );
             }
         }
@@ -285,21 +285,23 @@ impl RunRow {
         }
         let mut row = RowBuilder::new();
         for name in columns {
-            row.put(name, self.json(name).unwrap_or("null"));
+            row.push_json(name, self.json(name).unwrap_or("null"));
         }
         Cow::Owned(row.build())
     }
 
     /// Returns the names of the parameter columns and the names of all columns after them.
-    pub(super) fn sections(&self) -> (Vec<&str>, Vec<&str>) {
-        let verdict = self.column_index(VERDICT).expect("every row has a verdict");
+    pub(super) fn split_columns(&self) -> (Vec<&str>, Vec<&str>) {
+        let verdict = self
+            .column_index(VERDICT)
+            .expect("every row should have a verdict column");
         let params = self.names().take(verdict).skip(LEADING_COLUMNS.len());
         (params.collect(), self.names().skip(verdict).collect())
     }
 
     /// Returns the name of the column that holds a parameter.
-    pub(super) fn param(&self, name: &str) -> Option<&str> {
-        let (params, _) = self.sections();
+    pub(super) fn param_column(&self, name: &str) -> Option<&str> {
+        let (params, _) = self.split_columns();
         let renamed = format!("param_{name}");
         params
             .iter()
@@ -310,7 +312,7 @@ impl RunRow {
 }
 
 /// Builds a JSON object from names and JSON-encoded values.
-fn object<'c>(columns: impl Iterator<Item = (&'c str, &'c str)>) -> String {
+fn json_object<'c>(columns: impl Iterator<Item = (&'c str, &'c str)>) -> String {
     let mut json = String::with_capacity(1000);
     columns.for_each(|(name, value)| {
         json.push(if json.is_empty() { '{' } else { ',' });
@@ -353,11 +355,11 @@ struct UnmetAssertions {
     /// Goals that another run of the same point may still reach.
     unreached: Vec<String>,
     violated: Vec<String>,
-    undecided: Vec<String>,
+    inconclusive: Vec<String>,
 }
 
 impl UnmetAssertions {
-    fn of(run: &Run) -> UnmetAssertions {
+    fn from_run(run: &Run) -> UnmetAssertions {
         let mut all = UnmetAssertions::default();
         for result in run
             .assertions
@@ -369,7 +371,7 @@ impl UnmetAssertions {
                 (None, kind) => {
                     let names = match result.is_violation() {
                         true => &mut all.violated,
-                        false => &mut all.undecided,
+                        false => &mut all.inconclusive,
                     };
                     let is_property = matches!(kind, "always" | "eventually");
                     let name = match is_property {
@@ -387,17 +389,18 @@ impl UnmetAssertions {
     }
 }
 
-/// Returns the verdict for the row. A run that ran to completion passes if `only_goals_unreached` is set, because other
-/// runs of the point may reach those goals.
+/// Returns the verdict for the row. A run that finished normally passes if its only unmet assertions are goals
+/// (`only_goals_unreached`), because other runs of the point may reach those goals.
 fn verdict(run: &Run, only_goals_unreached: bool) -> Verdict {
-    let completed = matches!(run.ended, StopReason::Quiescent | StopReason::Time);
+    let completed = matches!(run.stop_reason, StopReason::Quiescent | StopReason::Time);
     match run.verdict {
         Verdict::Fail | Verdict::Inconclusive if completed && only_goals_unreached => Verdict::Pass,
         verdict => verdict,
     }
 }
 
-/// Returns the name of the goal if another run of the same point can satisfy this assertion instead.
+/// Returns the name of the goal if `result` is a goal that this run missed. Another run of the same point can still
+/// reach such a goal.
 fn deferrable_goal(result: &AssertionResult) -> Option<String> {
     let subject = &result.subject;
     match result.status {
@@ -415,7 +418,7 @@ fn deferrable_goal(result: &AssertionResult) -> Option<String> {
 pub(super) const VIOLATION_PREFIX: &str = "violation of ";
 
 /// Formats a number for JSON.
-pub(super) fn decimal(number: f64) -> String {
+pub(super) fn format_number(number: f64) -> String {
     if number.fract() == 0.0 && number.abs() < 9e15 {
         format!("{number:.0}")
     } else {
@@ -436,7 +439,7 @@ impl<'d> Visitor<'d> for RowVisitor {
     fn visit_map<A: MapAccess<'d>>(self, mut map: A) -> Result<RunRow, A::Error> {
         let mut row = RowBuilder::new();
         while let Some((name, value)) = map.next_entry::<&RawValue, &RawValue>()? {
-            row.put(&unquoted(name.get()), value.get());
+            row.push_json(&unquoted(name.get()), value.get());
         }
         Ok(row.build())
     }

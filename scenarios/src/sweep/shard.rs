@@ -44,13 +44,13 @@ impl FromStr for Shard {
 /// The environment variables with which a batch scheduler identifies an array task.
 struct BatchScheduler {
     name: &'static str,
-    index: &'static str,
+    index_variable: &'static str,
     /// Variable that holds the first task number, if that is configurable.
-    first: Option<&'static str>,
+    first_task_variable: Option<&'static str>,
     /// Default first task number.
-    base: u32,
-    step: Option<&'static str>,
-    size: TaskCount,
+    default_first_task: u32,
+    step_variable: Option<&'static str>,
+    task_count: TaskCount,
 }
 
 /// The variable, if any, from which the number of tasks is derived.
@@ -64,59 +64,59 @@ enum TaskCount {
 const SCHEDULERS: [BatchScheduler; 7] = [
     BatchScheduler {
         name: "Slurm",
-        index: "SLURM_ARRAY_TASK_ID",
-        first: Some("SLURM_ARRAY_TASK_MIN"),
-        base: 1,
-        step: Some("SLURM_ARRAY_TASK_STEP"),
-        size: TaskCount::Count("SLURM_ARRAY_TASK_COUNT"),
+        index_variable: "SLURM_ARRAY_TASK_ID",
+        first_task_variable: Some("SLURM_ARRAY_TASK_MIN"),
+        default_first_task: 1,
+        step_variable: Some("SLURM_ARRAY_TASK_STEP"),
+        task_count: TaskCount::Count("SLURM_ARRAY_TASK_COUNT"),
     },
     BatchScheduler {
         name: "HyperQueue",
-        index: "HQ_TASK_ID",
-        first: None,
-        base: 1,
-        step: None,
-        size: TaskCount::Unknown,
+        index_variable: "HQ_TASK_ID",
+        first_task_variable: None,
+        default_first_task: 1,
+        step_variable: None,
+        task_count: TaskCount::Unknown,
     },
     BatchScheduler {
         name: "Kubernetes",
-        index: "JOB_COMPLETION_INDEX",
-        first: None,
-        base: 0,
-        step: None,
-        size: TaskCount::Unknown,
+        index_variable: "JOB_COMPLETION_INDEX",
+        first_task_variable: None,
+        default_first_task: 0,
+        step_variable: None,
+        task_count: TaskCount::Unknown,
     },
     BatchScheduler {
         name: "PBS",
-        index: "PBS_ARRAY_INDEX",
-        first: None,
-        base: 1,
-        step: None,
-        size: TaskCount::Unknown,
+        index_variable: "PBS_ARRAY_INDEX",
+        first_task_variable: None,
+        default_first_task: 1,
+        step_variable: None,
+        task_count: TaskCount::Unknown,
     },
     BatchScheduler {
         name: "Grid Engine",
-        index: "SGE_TASK_ID",
-        first: Some("SGE_TASK_FIRST"),
-        base: 1,
-        step: Some("SGE_TASK_STEPSIZE"),
-        size: TaskCount::Last("SGE_TASK_LAST"),
+        index_variable: "SGE_TASK_ID",
+        first_task_variable: Some("SGE_TASK_FIRST"),
+        default_first_task: 1,
+        step_variable: Some("SGE_TASK_STEPSIZE"),
+        task_count: TaskCount::Last("SGE_TASK_LAST"),
     },
     BatchScheduler {
         name: "OpenMPI",
-        index: "OMPI_COMM_WORLD_RANK",
-        first: None,
-        base: 0,
-        step: None,
-        size: TaskCount::Count("OMPI_COMM_WORLD_SIZE"),
+        index_variable: "OMPI_COMM_WORLD_RANK",
+        first_task_variable: None,
+        default_first_task: 0,
+        step_variable: None,
+        task_count: TaskCount::Count("OMPI_COMM_WORLD_SIZE"),
     },
     BatchScheduler {
         name: "PMI",
-        index: "PMI_RANK",
-        first: None,
-        base: 0,
-        step: None,
-        size: TaskCount::Count("PMI_SIZE"),
+        index_variable: "PMI_RANK",
+        first_task_variable: None,
+        default_first_task: 0,
+        step_variable: None,
+        task_count: TaskCount::Count("PMI_SIZE"),
     },
 ];
 
@@ -144,12 +144,12 @@ impl Shard {
         run_index as u64 % u64::from(self.count) == u64::from(self.index - 1)
     }
 
-    /// Detects the shard from `STORMGLASS_SHARD`, or else from the first supported scheduler whose variables are set.
-    /// `shards` supplies the shard count if the scheduler does not.
+    /// Detects the shard from `STORMGLASS_SHARD`. If that variable is not set, uses the first supported scheduler whose
+    /// variables are set. `shards` supplies the shard count if the scheduler does not.
     ///
     /// # Errors
     /// Fails if no variable identifies the shard, or if two sources conflict.
-    pub fn auto(environment: Environment<'_>, shards: Option<u32>) -> Result<Shard, String> {
+    pub fn detect(environment: Environment<'_>, shards: Option<u32>) -> Result<Shard, String> {
         if let Some(text) = environment("STORMGLASS_SHARD") {
             let shard: Shard = text
                 .parse()
@@ -163,11 +163,11 @@ impl Shard {
             };
             match found {
                 None => found = Some((scheduler, shard)),
-                // Ignore a single MPI rank, which `srun` starts inside an array task.
+                // A count of 1 is not a conflict, because `srun` starts a single MPI rank inside each array task.
                 Some((first, other)) if shard != other && shard.count > 1 && other.count > 1 => {
                     return Err(format!(
                         "{} specifies shard {other}, but {} specifies shard {shard} (set STORMGLASS_SHARD=i/n to override)",
-                        first.index, scheduler.index
+                        first.index_variable, scheduler.index_variable
                     ));
                 }
                 Some((_, other)) if other.count == 1 && shard.count > 1 => {
@@ -177,7 +177,10 @@ impl Shard {
             }
         }
         found.map(|(_, shard)| shard).ok_or_else(|| {
-            let names: Vec<&str> = SCHEDULERS.iter().map(|scheduler| scheduler.index).collect();
+            let names: Vec<&str> = SCHEDULERS
+                .iter()
+                .map(|scheduler| scheduler.index_variable)
+                .collect();
             format!(
                 "cannot determine the shard: none of STORMGLASS_SHARD, {} is set",
                 names.join(", ")
@@ -204,7 +207,7 @@ impl BatchScheduler {
         already_detected: bool,
     ) -> Result<Option<Shard>, String> {
         // Grid Engine sets the variable to "undefined" for non-array jobs.
-        let Some(text) = environment(self.index).filter(|text| text != "undefined") else {
+        let Some(text) = environment(self.index_variable).filter(|text| text != "undefined") else {
             return Ok(None);
         };
         let number = |name: &str, text: &str| -> Result<u32, String> {
@@ -217,10 +220,10 @@ impl BatchScheduler {
                 .map(|(name, text)| number(name, &text))
                 .transpose()
         };
-        let task = number(self.index, &text)?;
-        let first = variable(self.first)?.unwrap_or(self.base);
-        let step = variable(self.step)?.unwrap_or(1).max(1);
-        let reported_count = match self.size {
+        let task = number(self.index_variable, &text)?;
+        let first = variable(self.first_task_variable)?.unwrap_or(self.default_first_task);
+        let step = variable(self.step_variable)?.unwrap_or(1).max(1);
+        let reported_count = match self.task_count {
             TaskCount::Count(name) => variable(Some(name))?,
             TaskCount::Last(name) => {
                 variable(Some(name))?.map(|last| last.saturating_sub(first) / step + 1)
@@ -240,13 +243,13 @@ impl BatchScheduler {
                 format!(
                     "{} is {task}, which is not one of {count} tasks numbered from {first} in steps of {step} (use \
                         `--shard i/n` to set the shard explicitly)",
-                    self.index
+                    self.index_variable
                 )
             })?;
         if count == 1 && already_detected {
             return Ok(Some(shard));
         }
-        check_shard_count(self.index, shard, shards).map(Some)
+        check_shard_count(self.index_variable, shard, shards).map(Some)
     }
 }
 
@@ -257,12 +260,12 @@ mod tests {
     /// Environment variables, the value of `--shards`, and the expected result.
     type Case<'a> = (&'a [(&'a str, &'a str)], Option<u32>, &'a str);
 
-    fn auto(variables: &[(&str, &str)], shards: Option<u32>) -> Result<String, String> {
+    fn detect_shard(variables: &[(&str, &str)], shards: Option<u32>) -> Result<String, String> {
         let environment = |name: &str| {
             let found = variables.iter().find(|(known, _)| *known == name);
             found.map(|(_, value)| (*value).to_owned())
         };
-        Shard::auto(&environment, shards).map(|shard| shard.to_string())
+        Shard::detect(&environment, shards).map(|shard| shard.to_string())
     }
 
     #[test]
@@ -311,7 +314,7 @@ mod tests {
         ];
         for (variables, shards, expected) in table {
             assert_eq!(
-                auto(variables, shards),
+                detect_shard(variables, shards),
                 Ok(expected.to_owned()),
                 "{variables:?}"
             );
@@ -327,9 +330,9 @@ mod tests {
             ("PMI_RANK", "0"),
             ("PMI_SIZE", "1"),
         ];
-        assert_eq!(auto(&both, None), Ok("2/4".to_owned()));
-        let overruled = [("STORMGLASS_SHARD", "1/2"), ("HQ_TASK_ID", "9")];
-        assert_eq!(auto(&overruled, None), Ok("1/2".to_owned()));
+        assert_eq!(detect_shard(&both, None), Ok("2/4".to_owned()));
+        let overridden = [("STORMGLASS_SHARD", "1/2"), ("HQ_TASK_ID", "9")];
+        assert_eq!(detect_shard(&overridden, None), Ok("1/2".to_owned()));
     }
 
     #[test]
@@ -368,7 +371,7 @@ mod tests {
             (&mixed, None, "set STORMGLASS_SHARD=i/n to override"),
         ];
         for (variables, shards, expected) in table {
-            let error = auto(variables, shards).unwrap_err();
+            let error = detect_shard(variables, shards).unwrap_err();
             assert!(error.contains(expected), "{variables:?}: {error}");
         }
     }

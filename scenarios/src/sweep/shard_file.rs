@@ -1,13 +1,13 @@
-//! Shard files: append-only logs of the runs that a shard has completed. User-facing messages call them parts of a
-//! sweep.
+//! Shard files: append-only logs of the runs that a shard has completed.
 //!
 //! The first line identifies the sweep and lists all run IDs, so shard files from any machine can be merged. Each later
 //! line is one run. A killed shard may leave an unterminated line. Readers ignore that line, and the next process that
 //! resumes the shard truncates it.
 //!
 //! The header and each row record the build that wrote them, as a hash of the executable. When a different build
-//! resumes the file, it appends a marker such as `{"build":"4f1a90c2"}`, becomes the file's current build, and repeats
-//! all runs. Rows from the earlier build remain in the file and are reused if that build resumes it again.
+//! resumes the file, that build appends a marker such as `{"build":"4f1a90c2"}`, becomes the file's current build, and
+//! repeats all runs. Rows from the earlier build remain in the file, and are reused if the earlier build resumes the
+//! file again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 use super::plan::{Plan, SweepDescription};
 use super::row::RunRow;
 
-/// Minimum number of rows per fsync. In a long file, the batch grows to 1/16 of the rows appended so far, because the
-/// runs are probably short.
+/// Minimum number of rows per fsync. A shard that appends many rows probably has short runs, for which fsyncs would
+/// dominate the cost. The batch therefore grows to 1/16 of the rows appended so far.
 const SYNC_BATCH: u32 = 32;
 
 /// The first line of the file.
@@ -51,7 +51,7 @@ pub struct ShardContents {
     pub build: String,
     /// Completed rows, each with the build that produced it.
     pub rows: Vec<(RunRow, String)>,
-    /// Length in bytes of the complete lines.
+    /// Total length of the complete lines, in bytes. An unterminated last line is not included.
     pub valid_len: u64,
 }
 
@@ -62,8 +62,8 @@ pub enum ShardError {
     Incompatible(String),
     /// The files were written by different builds. Lists each build with its files.
     BuildMismatch(Vec<(String, Vec<String>)>),
-    /// Two files have different rows for the same run.
-    Contradiction(String),
+    /// Two rows from the same build have different results for the same run.
+    ConflictingResults(String),
     /// An I/O operation failed.
     Io(String),
 }
@@ -73,7 +73,7 @@ pub enum ShardError {
 /// # Errors
 /// Fails if the bytes are not a valid shard file.
 pub fn read(name: &str, bytes: &[u8]) -> Result<Option<ShardContents>, ShardError> {
-    let foreign = |why: &str| ShardError::Incompatible(format!("{name}: {why}"));
+    let incompatible = |reason: &str| ShardError::Incompatible(format!("{name}: {reason}"));
     let complete_len = bytes
         .iter()
         .rposition(|byte| *byte == b'\n')
@@ -81,12 +81,13 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Option<ShardContents>, ShardErro
     if complete_len == 0 {
         return Ok(None);
     }
-    let text =
-        std::str::from_utf8(&bytes[..complete_len]).map_err(|_| foreign("not a shard file"))?;
+    let text = std::str::from_utf8(&bytes[..complete_len])
+        .map_err(|_| incompatible("not a shard file"))?;
     let mut lines = text.lines();
     let header = lines.next().unwrap_or_default();
-    let header: ShardHeader = serde_json::from_str(header)
-        .map_err(|_| foreign("not a shard file, or written by another version of Stormglass"))?;
+    let header: ShardHeader = serde_json::from_str(header).map_err(|_| {
+        incompatible("not a shard file, or written by another version of Stormglass")
+    })?;
     let ShardHeader {
         mut build,
         sweep,
@@ -99,10 +100,10 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Option<ShardContents>, ShardErro
             RunRow::parse_with_build(line).filter(|(row, _)| known.contains(row.id().as_str()));
         if let Some((row, row_build)) = row {
             rows.push((row.share_names(&mut names), row_build));
-        } else if let Ok(successor) = serde_json::from_str::<BuildMarker>(line) {
-            build = successor.build;
+        } else if let Ok(marker) = serde_json::from_str::<BuildMarker>(line) {
+            build = marker.build;
         } else {
-            return Err(foreign(&format!(
+            return Err(incompatible(&format!(
                 "line {} is not a run of this sweep",
                 number + 2
             )));
@@ -167,14 +168,14 @@ impl ShardFile {
             .map_err(io_error)?;
         // Windows cannot truncate a file through a handle that was opened for appending.
         let truncate = |length| OpenOptions::new().write(true).open(path)?.set_len(length);
-        let mut part = ShardFile {
+        let mut shard = ShardFile {
             path: path.to_owned(),
             file,
             build: build.to_owned(),
             unsynced: 0,
             appended: 0,
         };
-        let mut done = CompletedRuns::default();
+        let mut completed = CompletedRuns::default();
         match existing {
             Some(existing) => {
                 if existing.description != header.sweep || existing.ids != header.ids {
@@ -189,24 +190,24 @@ impl ShardFile {
                 }
                 if existing.build != build {
                     let build = build.to_owned();
-                    part.append_metadata(&BuildMarker { build })?;
+                    shard.append_metadata(&BuildMarker { build })?;
                 }
                 for (row, row_build) in existing.rows {
-                    let of = if row_build == build {
-                        &mut done.current_build
+                    let runs = if row_build == build {
+                        &mut completed.current_build
                     } else {
-                        &mut done.other_builds
+                        &mut completed.other_builds
                     };
-                    of.insert(row.id());
+                    runs.insert(row.id());
                 }
             }
             None => {
                 truncate(0).map_err(io_error)?;
-                part.append_metadata(&header)?;
+                shard.append_metadata(&header)?;
             }
         }
-        part.sync()?;
-        Ok((part, done))
+        shard.sync()?;
+        Ok((shard, completed))
     }
 
     /// Appends a row.
@@ -224,8 +225,8 @@ impl ShardFile {
     }
 
     /// Appends a header or build marker line.
-    fn append_metadata(&mut self, head: &impl Serialize) -> Result<(), ShardError> {
-        let text = serde_json::to_string(head);
+    fn append_metadata(&mut self, metadata: &impl Serialize) -> Result<(), ShardError> {
+        let text = serde_json::to_string(metadata);
         let text =
             text.map_err(|error| ShardError::Io(format!("{}: {error}", self.path.display())));
         self.append_line(text?)
@@ -233,8 +234,8 @@ impl ShardFile {
 
     fn append_line(&mut self, mut text: String) -> Result<(), ShardError> {
         text.push('\n');
-        let written = self.file.write_all(text.as_bytes());
-        written.map_err(|error| ShardError::Io(format!("{}: {error}", self.path.display())))
+        let result = self.file.write_all(text.as_bytes());
+        result.map_err(|error| ShardError::Io(format!("{}: {error}", self.path.display())))
     }
 
     /// Flushes all appended data to disk.
@@ -250,7 +251,7 @@ impl ShardFile {
 
 /// The policy for selecting rows when several builds have worked on a sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Builds<'a> {
+pub enum BuildSelection<'a> {
     /// Uses only rows from this build and treats all others as missing.
     Only(&'a str),
     /// Uses rows from the last build that resumed each file. All files must have the same last build.
@@ -279,33 +280,34 @@ pub struct MergedSweep {
 /// # Errors
 /// Fails if a file is invalid or the files are incompatible.
 pub fn merge(
-    parts: &[(String, Vec<u8>)],
-    builds: Builds<'_>,
+    shard_files: &[(String, Vec<u8>)],
+    builds: BuildSelection<'_>,
 ) -> Result<Option<MergedSweep>, ShardError> {
     let mut first: Option<(&str, ShardContents)> = None;
     // Maps (build, run ID) to the row and the name of its file.
     let mut rows: BTreeMap<(String, String), (RunRow, &str)> = BTreeMap::new();
-    let mut of_builds: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut files_by_build: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut excluded = BTreeSet::new();
-    let is_taken = |build: &str| !matches!(builds, Builds::Only(only) if only != build);
-    for (name, bytes) in parts {
-        let Some(mut part) = read(name, bytes)? else {
+    let is_selected = |build: &str| !matches!(builds, BuildSelection::Only(only) if only != build);
+    for (name, bytes) in shard_files {
+        let Some(mut shard) = read(name, bytes)? else {
             continue;
         };
-        if !part.rows.is_empty() {
-            let of_build = of_builds.entry(part.build.clone()).or_default();
-            of_build.push(name.clone());
+        if !shard.rows.is_empty() {
+            let build_files = files_by_build.entry(shard.build.clone()).or_default();
+            build_files.push(name.clone());
         }
-        for (row, build) in std::mem::take(&mut part.rows) {
+        for (row, build) in std::mem::take(&mut shard.rows) {
             let id = row.id();
-            if !is_taken(&build) {
+            if !is_selected(&build) {
                 excluded.insert(id);
                 continue;
             }
             match rows.get(&(build.clone(), id.clone())) {
-                Some((known, of)) if *known != row => {
-                    let text = format!("{of} and {name} have different results for run {id}");
-                    return Err(ShardError::Contradiction(text));
+                Some((known, first_name)) if *known != row => {
+                    let text =
+                        format!("{first_name} and {name} have different results for run {id}");
+                    return Err(ShardError::ConflictingResults(text));
                 }
                 Some(_) => {}
                 None => {
@@ -314,8 +316,8 @@ pub fn merge(
             }
         }
         match &first {
-            Some((of, known)) => same_sweep(of, known, name, &part)?,
-            None => first = Some((name, part)),
+            Some((first_name, known)) => check_same_sweep(first_name, known, name, &shard)?,
+            None => first = Some((name, shard)),
         }
     }
     let Some((
@@ -327,23 +329,25 @@ pub fn merge(
     else {
         return Ok(None);
     };
-    let taken: Vec<String> = match builds {
-        Builds::Only(build) => vec![build.to_owned()],
-        Builds::Same if of_builds.len() > 1 => {
-            return Err(ShardError::BuildMismatch(of_builds.into_iter().collect()));
+    let selected_builds: Vec<String> = match builds {
+        BuildSelection::Only(build) => vec![build.to_owned()],
+        BuildSelection::Same if files_by_build.len() > 1 => {
+            return Err(ShardError::BuildMismatch(
+                files_by_build.into_iter().collect(),
+            ));
         }
-        Builds::Same | Builds::Mixed => of_builds.into_keys().collect(),
+        BuildSelection::Same | BuildSelection::Mixed => files_by_build.into_keys().collect(),
     };
     let mut by_id: BTreeMap<String, (RunRow, &str)> = BTreeMap::new();
     for ((build, id), (row, name)) in rows {
-        if !taken.contains(&build) {
+        if !selected_builds.contains(&build) {
             excluded.insert(id);
             continue;
         }
         match by_id.get(&id) {
-            Some((known, of)) if *known != row => {
+            Some((known, first_name)) if *known != row => {
                 return Err(ShardError::Incompatible(format!(
-                    "{of} and {name} come from different builds and have different results for run {id}; merge \
+                    "{first_name} and {name} come from different builds and have different results for run {id}; merge \
                         shard files from only one build"
                 )));
             }
@@ -362,34 +366,34 @@ pub fn merge(
     }
     Ok(Some(MergedSweep {
         description,
-        builds: taken,
+        builds: selected_builds,
         rows,
         missing,
         excluded,
     }))
 }
 
-fn same_sweep(
-    of: &str,
+fn check_same_sweep(
+    first_name: &str,
     known: &ShardContents,
     name: &str,
-    part: &ShardContents,
+    shard: &ShardContents,
 ) -> Result<(), ShardError> {
-    let (a, b) = (&known.description, &part.description);
+    let (a, b) = (&known.description, &shard.description);
     let difference = if a.model_version != b.model_version {
         format!("model versions {} and {}", a.model_version, b.model_version)
     } else if a.scenario_hash != b.scenario_hash {
         format!(
-            "sweeps {} of {} and {} of {}",
-            a.scenario_hash, a.scenario, b.scenario_hash, b.scenario
+            "they belong to different sweeps, {} ({}) and {} ({})",
+            a.scenario, a.scenario_hash, b.scenario, b.scenario_hash
         )
-    } else if a != b || known.ids != part.ids {
+    } else if a != b || known.ids != shard.ids {
         "the sweep descriptions differ".to_owned()
     } else {
         return Ok(());
     };
     Err(ShardError::Incompatible(format!(
-        "{of} and {name} cannot be merged: {difference}"
+        "{first_name} and {name} cannot be merged: {difference}"
     )))
 }
 
@@ -398,12 +402,12 @@ mod tests {
     use super::*;
 
     /// Returns the header line for a sweep with runs a, b and c.
-    fn head(build: &str) -> String {
-        let sweep = r#"{"stormglass":"0.1.0","format":1,"model_version":2,"scenario":"s","scenario_hash":"0","protocol":"P","about":"","axes":[],"seeds":3,"variants":[""],"points":1,"runs":3,"expect":[]}"#;
+    fn header_line(build: &str) -> String {
+        let sweep = r#"{"stormglass":"0.1.0","format":1,"model_version":2,"scenario":"s","scenario_hash":"0","protocol":"P","description":"","axes":[],"seeds":3,"variants":[""],"points":1,"runs":3,"expect":[]}"#;
         format!("{{\"build\":\"{build}\",\"sweep\":{sweep},\"ids\":[\"a\",\"b\",\"c\"]}}\n")
     }
 
-    fn successor(build: &str) -> String {
+    fn build_marker_line(build: &str) -> String {
         format!("{{\"build\":\"{build}\"}}\n")
     }
 
@@ -411,7 +415,7 @@ mod tests {
         let line = format!(
             r#"{{"run":"{id}","point":0,"replicate":0,"seed":1,"variant":"","protocol":"P","verdict":"pass","unreached":null,"messages":{messages}}}"#
         );
-        RunRow::parse(&line).expect("a row")
+        RunRow::parse(&line).expect("the test row should parse")
     }
 
     fn rows(build: &str, ids: &[&str], messages: u32) -> String {
@@ -419,15 +423,19 @@ mod tests {
         ids.iter().map(line).collect()
     }
 
-    fn merged(parts: &[(&str, String)], builds: Builds<'_>) -> Result<MergedSweep, ShardError> {
-        let parts: Vec<(String, Vec<u8>)> = parts
+    fn merge_files(
+        shard_files: &[(&str, String)],
+        builds: BuildSelection<'_>,
+    ) -> Result<MergedSweep, ShardError> {
+        let shard_files: Vec<(String, Vec<u8>)> = shard_files
             .iter()
             .map(|(name, text)| ((*name).to_owned(), text.clone().into_bytes()))
             .collect();
-        merge(&parts, builds).map(|merged| merged.expect("there is at least one shard file"))
+        merge(&shard_files, builds)
+            .map(|merged| merged.expect("at least one shard file should have a header"))
     }
 
-    /// Otherwise the final tables would have a column with the same value in every row.
+    /// The build is kept out of the row, because it would add a constant column to the final tables.
     #[test]
     fn build_is_stored_in_shard_file_but_not_in_row() {
         let line = row("a", 2).line_with_build("old");
@@ -435,21 +443,22 @@ mod tests {
         let read = RunRow::parse_with_build(&line);
         assert_eq!(read, Some((row("a", 2), "old".to_owned())));
         // Older shard files without a build column are still readable.
-        let read = RunRow::parse_with_build(&row("a", 2).line());
+        let read = RunRow::parse_with_build(&row("a", 2).to_json_line());
         assert_eq!(read, Some((row("a", 2), String::new())));
     }
 
-    /// Stale rows would hide the effect of a change to the protocol.
+    /// Rows from an earlier build are not reused, because they would hide the effect of a change to the protocol.
     #[test]
     fn build_reuses_only_its_own_rows() {
-        let part = [
-            head("old"),
+        let shard = [
+            header_line("old"),
             rows("old", &["a", "b"], 2),
-            successor("new"),
+            build_marker_line("new"),
             rows("new", &["a"], 9),
         ];
-        let parts = [("part", part.concat())];
-        let new = merged(&parts, Builds::Only("new")).expect("sound");
+        let shard_files = [("part", shard.concat())];
+        let new = merge_files(&shard_files, BuildSelection::Only("new"))
+            .expect("the merge should succeed");
         assert_eq!(new.rows, [row("a", 9)]);
         assert_eq!(
             (new.missing, new.builds),
@@ -457,10 +466,12 @@ mod tests {
         );
         assert_eq!(new.excluded.into_iter().collect::<Vec<_>>(), ["a", "b"]);
         // Switching back to the old build reuses its rows.
-        let old = merged(&parts, Builds::Only("old")).expect("sound");
+        let old = merge_files(&shard_files, BuildSelection::Only("old"))
+            .expect("the merge should succeed");
         assert_eq!(old.rows, [row("a", 2), row("b", 2)]);
         // Without an explicit build, the file belongs to the last build that resumed it.
-        let same = merged(&parts, Builds::Same).expect("sound");
+        let same =
+            merge_files(&shard_files, BuildSelection::Same).expect("the merge should succeed");
         assert_eq!((same.rows, same.builds), (new.rows, texts(&["new"])));
     }
 
@@ -470,23 +481,27 @@ mod tests {
 
     #[test]
     fn different_builds_are_merged_only_on_request() {
-        let one = ("one", head("old") + &rows("old", &["a", "b"], 2));
-        let two = ("two", head("new") + &rows("new", &["b", "c"], 2));
-        let empty = ("empty", head("other"));
-        let parts = [one.clone(), two, empty];
-        let conflict = merged(&parts, Builds::Same).expect_err("two builds");
-        let of = |build: &str, part: &str| (build.to_owned(), texts(&[part]));
+        let one = ("one", header_line("old") + &rows("old", &["a", "b"], 2));
+        let two = ("two", header_line("new") + &rows("new", &["b", "c"], 2));
+        let empty = ("empty", header_line("other"));
+        let shard_files = [one.clone(), two, empty];
+        let conflict = merge_files(&shard_files, BuildSelection::Same)
+            .expect_err("files from two builds should be rejected");
+        let entry = |build: &str, shard: &str| (build.to_owned(), texts(&[shard]));
         assert_eq!(
             conflict,
-            ShardError::BuildMismatch(vec![of("new", "two"), of("old", "one")])
+            ShardError::BuildMismatch(vec![entry("new", "two"), entry("old", "one")])
         );
-        let mixed = merged(&parts, Builds::Mixed).expect("they agree on b");
+        let mixed = merge_files(&shard_files, BuildSelection::Mixed)
+            .expect("the builds agree on run b, so they should merge");
         assert_eq!(mixed.rows, [row("a", 2), row("b", 2), row("c", 2)]);
         assert_eq!(mixed.builds, ["new", "old"]);
 
-        // Builds with different results cannot be mixed. That is not a contradiction, which requires a single build.
-        let other = ("two", head("new") + &rows("new", &["b", "c"], 3));
-        let conflict = merged(&[one, other], Builds::Mixed).expect_err("they differ in b");
+        // Builds with different results cannot be mixed. The error is `Incompatible`, because `ConflictingResults` applies
+        // only to rows from the same build.
+        let other = ("two", header_line("new") + &rows("new", &["b", "c"], 3));
+        let conflict = merge_files(&[one, other], BuildSelection::Mixed)
+            .expect_err("the builds disagree on run b, so the merge should fail");
         assert!(
             matches!(&conflict, ShardError::Incompatible(text) if text.contains("different results for run b")),
             "{conflict:?}"

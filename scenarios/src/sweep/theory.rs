@@ -4,16 +4,17 @@
 use super::plan::Theory;
 use crate::format::{
     MessageComplexity, NodeSet, Overrides, PredictedValues, Prediction, RegistryEntry,
-    RequestSchedule, Scenario, SourceId, Sources, Sweep, Value, bound, formula, read,
+    RequestSchedule, Scenario, SourceId, Sources, Sweep, Value, evaluate_formula,
+    evaluate_threshold, read,
 };
-use crate::overlay::Shape;
+use crate::overlay::TopologySpec;
 use sim_core::kernel::id::NodeId;
 
 /// A metric name, its prediction, and the predicted value at one point.
 type MetricPrediction = (String, Option<Theory>, Option<f64>);
 
-/// Returns the predictions for a point. Predictions from the file apply only to the base scenario, not to variants. If
-/// the file has none for `messages`, the protocol's documented cost is used.
+/// Returns the predictions for a point. Predictions from the scenario file apply only to the base scenario, not to
+/// variants. If the file has no prediction for `messages`, the protocol's documented message count (`cost`) is used.
 pub(super) fn predictions(
     sweep: &Sweep,
     is_base_scenario: bool,
@@ -31,7 +32,7 @@ pub(super) fn predictions(
                 },
                 source: sweep.source.clone(),
             };
-            let value = value(prediction, scenario).filter(|_| is_base_scenario);
+            let value = predicted_value(prediction, scenario).filter(|_| is_base_scenario);
             (prediction.metric.clone(), Some(theory), value)
         })
         .collect();
@@ -46,14 +47,14 @@ pub(super) fn predictions(
     lines
 }
 
-fn value(prediction: &Prediction, scenario: &Scenario) -> Option<f64> {
+fn predicted_value(prediction: &Prediction, scenario: &Scenario) -> Option<f64> {
     match &prediction.values {
-        PredictedValues::Formula(text) => bound(text, &|name| param(scenario, name)),
+        PredictedValues::Formula(text) => evaluate_threshold(text, &|name| param(scenario, name)),
         PredictedValues::Table(name, table) => {
-            let here = param(scenario, name)?.number()?;
+            let actual = param(scenario, name)?.as_number()?;
             // Axis values are computed, so allow for rounding errors.
-            let near = |value: f64| (value - here).abs() <= 1e-9 * here.abs().max(1e-9);
-            let found = table.iter().find(|(value, _)| near(*value));
+            let is_close = |value: f64| (value - actual).abs() <= 1e-9 * actual.abs().max(1e-9);
+            let found = table.iter().find(|(value, _)| is_close(*value));
             found.map(|(_, predicted)| *predicted)
         }
     }
@@ -61,12 +62,12 @@ fn value(prediction: &Prediction, scenario: &Scenario) -> Option<f64> {
 
 fn param(scenario: &Scenario, name: &str) -> Option<Value> {
     let (_, text) = scenario.params.iter().find(|(param, _)| param == name)?;
-    Some(Value::told(text))
+    Some(Value::parse(text))
 }
 
-/// Returns the formula and value of the expected message count. The protocol must document an exact cost for the
-/// scenario's configuration, and the run must send no other messages. That requires a complete graph, no link-level
-/// acknowledgments, and one-off requests.
+/// Returns the formula and value of the expected message count. Returns `None` unless the protocol documents an exact
+/// cost for the scenario's configuration and the run sends no other messages. The second condition requires a complete
+/// graph, links without acknowledgments, and a workload without repeated jobs.
 pub(super) fn expected_messages(
     sources: &Sources,
     file: SourceId,
@@ -79,41 +80,49 @@ pub(super) fn expected_messages(
     let MessageComplexity::Exact(costs) = entry.info().messages else {
         return None;
     };
-    let bare = scenario.links.is_assumed()
+    let has_no_link_acks = scenario.links.is_assumed()
         || scenario.links.guarantee() == crate::format::LinkGuarantee::FairLoss;
-    if scenario.topology != Shape::Complete || !bare || scenario.workload.is_empty() {
+    if scenario.topology != TopologySpec::Complete
+        || !has_no_link_acks
+        || scenario.workload.is_empty()
+    {
         return None;
     }
-    let once = |job: &crate::format::WorkloadEntry| match (&job.schedule, &job.node) {
+    let is_one_off = |job: &crate::format::WorkloadEntry| match (&job.schedule, &job.node) {
         (RequestSchedule::Once { .. }, NodeSet::One(node)) => {
             scenario.protocol.has_documented_cost(NodeId(*node))
         }
         _ => false,
     };
-    if !scenario.workload.iter().all(once) {
+    if !scenario.workload.iter().all(is_one_off) {
         return None;
     }
-    let same_form = |form: &str| {
+    let matches_arguments = |arguments: &str| {
         let mut sources = sources.clone();
         let mut overrides = overrides.clone();
-        let text = match form {
+        let text = match arguments {
             "" => format!("protocol={name}"),
-            form => format!("protocol={name}({form})"),
+            arguments => format!("protocol={name}({arguments})"),
         };
         overrides.sets.push(sources.add("form", text));
         let read = read(&sources, file, &overrides, registry).scenario;
         read.is_some_and(|read| read.protocol_text == scenario.protocol_text)
     };
-    let plain = costs.iter().filter(|cost| cost.kinds.is_empty());
-    let cost = plain.into_iter().find(|cost| same_form(cost.arguments))?;
-    let known = |name: &str| (name == "n").then(|| f64::from(scenario.nodes));
-    #[expect(clippy::cast_precision_loss, reason = "a number of lines of a file")]
+    let unconditional_costs = costs.iter().filter(|cost| cost.kinds.is_empty());
+    let cost = unconditional_costs
+        .into_iter()
+        .find(|cost| matches_arguments(cost.arguments))?;
+    let lookup = |name: &str| (name == "n").then(|| f64::from(scenario.nodes));
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the number of workload entries is far below 2^53"
+    )]
     let operations = scenario.workload.len() as f64;
-    let value = formula(cost.net, &known)? * operations;
+    let value = evaluate_formula(cost.to_others, &lookup)? * operations;
     let text = match scenario.workload.len() {
-        1 => cost.net.to_owned(),
-        many if is_product(cost.net) => format!("{many}*{}", cost.net),
-        many => format!("{many}*({})", cost.net),
+        1 => cost.to_others.to_owned(),
+        count if is_product(cost.to_others) => format!("{count}*{}", cost.to_others),
+        count => format!("{count}*({})", cost.to_others),
     };
     Some((text, value))
 }

@@ -1,4 +1,4 @@
-//! Groups the violated and inconclusive assertions of a point with the runs they occurred in.
+//! Lists the violated and inconclusive assertions of a point, each with the affected runs.
 
 use super::points::SweepPoint;
 use super::row::{INCONCLUSIVE, RunRow, SEPARATOR, VERDICT, VIOLATED};
@@ -29,7 +29,7 @@ pub struct UnmetAssertion<'r> {
 impl<'r> SweepPoint<'r> {
     /// Counts the point's runs by verdict.
     #[must_use]
-    pub fn tally(&self) -> VerdictCounts {
+    pub fn verdict_counts(&self) -> VerdictCounts {
         let mut tally = VerdictCounts::default();
         for row in &self.rows {
             match row.is_failure() {
@@ -43,16 +43,16 @@ impl<'r> SweepPoint<'r> {
 
     /// Returns the unmet assertions, violations first.
     #[must_use]
-    pub fn unmet(&self) -> Vec<UnmetAssertion<'r>> {
-        let mut unmet: Vec<UnmetAssertion<'r>> = Vec::new();
+    pub fn unmet_assertions(&self) -> Vec<UnmetAssertion<'r>> {
+        let mut unmet_assertions: Vec<UnmetAssertion<'r>> = Vec::new();
         for row in self.rows.iter().copied() {
-            for (subject, is_violation) in row.unmet() {
-                let same = |known: &&mut UnmetAssertion<'r>| {
+            for (subject, is_violation) in row.unmet_assertions() {
+                let is_same = |known: &&mut UnmetAssertion<'r>| {
                     known.subject == subject && known.is_violation == is_violation
                 };
-                match unmet.iter_mut().find(same) {
+                match unmet_assertions.iter_mut().find(is_same) {
                     Some(known) => known.rows.push(row),
-                    None => unmet.push(UnmetAssertion {
+                    None => unmet_assertions.push(UnmetAssertion {
                         subject,
                         is_violation,
                         rows: vec![row],
@@ -60,8 +60,8 @@ impl<'r> SweepPoint<'r> {
                 }
             }
         }
-        unmet.sort_by_key(|one| !one.is_violation);
-        unmet
+        unmet_assertions.sort_by_key(|assertion| !assertion.is_violation);
+        unmet_assertions
     }
 }
 
@@ -74,28 +74,29 @@ impl RunRow {
         }
     }
 
-    /// Returns the run's unmet assertions, each with a flag that is set for violations.
-    fn unmet(&self) -> Vec<(String, bool)> {
+    /// Returns the run's unmet assertions. The flag of each one is `true` if it was violated and `false` if it was
+    /// inconclusive.
+    fn unmet_assertions(&self) -> Vec<(String, bool)> {
         let Some(is_failure) = self.is_failure() else {
             return Vec::new();
         };
-        let mut unmet = Vec::new();
+        let mut unmet_assertions = Vec::new();
         for (column, is_violation) in [(VIOLATED, true), (INCONCLUSIVE, false)] {
             let names = self.get(column).unwrap_or_default();
             let names = names.split(SEPARATOR).filter(|name| !name.is_empty());
-            unmet.extend(names.map(|name| (name.to_owned(), is_violation)));
+            unmet_assertions.extend(names.map(|name| (name.to_owned(), is_violation)));
         }
-        if unmet.is_empty() {
+        if unmet_assertions.is_empty() {
             let verdict = self.get(VERDICT).unwrap_or_default();
-            unmet.push((verdict, is_failure));
+            unmet_assertions.push((verdict, is_failure));
         }
-        unmet
+        unmet_assertions
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::points::points;
+    use super::super::points::group_by_point;
     use super::*;
 
     #[test]
@@ -104,35 +105,35 @@ mod tests {
             let line = format!(
                 r#"{{"run":"{seed}","point":0,"replicate":{seed},"seed":{seed},"variant":"","protocol":"P","verdict":{rest}}}"#
             );
-            RunRow::parse(&line).expect("a row")
+            RunRow::parse(&line).expect("the test row should parse")
         };
         let rows = [
-            row(1, r#""pass","violated":null,"undecided":null"#),
+            row(1, r#""pass","violated":null,"inconclusive":null"#),
             row(
                 2,
-                r#""inconclusive","violated":null,"undecided":"agreement""#,
+                r#""inconclusive","violated":null,"inconclusive":"agreement""#,
             ),
             row(
                 3,
-                r#""fail","violated":"validity; messages <= 3","undecided":"agreement""#,
+                r#""fail","violated":"validity; messages <= 3","inconclusive":"agreement""#,
             ),
-            row(4, r#""fail","violated":"validity","undecided":null"#),
-            row(5, r#""panicked","violated":null,"undecided":null"#),
-            row(6, r#""inconclusive","violated":null,"undecided":null"#),
+            row(4, r#""fail","violated":"validity","inconclusive":null"#),
+            row(5, r#""panicked","violated":null,"inconclusive":null"#),
+            row(6, r#""inconclusive","violated":null,"inconclusive":null"#),
         ];
-        let all = points(&rows);
+        let all = group_by_point(&rows);
         let tally = VerdictCounts {
             passed: 1,
             failed: 3,
             inconclusive: 2,
         };
-        assert_eq!(all[0].tally(), tally);
+        assert_eq!(all[0].verdict_counts(), tally);
         let actual: Vec<(String, bool, Vec<String>)> = all[0]
-            .unmet()
+            .unmet_assertions()
             .into_iter()
-            .map(|one| {
-                let runs = one.rows.iter().map(|row| row.id()).collect();
-                (one.subject, one.is_violation, runs)
+            .map(|assertion| {
+                let runs = assertion.rows.iter().map(|row| row.id()).collect();
+                (assertion.subject, assertion.is_violation, runs)
             })
             .collect();
         let expected = [

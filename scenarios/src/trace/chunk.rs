@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
-use sim_core::trace::{EVENTS_PER_CHUNK, TextId, Trace, TraceEvent, TraceEventKind};
+use sim_core::trace::{EVENTS_PER_CHUNK, StringId, Trace, TraceEvent, TraceEventKind};
 
 /// A delta-encoded event.
 #[derive(Serialize, Deserialize)]
@@ -20,7 +20,7 @@ struct EncodedEvent {
     node: NodeId,
     /// The event kind. The message ID is relative to the previous message ID, the string ID indexes this chunk's table,
     /// and the send time is relative to the event's time.
-    what: TraceEventKind,
+    kind: TraceEventKind,
 }
 
 /// The previous values that the next event is delta-encoded against.
@@ -32,8 +32,8 @@ struct DeltaState {
 }
 
 impl DeltaState {
-    fn encode(&mut self, record: &TraceEvent) -> EncodedEvent {
-        let (id, at, mut kind) = (record.id, record.at.as_nanos(), record.what);
+    fn encode(&mut self, event: &TraceEvent) -> EncodedEvent {
+        let (id, at, mut kind) = (event.id, event.at.as_nanos(), event.kind);
         if let TraceEventKind::Recv { sent, .. } = &mut kind {
             *sent = SimTime::from_nanos(zigzag(at.wrapping_sub(sent.as_nanos())));
         }
@@ -43,10 +43,10 @@ impl DeltaState {
         }
         let encoded = EncodedEvent {
             id: id.wrapping_sub(self.id),
-            cause: id.wrapping_sub(record.cause),
+            cause: id.wrapping_sub(event.cause),
             at: at.wrapping_sub(self.at),
-            node: record.node,
-            what: kind,
+            node: event.node,
+            kind,
         };
         (self.id, self.at) = (id, at);
         encoded
@@ -57,7 +57,7 @@ impl DeltaState {
             self.id.wrapping_add(encoded.id),
             self.at.wrapping_add(encoded.at),
         );
-        let mut kind = encoded.what;
+        let mut kind = encoded.kind;
         if let TraceEventKind::Recv { sent, .. } = &mut kind {
             *sent = SimTime::from_nanos(at.wrapping_sub(unzigzag(sent.as_nanos())));
         }
@@ -71,7 +71,7 @@ impl DeltaState {
             cause: id.wrapping_sub(encoded.cause),
             at: SimTime::from_nanos(at),
             node: encoded.node,
-            what: kind,
+            kind,
         }
     }
 }
@@ -88,10 +88,11 @@ const fn unzigzag(number: u64) -> u64 {
 /// A chunk encoder that reuses its buffers.
 #[derive(Default)]
 pub(super) struct ChunkEncoder {
-    /// For each string of the trace, its index in the chunk's table plus one, or 0 if it is absent.
+    /// For each string of the trace, one plus its index in the chunk's table. The entry is 0 if the string is not in
+    /// the table.
     local_ids: Vec<u32>,
     /// The strings of the chunk, in order of first use.
-    used: Vec<usize>,
+    used_strings: Vec<usize>,
     encoded_events: Vec<u8>,
 }
 
@@ -99,86 +100,87 @@ impl ChunkEncoder {
     /// Appends an encoded chunk to `out`.
     pub(super) fn encode(
         &mut self,
-        records: &[TraceEvent],
-        texts: &[String],
+        events: &[TraceEvent],
+        strings: &[String],
         out: Vec<u8>,
     ) -> postcard::Result<Vec<u8>> {
-        if self.local_ids.len() < texts.len() {
-            self.local_ids.resize(texts.len(), 0);
+        if self.local_ids.len() < strings.len() {
+            self.local_ids.resize(strings.len(), 0);
         }
         let mut previous = DeltaState::default();
         self.encoded_events.clear();
-        for record in records {
-            let mut encoded = previous.encode(record);
-            if let Some(text) = encoded.what.text_mut() {
+        for event in events {
+            let mut encoded = previous.encode(event);
+            if let Some(text) = encoded.kind.string_id_mut() {
                 *text = self.intern(*text);
             }
             self.encoded_events =
                 postcard::to_extend(&encoded, std::mem::take(&mut self.encoded_events))?;
         }
-        let mut out = postcard::to_extend(&(self.used.len() as u64), out)?;
-        for text in self.used.drain(..) {
-            out = postcard::to_extend(texts.get(text).map_or("", String::as_str), out)?;
+        let mut out = postcard::to_extend(&(self.used_strings.len() as u64), out)?;
+        for text in self.used_strings.drain(..) {
+            out = postcard::to_extend(strings.get(text).map_or("", String::as_str), out)?;
             self.local_ids[text] = 0;
         }
-        out = postcard::to_extend(&(records.len() as u64), out)?;
+        out = postcard::to_extend(&(events.len() as u64), out)?;
         out.extend_from_slice(&self.encoded_events);
         Ok(out)
     }
 
-    /// Returns the chunk-local ID of a string, adding it to the table if needed. An unknown ID is encoded as the empty
-    /// string.
-    fn intern(&mut self, text: TextId) -> TextId {
+    /// Returns the chunk-local ID of a string, adding the string to the table if needed. If the trace has no string
+    /// with the ID `text`, the chunk stores an empty string for it.
+    fn intern(&mut self, text: StringId) -> StringId {
         let text = text.0 as usize;
         if self.local_ids.len() <= text {
             self.local_ids.resize(text + 1, 0);
         }
         if self.local_ids[text] == 0 {
-            self.used.push(text);
-            self.local_ids[text] = u32::try_from(self.used.len()).unwrap_or(u32::MAX);
+            self.used_strings.push(text);
+            self.local_ids[text] = u32::try_from(self.used_strings.len()).unwrap_or(u32::MAX);
         }
-        TextId(self.local_ids[text] - 1)
+        StringId(self.local_ids[text] - 1)
     }
 }
 
-/// Decodes a chunk into `into`, replacing its contents. Event IDs must be greater than `last`.
+/// Decodes a chunk into `trace`, replacing its contents. Event IDs must be greater than `last_id`.
 ///
 /// # Errors
 /// Returns a description of the problem if the chunk is malformed.
-pub(super) fn decode(bytes: &[u8], last: u64, into: &mut Trace) -> Result<(), &'static str> {
+pub(super) fn decode(bytes: &[u8], last_id: u64, trace: &mut Trace) -> Result<(), &'static str> {
     const MALFORMED: &str = "invalid chunk encoding";
-    // Every string is used by an event, which bounds the reader's memory use.
-    const TOO_MANY_TEXTS: &str = "the chunk has more strings than events";
-    into.records.clear();
-    into.texts.clear();
+    // A valid chunk has at most one string per event. Rejecting chunks with more strings bounds the reader's memory
+    // use.
+    const TOO_MANY_STRINGS: &str = "the chunk has more strings than events";
+    trace.events.clear();
+    trace.strings.clear();
     let (count, mut rest) = postcard::take_from_bytes::<u64>(bytes).map_err(|_| MALFORMED)?;
     if count > EVENTS_PER_CHUNK as u64 {
-        return Err(TOO_MANY_TEXTS);
+        return Err(TOO_MANY_STRINGS);
     }
     for _ in 0..count {
         let (text, remaining) = postcard::take_from_bytes::<&str>(rest).map_err(|_| MALFORMED)?;
-        into.texts.push(text.to_owned());
+        trace.strings.push(text.to_owned());
         rest = remaining;
     }
     let (count, mut rest) = postcard::take_from_bytes::<u64>(rest).map_err(|_| MALFORMED)?;
-    let (mut previous, mut last) = (DeltaState::default(), last);
+    let (mut previous, mut last_id) = (DeltaState::default(), last_id);
     for _ in 0..count {
         let (encoded, remaining) =
             postcard::take_from_bytes::<EncodedEvent>(rest).map_err(|_| MALFORMED)?;
-        let mut record = previous.decode(encoded);
-        let text = record.what.text_mut();
-        if text.is_some_and(|text| text.0 as usize >= into.texts.len()) {
+        let mut event = previous.decode(encoded);
+        let text = event.kind.string_id_mut();
+        if text.is_some_and(|text| text.0 as usize >= trace.strings.len()) {
             return Err("an event refers to a missing string");
         }
-        if record.id <= last {
+        if event.id <= last_id {
             return Err("events are out of order");
         }
-        last = record.id;
-        into.records.push(record);
+        last_id = event.id;
+        trace.events.push(event);
         rest = remaining;
     }
-    if into.texts.len() > into.records.len() {
-        return Err(TOO_MANY_TEXTS);
+    if trace.strings.len() > trace.events.len() {
+        return Err(TOO_MANY_STRINGS);
     }
     if rest.is_empty() {
         Ok(())

@@ -1,10 +1,10 @@
 //! Checksummed frames, the unit in which trace files are written and read.
 //!
 //! ```text
-//! length of the body    u32, little-endian
-//! checksum of that      CRC-32 of the four bytes: a wrong length must not look like the end of the file
-//! checksum of the body  CRC-32
-//! body                  its kind in one byte, and what it holds in postcard's format
+//! body length      u32, little-endian
+//! length checksum  CRC-32 of the length field, so that corruption is not mistaken for truncation
+//! body checksum    CRC-32 of the body
+//! body             one kind byte, followed by the postcard-encoded payload
 //! ```
 
 use std::io::{self, Read};
@@ -17,8 +17,8 @@ pub(super) const HEADER: u8 = 0;
 pub(super) const CHUNK: u8 = 1;
 pub(super) const FOOTER: u8 = 2;
 
-/// Maximum body length in bytes. A typical chunk needs about a fifth of this. The header must fit the names of all
-/// faults.
+/// Maximum body length in bytes. A typical chunk needs about a fifth of this. The limit must be large enough for a
+/// header that lists all faults.
 const BODY_MAX: usize = 4 << 20;
 
 /// Starts a frame of the given kind in `buffer`. Append the body, then call [`seal`].
@@ -33,16 +33,16 @@ pub(super) fn begin(buffer: &mut Vec<u8>, kind: u8) {
 /// # Errors
 /// Fails if the body exceeds the maximum length that readers accept.
 pub(super) fn seal(frame: &mut [u8]) -> io::Result<()> {
-    let (head, body) = frame.split_at_mut(PREFIX_LEN);
+    let (prefix, body) = frame.split_at_mut(PREFIX_LEN);
     let length = u32::try_from(body.len()).ok();
     let Some(length) = length.filter(|_| body.len() <= BODY_MAX) else {
         let text = "the trace frame exceeds 4 MiB";
         return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
     };
     let length = length.to_le_bytes();
-    head[..4].copy_from_slice(&length);
-    head[4..8].copy_from_slice(&crc32fast::hash(&length).to_le_bytes());
-    head[8..].copy_from_slice(&crc32fast::hash(body).to_le_bytes());
+    prefix[..4].copy_from_slice(&length);
+    prefix[4..8].copy_from_slice(&crc32fast::hash(&length).to_le_bytes());
+    prefix[8..].copy_from_slice(&crc32fast::hash(body).to_le_bytes());
     Ok(())
 }
 
@@ -60,9 +60,12 @@ pub(super) enum FrameRead {
 
 /// Reads the body of the next frame into `buffer`. Memory use is bounded by the bytes actually read, not by the
 /// declared length.
-pub(super) fn next(from: &mut impl Read, buffer: &mut Vec<u8>) -> io::Result<FrameRead> {
+pub(super) fn read_frame(reader: &mut impl Read, buffer: &mut Vec<u8>) -> io::Result<FrameRead> {
     buffer.clear();
-    from.by_ref().take(PREFIX_LEN as u64).read_to_end(buffer)?;
+    reader
+        .by_ref()
+        .take(PREFIX_LEN as u64)
+        .read_to_end(buffer)?;
     if buffer.len() < PREFIX_LEN {
         return Ok(if buffer.is_empty() {
             FrameRead::Eof
@@ -70,7 +73,14 @@ pub(super) fn next(from: &mut impl Read, buffer: &mut Vec<u8>) -> io::Result<Fra
             FrameRead::Truncated
         });
     }
-    let word = |at: usize| [buffer[at], buffer[at + 1], buffer[at + 2], buffer[at + 3]];
+    let word = |offset: usize| {
+        [
+            buffer[offset],
+            buffer[offset + 1],
+            buffer[offset + 2],
+            buffer[offset + 3],
+        ]
+    };
     let (length, checksum) = (word(0), u32::from_le_bytes(word(8)));
     if crc32fast::hash(&length) != u32::from_le_bytes(word(4)) {
         return Ok(FrameRead::Corrupted("frame length checksum mismatch"));
@@ -80,7 +90,10 @@ pub(super) fn next(from: &mut impl Read, buffer: &mut Vec<u8>) -> io::Result<Fra
         return Ok(FrameRead::Corrupted("the frame exceeds the maximum length"));
     }
     buffer.clear();
-    from.by_ref().take(u64::from(length)).read_to_end(buffer)?;
+    reader
+        .by_ref()
+        .take(u64::from(length))
+        .read_to_end(buffer)?;
     if buffer.len() < length as usize {
         return Ok(FrameRead::Truncated);
     }

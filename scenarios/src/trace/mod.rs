@@ -1,10 +1,10 @@
 //! Trace files. The events of a run are streamed to disk in bounded memory, regardless of the run's length.
 //!
 //! ```text
-//! stormglass.trace/2 ⏎      the version of the file
-//! frame                     the header: what was run
-//! frame …                   a piece each: some thousand events, and the texts they point to
-//! frame                     the end: fingerprint, how many events were left out
+//! stormglass.trace/2 ⏎      format version
+//! header frame              scenario name, seed, parameters and faults
+//! chunk frame …             a few thousand events each, with their string table
+//! footer frame              fingerprint and number of unrecorded events
 //! ```
 //!
 //! Each frame starts with its length and two checksums (`frame.rs`). Each chunk of events can be decoded independently
@@ -55,7 +55,7 @@ pub struct TraceHeader {
 impl TraceHeader {
     /// Creates the header for a run of `scenario`. `params` is the formatted parameter list.
     #[must_use]
-    pub fn of(scenario: &Scenario, params: String) -> TraceHeader {
+    pub fn new(scenario: &Scenario, params: String) -> TraceHeader {
         TraceHeader {
             model_version: MODEL_VERSION,
             name: scenario.name.clone(),
@@ -72,7 +72,7 @@ pub struct TraceFooter {
     /// The fingerprint of the run.
     pub fingerprint: u64,
     /// Number of events omitted because a limit was reached.
-    pub left_out: u64,
+    pub unrecorded_events: u64,
 }
 
 /// An error from reading a trace file.
@@ -120,13 +120,13 @@ impl Display for TraceError {
                 chunks,
                 event,
             } => {
-                let good = match event {
+                let position = match event {
                     0 => "before its first event".to_owned(),
                     event => format!("after event {event}"),
                 };
                 write!(
                     f,
-                    "the trace is truncated {good} because the run did not finish (byte {offset}, chunk {})",
+                    "the trace is truncated {position} because the run did not finish (byte {offset}, chunk {})",
                     chunks + 1
                 )
             }

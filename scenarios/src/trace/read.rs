@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::io::Read;
 
-use sim_core::trace::{TextId, Trace};
+use sim_core::trace::{StringId, Trace};
 
 use super::frame::{self, FrameRead};
 use super::{LOADED_EVENTS_MAX, MAGIC, TraceError, TraceFooter, TraceHeader, VERSION, chunk};
 
 /// A streaming trace reader that holds one chunk in memory at a time. It does not panic on any input.
 pub struct TraceReader<R> {
-    from: R,
+    input: R,
     header: TraceHeader,
     /// Buffer for the body of the current frame.
     body: Vec<u8>,
@@ -19,7 +19,7 @@ pub struct TraceReader<R> {
     offset: u64,
     chunks: u64,
     /// ID of the last event read.
-    last: u64,
+    last_event_id: u64,
     footer: Option<TraceFooter>,
 }
 
@@ -38,9 +38,9 @@ impl<R: Read> TraceReader<R> {
     /// Creates a reader and reads the header.
     ///
     /// # Errors
-    /// Fails if `from` does not start with a valid header of the supported version.
-    pub fn new(mut from: R) -> Result<TraceReader<R>, TraceError> {
-        let offset = version(&mut from)?;
+    /// Fails if the input does not start with a valid header of the supported version.
+    pub fn new(mut input: R) -> Result<TraceReader<R>, TraceError> {
+        let offset = read_version(&mut input)?;
         let header = TraceHeader {
             model_version: 0,
             name: String::new(),
@@ -49,24 +49,24 @@ impl<R: Read> TraceReader<R> {
             faults: Vec::new(),
         };
         let mut reader = TraceReader {
-            from,
+            input,
             header,
             body: Vec::new(),
             chunk: Trace::default(),
             offset,
             chunks: 0,
-            last: 0,
+            last_event_id: 0,
             footer: None,
         };
-        let Some(length) = reader.frame()? else {
-            return Err(reader.truncation());
+        let Some(length) = reader.read_frame()? else {
+            return Err(reader.truncation_error());
         };
         let header = match reader.body.split_first() {
             Some((&frame::HEADER, bytes)) => postcard::take_from_bytes(bytes).ok(),
             _ => None,
         };
         let Some((header, [])) = header else {
-            return Err(reader.corrupted("invalid header"));
+            return Err(reader.corruption_error("invalid header"));
         };
         reader.header = header;
         reader.chunk.faults.clone_from(&reader.header.faults);
@@ -94,35 +94,35 @@ impl<R: Read> TraceReader<R> {
         if self.footer.is_some() {
             return Ok(None);
         }
-        let Some(length) = self.frame()? else {
-            return Err(self.truncation());
+        let Some(length) = self.read_frame()? else {
+            return Err(self.truncation_error());
         };
         match self.body.split_first() {
             Some((&frame::CHUNK, bytes)) => {
-                let read = chunk::decode(bytes, self.last, &mut self.chunk);
-                read.map_err(|reason| self.corrupted(reason))?;
+                let read = chunk::decode(bytes, self.last_event_id, &mut self.chunk);
+                read.map_err(|reason| self.corruption_error(reason))?;
                 self.offset += length;
                 self.chunks += 1;
-                self.last = self
+                self.last_event_id = self
                     .chunk
-                    .records
+                    .events
                     .last()
-                    .map_or(self.last, |record| record.id);
+                    .map_or(self.last_event_id, |event| event.id);
                 Ok(Some(&self.chunk))
             }
             Some((&frame::FOOTER, bytes)) => {
                 let Ok((footer, [])) = postcard::take_from_bytes(bytes) else {
-                    return Err(self.corrupted("invalid footer"));
+                    return Err(self.corruption_error("invalid footer"));
                 };
                 self.offset += length;
                 let mut trailing = Vec::new();
-                if self.from.by_ref().take(1).read_to_end(&mut trailing)? > 0 {
-                    return Err(self.corrupted("trailing data after the footer"));
+                if self.input.by_ref().take(1).read_to_end(&mut trailing)? > 0 {
+                    return Err(self.corruption_error("trailing data after the footer"));
                 }
                 self.footer = Some(footer);
                 Ok(None)
             }
-            _ => Err(self.corrupted("unknown frame type")),
+            _ => Err(self.corruption_error("unknown frame type")),
         }
     }
 
@@ -135,7 +135,7 @@ impl<R: Read> TraceReader<R> {
             faults: self.header.faults.clone(),
             ..Trace::default()
         };
-        let mut known: BTreeMap<String, TextId> = BTreeMap::new();
+        let mut known: BTreeMap<String, StringId> = BTreeMap::new();
         let truncation = loop {
             let chunk = match self.chunk() {
                 Ok(Some(chunk)) => chunk,
@@ -143,26 +143,26 @@ impl<R: Read> TraceReader<R> {
                 Err(truncation @ TraceError::Truncated { .. }) => break Some(truncation),
                 Err(error) => return Err(error),
             };
-            if trace.records.len() + chunk.records.len() > LOADED_EVENTS_MAX {
+            if trace.events.len() + chunk.events.len() > LOADED_EVENTS_MAX {
                 return Err(TraceError::TooLong);
             }
-            let number = |text: &String| {
+            let intern = |text: &String| {
                 *known.entry(text.clone()).or_insert_with(|| {
-                    trace.texts.push(text.clone());
+                    trace.strings.push(text.clone());
                     // There is at most one string per event, so the index fits.
-                    TextId(u32::try_from(trace.texts.len() - 1).unwrap_or(u32::MAX))
+                    StringId(u32::try_from(trace.strings.len() - 1).unwrap_or(u32::MAX))
                 })
             };
-            let numbers: Vec<TextId> = chunk.texts.iter().map(number).collect();
-            trace.records.extend(chunk.records.iter().map(|record| {
-                let mut record = *record;
-                if let Some(text) = record.what.text_mut() {
-                    *text = numbers[text.0 as usize];
+            let string_ids: Vec<StringId> = chunk.strings.iter().map(intern).collect();
+            trace.events.extend(chunk.events.iter().map(|event| {
+                let mut event = *event;
+                if let Some(text) = event.kind.string_id_mut() {
+                    *text = string_ids[text.0 as usize];
                 }
-                record
+                event
             }));
         };
-        trace.left_out = self.footer.map_or(0, |footer| footer.left_out);
+        trace.unrecorded_events = self.footer.map_or(0, |footer| footer.unrecorded_events);
         Ok(LoadedTrace {
             header: self.header,
             trace,
@@ -171,23 +171,23 @@ impl<R: Read> TraceReader<R> {
     }
 
     /// Reads the next frame and returns its length, or `None` if the frame is incomplete.
-    fn frame(&mut self) -> Result<Option<u64>, TraceError> {
-        match frame::next(&mut self.from, &mut self.body)? {
+    fn read_frame(&mut self) -> Result<Option<u64>, TraceError> {
+        match frame::read_frame(&mut self.input, &mut self.body)? {
             FrameRead::Complete(length) => Ok(Some(length)),
             FrameRead::Eof | FrameRead::Truncated => Ok(None),
-            FrameRead::Corrupted(reason) => Err(self.corrupted(reason)),
+            FrameRead::Corrupted(reason) => Err(self.corruption_error(reason)),
         }
     }
 
-    const fn truncation(&self) -> TraceError {
+    const fn truncation_error(&self) -> TraceError {
         TraceError::Truncated {
             offset: self.offset,
             chunks: self.chunks,
-            event: self.last,
+            event: self.last_event_id,
         }
     }
 
-    const fn corrupted(&self, reason: &'static str) -> TraceError {
+    const fn corruption_error(&self, reason: &'static str) -> TraceError {
         TraceError::Corrupted {
             offset: self.offset,
             chunks: self.chunks,
@@ -197,10 +197,10 @@ impl<R: Read> TraceReader<R> {
 }
 
 /// Reads and validates the version line, and returns its length in bytes.
-fn version(from: &mut impl Read) -> Result<u64, TraceError> {
+fn read_version(input: &mut impl Read) -> Result<u64, TraceError> {
     let expected = format!("{MAGIC}{VERSION}\n");
     let mut found = Vec::new();
-    from.take(expected.len() as u64).read_to_end(&mut found)?;
+    input.take(expected.len() as u64).read_to_end(&mut found)?;
     if found == expected.as_bytes() {
         return Ok(found.len() as u64);
     }
@@ -212,10 +212,10 @@ fn version(from: &mut impl Read) -> Result<u64, TraceError> {
             event,
         });
     }
-    let other = found.strip_prefix(MAGIC.as_bytes()).and_then(|rest| {
+    let other_version = found.strip_prefix(MAGIC.as_bytes()).and_then(|rest| {
         let digits = rest.iter().take_while(|byte| byte.is_ascii_digit());
         let digits: String = digits.map(|digit| char::from(*digit)).collect();
         (!digits.is_empty() && digits != VERSION).then_some(digits)
     });
-    Err(other.map_or(TraceError::NotATrace, TraceError::Version))
+    Err(other_version.map_or(TraceError::NotATrace, TraceError::Version))
 }

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::trace::{
-    DropReason, EVENTS_PER_CHUNK, TextId, Trace, TraceEvent, TraceEventKind, TraceSink,
+    DropReason, EVENTS_PER_CHUNK, StringId, Trace, TraceEvent, TraceEventKind, TraceSink,
 };
 
 use super::{LoadedTrace, TraceError, TraceHeader, TraceReader, TraceWriter, frame};
@@ -24,10 +24,10 @@ fn header() -> TraceHeader {
 
 /// Returns a trace with one event of each kind.
 fn sample_trace() -> Trace {
-    let (text, other, late) = (TextId(0), TextId(1), TextId(2));
+    let (text, other, third) = (StringId(0), StringId(1), StringId(2));
     let (to, from, peer, msg, fault) = (NodeId(1), NodeId(0), NodeId(2), 1, 0);
     let sent = SimTime::from_nanos(1_000_000);
-    let why = DropReason::Down(0);
+    let reason = DropReason::Down(0);
     let event_kinds = [
         TraceEventKind::Request(other),
         TraceEventKind::Send { msg, to, text },
@@ -40,7 +40,7 @@ fn sample_trace() -> Trace {
         TraceEventKind::Corrupt {
             msg,
             to,
-            text: late,
+            text: third,
             fault,
         },
         TraceEventKind::Hold {
@@ -61,26 +61,26 @@ fn sample_trace() -> Trace {
             msg: 2,
             peer,
             text,
-            why,
+            reason,
         },
         TraceEventKind::Drop {
             msg: 3,
             peer,
             text,
-            why: DropReason::NoChannel,
+            reason: DropReason::NoChannel,
         },
         TraceEventKind::Skip(other),
         TraceEventKind::Crash(0),
         TraceEventKind::Recover(0),
         TraceEventKind::Fault(0),
-        TraceEventKind::Over(0),
+        TraceEventKind::FaultEnd(0),
         TraceEventKind::Disarm(text),
         TraceEventKind::Timer(text),
         TraceEventKind::Persist(other),
-        TraceEventKind::Mark(late),
+        TraceEventKind::Mark(third),
         TraceEventKind::Panic,
     ];
-    let record = |(id, what)| TraceEvent {
+    let record = |(id, kind)| TraceEvent {
         id,
         cause: id / 2,
         at: SimTime::from_nanos(1_000_000 + (id - 1) * 1_190_000),
@@ -89,21 +89,24 @@ fn sample_trace() -> Trace {
         } else {
             NodeId((id % 3) as u32)
         },
-        what,
+        kind,
     };
     Trace {
-        records: (1..).zip(event_kinds).map(record).collect(),
-        texts: ["hello", "ack", "später"].map(str::to_owned).to_vec(),
+        events: (1..).zip(event_kinds).map(record).collect(),
+        strings: ["hello", "ack", "später"].map(str::to_owned).to_vec(),
         faults: header().faults,
-        left_out: 5,
+        unrecorded_events: 5,
         ..Trace::default()
     }
 }
 
 fn encode(trace: &Trace) -> Vec<u8> {
-    let mut writer = TraceWriter::new(Vec::new(), &header()).expect("a vector takes all");
+    let mut writer =
+        TraceWriter::new(Vec::new(), &header()).expect("writing to a `Vec` should succeed");
     writer.write_trace(trace);
-    writer.finish(0xfeed).expect("a vector takes all")
+    writer
+        .finish(0xfeed)
+        .expect("writing to a `Vec` should succeed")
 }
 
 fn read(bytes: &[u8]) -> Result<LoadedTrace, TraceError> {
@@ -112,50 +115,54 @@ fn read(bytes: &[u8]) -> Result<LoadedTrace, TraceError> {
 
 /// Returns the events with their strings resolved, because string IDs differ between traces.
 fn resolved_events(trace: &Trace) -> Vec<(TraceEvent, String)> {
-    let told = |record: &TraceEvent| {
+    let resolve = |record: &TraceEvent| {
         let mut record = *record;
-        let text = record.what.text_mut();
-        let text = text.map(|text| std::mem::replace(text, TextId(0)));
-        let text = text.map_or("", |text| trace.text(text)).to_owned();
+        let text = record.kind.string_id_mut();
+        let text = text.map(|text| std::mem::replace(text, StringId(0)));
+        let text = text.map_or("", |text| trace.string(text)).to_owned();
         (record, text)
     };
-    trace.records.iter().map(told).collect()
+    trace.events.iter().map(resolve).collect()
 }
 
 #[test]
 fn trace_round_trips() {
     let mut trace = sample_trace();
-    let loaded = read(&encode(&trace)).expect("it is whole");
+    let loaded = read(&encode(&trace)).expect("the trace should be readable");
     assert!(loaded.truncation.is_none());
     assert_eq!(loaded.header, header());
     assert_eq!(resolved_events(&loaded.trace), resolved_events(&trace));
     assert_eq!(
-        (&loaded.trace.faults, loaded.trace.left_out),
+        (&loaded.trace.faults, loaded.trace.unrecorded_events),
         (&trace.faults, 5)
     );
     // Repeat with several chunks that share strings.
-    let first = trace.records.clone();
-    while trace.records.len() < 3 * EVENTS_PER_CHUNK {
-        let before = trace.records.len() as u64;
+    let first = trace.events.clone();
+    while trace.events.len() < 3 * EVENTS_PER_CHUNK {
+        let before = trace.events.len() as u64;
         let later = |record: &TraceEvent| TraceEvent {
             id: record.id + before,
             ..*record
         };
-        trace.records.extend(first.iter().map(later));
+        trace.events.extend(first.iter().map(later));
     }
     let bytes = encode(&trace);
-    let loaded = read(&bytes).expect("it is whole");
+    let loaded = read(&bytes).expect("the trace should be readable");
     assert_eq!(resolved_events(&loaded.trace), resolved_events(&trace));
-    assert_eq!(loaded.trace.texts.len(), 3, "each text once");
-    let mut reader = TraceReader::new(&bytes[..]).expect("a header");
+    assert_eq!(
+        loaded.trace.strings.len(),
+        3,
+        "each string should be stored once"
+    );
+    let mut reader = TraceReader::new(&bytes[..]).expect("the header should be valid");
     let mut chunks = 0;
-    while let Some(chunk) = reader.chunk().expect("it is whole") {
-        assert!(chunk.records.len() <= EVENTS_PER_CHUNK);
+    while let Some(chunk) = reader.chunk().expect("every chunk should be readable") {
+        assert!(chunk.events.len() <= EVENTS_PER_CHUNK);
         chunks += 1;
     }
     assert_eq!(chunks, 4);
-    let ending = reader.footer().expect("it is whole");
-    assert_eq!((ending.fingerprint, ending.left_out), (0xfeed, 5));
+    let footer = reader.footer().expect("the trace should have a footer");
+    assert_eq!((footer.fingerprint, footer.unrecorded_events), (0xfeed, 5));
 }
 
 /// Any change to these bytes is a format change and requires a new version.
@@ -178,13 +185,14 @@ fn encoding_matches_golden_bytes() {
 fn truncated_file_is_valid_up_to_last_complete_chunk() {
     let trace = sample_trace();
     let bytes = {
-        let mut writer = TraceWriter::new(Vec::new(), &header()).expect("a vector takes all");
-        for records in trace.records.chunks(5) {
-            assert!(writer.write_chunk(records, &trace.texts).is_continue());
+        let mut writer =
+            TraceWriter::new(Vec::new(), &header()).expect("writing to a `Vec` should succeed");
+        for records in trace.events.chunks(5) {
+            assert!(writer.write_chunk(records, &trace.strings).is_continue());
         }
-        writer.finish(1).expect("a vector takes all")
+        writer.finish(1).expect("writing to a `Vec` should succeed")
     };
-    let mut seen = Vec::new();
+    let mut event_counts = Vec::new();
     for length in 0..bytes.len() {
         let part = &bytes[..length];
         let events = match read(part) {
@@ -202,18 +210,18 @@ fn truncated_file_is_valid_up_to_last_complete_chunk() {
                 assert!(offset <= length as u64 && chunks * 5 == event, "{length}");
                 assert_eq!(
                     resolved_events(&trace),
-                    resolved_events(&sample_trace())[..trace.records.len()]
+                    resolved_events(&sample_trace())[..trace.events.len()]
                 );
-                trace.records.len()
+                trace.events.len()
             }
             Err(TraceError::Truncated { event: 0, .. }) => 0,
             Err(error) => panic!("{length} bytes: {error}"),
         };
-        seen.push(events);
+        event_counts.push(events);
     }
-    assert!(seen.is_sorted());
-    seen.dedup();
-    assert_eq!(seen, [0, 5, 10, 15, 20]);
+    assert!(event_counts.is_sorted());
+    event_counts.dedup();
+    assert_eq!(event_counts, [0, 5, 10, 15, 20]);
 }
 
 #[test]
@@ -235,7 +243,7 @@ fn every_bit_flip_is_detected() {
 
 #[test]
 fn distinguishes_non_traces_other_versions_and_truncation() {
-    for (bytes, resolved_events) in [
+    for (bytes, message) in [
         ("# a text\n that is long enough", "not a trace file"),
         (
             "stormglass.trace/1\n....",
@@ -250,8 +258,8 @@ fn distinguishes_non_traces_other_versions_and_truncation() {
             "the trace is truncated before its first event because the run did not finish (byte 0, chunk 1)",
         ),
     ] {
-        let error = read(bytes.as_bytes()).expect_err("not a trace file");
-        assert_eq!(error.to_string(), resolved_events);
+        let error = read(bytes.as_bytes()).expect_err("the input should be rejected");
+        assert_eq!(error.to_string(), message);
     }
 }
 
@@ -260,8 +268,8 @@ struct LimitedDisk(usize);
 
 impl Write for LimitedDisk {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let left = self.0.checked_sub(bytes.len());
-        self.0 = left.ok_or(io::ErrorKind::StorageFull)?;
+        let remaining = self.0.checked_sub(bytes.len());
+        self.0 = remaining.ok_or(io::ErrorKind::StorageFull)?;
         Ok(bytes.len())
     }
 
@@ -274,21 +282,24 @@ impl Write for LimitedDisk {
 fn full_disk_stops_recording() {
     let trace = sample_trace();
     let all = encode(&trace).len();
-    let mut writer =
-        TraceWriter::new(LimitedDisk(all - 1), &header()).expect("the header has room");
+    let mut writer = TraceWriter::new(LimitedDisk(all - 1), &header())
+        .expect("the header should fit on the disk");
     writer.write_trace(&trace);
     let error = writer.finish(0xfeed).map(|_| ());
-    let error = error.expect_err("the end has no room");
+    let error = error.expect_err("the footer should not fit on the disk");
     assert_eq!(error.kind(), io::ErrorKind::StorageFull);
-    let mut writer =
-        TraceWriter::new(LimitedDisk(all / 2), &header()).expect("the header has room");
-    assert!(writer.write_chunk(&trace.records, &trace.texts).is_break());
-    let error = writer.finish(1).map(|_| ()).expect_err("it is no trace");
+    let mut writer = TraceWriter::new(LimitedDisk(all / 2), &header())
+        .expect("the header should fit on the disk");
+    assert!(writer.write_chunk(&trace.events, &trace.strings).is_break());
+    let error = writer
+        .finish(1)
+        .map(|_| ())
+        .expect_err("finishing should report the failed write");
     assert!(error.to_string().ends_with("(the trace ends at event 0)"));
 }
 
 fn event_kinds() -> impl Strategy<Value = TraceEventKind> {
-    let text = (0..50_u32).prop_map(TextId);
+    let text = (0..50_u32).prop_map(StringId);
     let (msg, time) = (any::<u64>(), any::<u64>().prop_map(SimTime::from_nanos));
     let node = any::<u32>().prop_map(NodeId);
     prop_oneof![
@@ -313,18 +324,18 @@ fn event_kinds() -> impl Strategy<Value = TraceEventKind> {
 prop_compose! {
     fn traces()(
         events in vec((any::<u64>(), any::<u64>(), any::<u32>(), event_kinds()), 0..200),
-        texts in vec(".{0,20}", 50),
+        strings in vec(".{0,20}", 50),
     ) -> Trace {
-        let record = |(id, (cause, at, node, what))| TraceEvent {
+        let record = |(id, (cause, at, node, kind))| TraceEvent {
             id,
             cause,
             at: SimTime::from_nanos(at),
             node: NodeId(node),
-            what,
+            kind,
         };
         Trace {
-            records: (1..).zip(events).map(record).collect(),
-            texts,
+            events: (1..).zip(events).map(record).collect(),
+            strings,
             ..Trace::default()
         }
     }
@@ -334,7 +345,7 @@ proptest! {
     /// Covers arbitrary values, including ones that no real run produces.
     #[test]
     fn arbitrary_events_round_trip(trace in traces()) {
-        let loaded = read(&encode(&trace)).expect("it is whole");
+        let loaded = read(&encode(&trace)).expect("the trace should be readable");
         prop_assert_eq!(resolved_events(&loaded.trace), resolved_events(&trace));
     }
 
@@ -349,19 +360,19 @@ proptest! {
         frame::begin(&mut chunk, frame::CHUNK);
         let body = chunk.len();
         let mut chunk = super::chunk::ChunkEncoder::default()
-            .encode(&trace.records, &trace.texts, chunk)
-            .expect("any events can be encoded");
+            .encode(&trace.events, &trace.strings, chunk)
+            .expect("encoding should succeed for any events");
         chunk.truncate(body + 1 + cut.index(2 * (chunk.len() - body)));
         for (position, byte) in changes {
             let position = body - 1 + position.index(chunk.len() - body + 1);
             chunk[position] = byte;
         }
-        frame::seal(&mut chunk).expect("it is short");
+        frame::seal(&mut chunk).expect("the frame should be within the size limit");
         let bytes = encode(&Trace::default());
         let end = bytes.len() - 17; // The footer frame has a 12-byte prefix, a kind byte, and two numbers in four bytes.
         let file = [&bytes[..end], &chunk, &bytes[end..]].concat();
         if let Ok(loaded) = read(&file) {
-            for record in &loaded.trace.records {
+            for record in &loaded.trace.events {
                 let _ = sim_core::trace::text::line(&loaded.trace, record).to_string();
             }
         }
@@ -375,8 +386,8 @@ proptest! {
     }
 }
 
-/// The limit prevents filling the disk by accident. The events written so far stay valid, and the omitted ones are
-/// counted.
+/// The size limit keeps a trace from filling the disk by accident. The events written so far stay valid, and the
+/// omitted ones are counted.
 #[test]
 fn writer_stops_at_size_limit() {
     let record = |id| TraceEvent {
@@ -384,19 +395,20 @@ fn writer_stops_at_size_limit() {
         cause: 0,
         at: SimTime::from_nanos(id),
         node: NodeId(0),
-        what: TraceEventKind::Panic,
+        kind: TraceEventKind::Panic,
     };
     let chunk = EVENTS_PER_CHUNK as u64;
     let trace = Trace {
-        records: (1..=3 * chunk).map(record).collect(),
+        events: (1..=3 * chunk).map(record).collect(),
         ..Trace::default()
     };
-    let mut writer = TraceWriter::new(Vec::new(), &header()).expect("a vector takes all");
-    writer.limit(1_000);
+    let mut writer =
+        TraceWriter::new(Vec::new(), &header()).expect("writing to a `Vec` should succeed");
+    writer.set_size_limit(1_000);
     writer.write_trace(&trace);
-    assert_eq!(writer.full_at(), Some(chunk));
-    let bytes = writer.finish(1).expect("a vector takes all");
-    let loaded = read(&bytes).expect("it is whole").trace;
-    let (taken, left_out) = (loaded.records.len() as u64, loaded.left_out);
-    assert_eq!((taken, left_out), (chunk, 2 * chunk));
+    assert_eq!(writer.size_limit_reached_at(), Some(chunk));
+    let bytes = writer.finish(1).expect("writing to a `Vec` should succeed");
+    let loaded = read(&bytes).expect("the trace should be readable").trace;
+    let (recorded, unrecorded) = (loaded.events.len() as u64, loaded.unrecorded_events);
+    assert_eq!((recorded, unrecorded), (chunk, 2 * chunk));
 }

@@ -18,7 +18,7 @@ pub struct TraceWriter<W> {
     encoder: ChunkEncoder,
     omitted: u64,
     /// ID of the last event written.
-    last: u64,
+    last_event_id: u64,
     bytes: u64,
     /// Size in bytes at which the writer stops accepting events.
     bytes_max: u64,
@@ -38,7 +38,7 @@ impl<W: Write> TraceWriter<W> {
             frame: Vec::new(),
             encoder: ChunkEncoder::default(),
             omitted: 0,
-            last: 0,
+            last_event_id: 0,
             bytes: 0,
             bytes_max: u64::MAX,
             error: None,
@@ -47,39 +47,40 @@ impl<W: Write> TraceWriter<W> {
         Ok(writer)
     }
 
-    /// Sets the size in bytes at which the writer stops accepting events. The last chunk and the footer can exceed it.
-    pub const fn limit(&mut self, bytes: u64) {
+    /// Sets the size in bytes at which the writer stops accepting events. The file can exceed this size by the last
+    /// chunk and the footer.
+    pub const fn set_size_limit(&mut self, bytes: u64) {
         self.bytes_max = bytes;
     }
 
     /// Returns the ID of the last event written, if the size limit caused events to be omitted.
     #[must_use]
-    pub const fn full_at(&self) -> Option<u64> {
+    pub const fn size_limit_reached_at(&self) -> Option<u64> {
         match self.omitted > 0 && self.bytes >= self.bytes_max {
-            true => Some(self.last),
+            true => Some(self.last_event_id),
             false => None,
         }
     }
 
     /// Returns the ID of the last event written, if any later events were omitted.
     #[must_use]
-    pub const fn ends_at(&self) -> Option<u64> {
+    pub const fn truncated_at(&self) -> Option<u64> {
         match self.omitted {
             0 => None,
-            _ => Some(self.last),
+            _ => Some(self.last_event_id),
         }
     }
 
     /// Writes all events of a trace.
     pub fn write_trace(&mut self, trace: &Trace) {
-        let mut taken = 0;
-        for records in trace.records.chunks(EVENTS_PER_CHUNK) {
-            if self.write_chunk(records, &trace.texts).is_break() {
+        let mut written = 0;
+        for events in trace.events.chunks(EVENTS_PER_CHUNK) {
+            if self.write_chunk(events, &trace.strings).is_break() {
                 break;
             }
-            taken += records.len();
+            written += events.len();
         }
-        self.finish(trace.left_out + (trace.records.len() - taken) as u64);
+        self.finish(trace.unrecorded_events + (trace.events.len() - written) as u64);
     }
 
     /// Writes the footer and returns the underlying writer.
@@ -87,21 +88,21 @@ impl<W: Write> TraceWriter<W> {
     /// # Errors
     /// Returns the first error from `out`. Chunks written before the error are valid.
     pub fn finish(mut self, fingerprint: u64) -> io::Result<W> {
-        let last = self.last;
+        let last = self.last_event_id;
         let omitted = self.omitted;
-        let ended = match self.error.take() {
+        let result = match self.error.take() {
             Some(error) => Err(error),
             None => self
                 .write_value_frame(
                     frame::FOOTER,
                     &TraceFooter {
                         fingerprint,
-                        left_out: omitted,
+                        unrecorded_events: omitted,
                     },
                 )
                 .and_then(|()| self.out.flush()),
         };
-        match ended {
+        match result {
             Ok(()) => Ok(self.out),
             Err(error) => Err(io::Error::new(
                 error.kind(),
@@ -117,12 +118,12 @@ impl<W: Write> TraceWriter<W> {
         self.write_frame()
     }
 
-    fn write_chunk_frame(&mut self, records: &[TraceEvent], texts: &[String]) -> io::Result<()> {
+    fn write_chunk_frame(&mut self, events: &[TraceEvent], strings: &[String]) -> io::Result<()> {
         frame::begin(&mut self.frame, frame::CHUNK);
         let frame = std::mem::take(&mut self.frame);
         self.frame = self
             .encoder
-            .encode(records, texts, frame)
+            .encode(events, strings, frame)
             .map_err(io::Error::other)?;
         self.write_frame()
     }
@@ -135,13 +136,13 @@ impl<W: Write> TraceWriter<W> {
 }
 
 impl<W: Write> TraceSink for TraceWriter<W> {
-    fn write_chunk(&mut self, records: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
+    fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()> {
         if self.bytes >= self.bytes_max {
             return ControlFlow::Break(());
         }
-        match self.write_chunk_frame(records, texts) {
+        match self.write_chunk_frame(events, strings) {
             Ok(()) => {
-                self.last = records.last().map_or(self.last, |record| record.id);
+                self.last_event_id = events.last().map_or(self.last_event_id, |event| event.id);
                 ControlFlow::Continue(())
             }
             Err(error) => {

@@ -90,9 +90,9 @@ where
         [A::invariants(), B::invariants()].concat()
     }
 
-    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
-        self.left.visit_layers(&disk.upper, to);
-        self.right.visit_layers(&disk.lower, to);
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, visit: &mut dyn FnMut(LayerRef<'a>)) {
+        self.left.visit_layers(&disk.upper, visit);
+        self.right.visit_layers(&disk.lower, visit);
     }
 }
 
@@ -113,13 +113,13 @@ where
     }
 
     fn wrap_left(effect: Effect<A>) -> Effect<Self> {
-        let sent = |sent: Transmit<Ma>| sent.map(Either::Left);
-        effect.map(sent, Either::Left, Either::Left, Either::Left)
+        let transmit = |transmit: Transmit<Ma>| transmit.map(Either::Left);
+        effect.map(transmit, Either::Left, Either::Left, Either::Left)
     }
 
     fn wrap_right(effect: Effect<B>) -> Effect<Self> {
-        let sent = |sent: Transmit<Mb>| sent.map(Either::Right);
-        effect.map(sent, Either::Right, Either::Right, Either::Right)
+        let transmit = |transmit: Transmit<Mb>| transmit.map(Either::Right);
+        effect.map(transmit, Either::Right, Either::Right, Either::Right)
     }
 }
 
@@ -157,37 +157,37 @@ mod tests {
     fn events_and_effects_are_routed_by_side() {
         let echo = Echo::<u8>(PhantomData).beside(Echo::<u16>(PhantomData));
         let mut harness = TestHarness::new(echo);
-        let armed = harness.boot().effects();
+        let boot_effects = harness.boot().effects();
         let duration = super::super::time::SimDuration::from_millis(1);
         assert_eq!(
-            armed,
+            boot_effects,
             [
                 Effect::Arm(Either::Left('t'), duration),
                 Effect::Arm(Either::Right('t'), duration)
             ]
         );
-        let requested = harness
+        let request_effects = harness
             .request(Either::Right(Transmit {
                 to: NodeId(1).into(),
                 msg: 300,
             }))
             .effects();
         assert_eq!(
-            requested,
+            request_effects,
             [Effect::Request(Transmit {
                 to: NodeId(1).into(),
                 msg: Either::Right(300)
             })]
         );
         let from = NodeId(1);
-        let indicated = harness
+        let indication_effects = harness
             .indication(Arrival {
                 from,
                 msg: Either::Left(3),
             })
             .effects();
         assert_eq!(
-            indicated,
+            indication_effects,
             [Effect::Indicate(Either::Left(Arrival { from, msg: 3 }))]
         );
     }

@@ -48,8 +48,8 @@ impl StableHasher {
         clippy::cast_possible_truncation,
         reason = "splits a 128-bit product into its two halves"
     )]
-    pub fn write_word(&mut self, write_word: u64) {
-        let product = u128::from(self.0 ^ write_word) * u128::from(MULTIPLIER);
+    pub fn write_word(&mut self, word: u64) {
+        let product = u128::from(self.0 ^ word) * u128::from(MULTIPLIER);
         self.0 = (product as u64 ^ (product >> 64) as u64).wrapping_add(OFFSET);
     }
 
@@ -119,7 +119,7 @@ impl Encoding {
     /// # Panics
     /// Panics if the value's `Serialize` implementation fails.
     #[must_use]
-    pub fn of<T: Serialize + ?Sized>(value: &T) -> Encoding {
+    pub fn new<T: Serialize + ?Sized>(value: &T) -> Encoding {
         let CanonicalEncoder {
             words, size, kind, ..
         } = encode(value, Vec::with_capacity(8));
@@ -128,7 +128,7 @@ impl Encoding {
 
     /// Serializes the cached encoding in place of the original value.
     ///
-    /// The resulting digest equals that of the original value. The [`wire`](super::wire) bytes are also equal, provided
+    /// The digest is the same as for the original value. The [`wire`](super::wire) bytes are also the same, provided
     /// that `bytes` returns the wire bytes of the original value.
     ///
     /// # Errors
@@ -139,12 +139,12 @@ impl Encoding {
         bytes: impl Fn() -> Vec<u8>,
     ) -> Result<S::Ok, S::Error> {
         let encoding = self;
-        serializer.serialize_newtype_struct(CACHED_MARKER, &Encoded { encoding, bytes })
+        serializer.serialize_newtype_struct(CACHED_MARKER, &CachedValue { encoding, bytes })
     }
 }
 
-/// Serializes a framed message so that the frame does not affect the digest. The digest is that of `msg`, and the wire
-/// bytes are those of `framed`.
+/// Serializes a framed message so that the frame does not affect the digest. The digest is computed from `msg`, and the
+/// wire bytes are computed from `framed`.
 ///
 /// # Errors
 /// Returns any error from the serializer.
@@ -177,14 +177,15 @@ impl<M: Serialize, F: Serialize> Serialize for Framed<'_, M, F> {
     }
 }
 
-struct Encoded<'a, F> {
+struct CachedValue<'a, F> {
     encoding: &'a Encoding,
     bytes: F,
 }
 
-impl<F: Fn() -> Vec<u8>> Serialize for Encoded<'_, F> {
+impl<F: Fn() -> Vec<u8>> Serialize for CachedValue<'_, F> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // The canonical encoder reports itself as human-readable only directly after the marker name.
+        // `is_human_readable` identifies the canonical encoder, which returns `true` directly after `CACHED_MARKER`
+        // and at no other time.
         if serializer.is_human_readable() {
             let Encoding { words, size, kind } = self.encoding;
             let kind = kind.unwrap_or_default();
@@ -227,29 +228,29 @@ fn encode<T: Serialize + ?Sized, W: WordSink>(value: &T, words: W) -> CanonicalE
 
 /// A consumer of encoded words.
 trait WordSink {
-    fn write_word(&mut self, write_word: u64);
+    fn write_word(&mut self, word: u64);
 
     /// Writes a byte string: its length, then its little-endian words. The last word is zero-padded.
     fn write_bytes(&mut self, bytes: &[u8]) {
         self.write_word(bytes.len() as u64);
         for chunk in bytes.chunks(8) {
-            let mut write_word = [0; 8];
-            write_word[..chunk.len()].copy_from_slice(chunk);
-            self.write_word(u64::from_le_bytes(write_word));
+            let mut word = [0; 8];
+            word[..chunk.len()].copy_from_slice(chunk);
+            self.write_word(u64::from_le_bytes(word));
         }
     }
 }
 
 impl WordSink for StableHasher {
     #[inline]
-    fn write_word(&mut self, write_word: u64) {
-        StableHasher::write_word(self, write_word);
+    fn write_word(&mut self, word: u64) {
+        StableHasher::write_word(self, word);
     }
 }
 
 impl WordSink for Vec<u64> {
-    fn write_word(&mut self, write_word: u64) {
-        self.push(write_word);
+    fn write_word(&mut self, word: u64) {
+        self.push(word);
     }
 }
 
@@ -261,7 +262,7 @@ struct CanonicalEncoder<W> {
     accepts_cached: bool,
 }
 
-/// The serde name of `Either`, which only routes a message and is skipped when determining its kind.
+/// The serde name of `Either`. An `Either` only routes a message, so it does not affect the message kind.
 pub(super) const TRANSPARENT_TYPE: &str = "Either";
 /// The name of the field in which a frame carries its message.
 pub(super) const MESSAGE_FIELD: &str = "msg";
@@ -276,13 +277,14 @@ impl<W: WordSink> CanonicalEncoder<W> {
     }
 
     #[inline]
-    fn put(&mut self, write_word: u64, bytes: u32) -> Result<(), EncodeError> {
-        self.words.write_word(write_word);
+    fn put(&mut self, word: u64, bytes: u32) -> Result<(), EncodeError> {
+        self.words.write_word(word);
         self.size = self.size.saturating_add(bytes);
         Ok(())
     }
 
-    /// Splices in cached words. They add `size` bytes in total to the nominal size, rather than eight bytes each.
+    /// Splices in the words of a cached encoding. The nominal size grows by `size` bytes in total, rather than by eight
+    /// bytes per word.
     fn splice_cached<T: Serialize + ?Sized>(
         &mut self,
         size: u32,
@@ -299,7 +301,7 @@ impl<W: WordSink> CanonicalEncoder<W> {
         Ok(())
     }
 
-    fn length(&mut self, length: Option<usize>) -> Result<&mut Self, EncodeError> {
+    fn write_length(&mut self, length: Option<usize>) -> Result<&mut Self, EncodeError> {
         let length = length.ok_or(EncodeError(
             "cannot encode a sequence of unknown length".into(),
         ))?;
@@ -440,7 +442,7 @@ impl<'a, W: WordSink> Serializer for &'a mut CanonicalEncoder<W> {
     }
 
     fn serialize_seq(self, length: Option<usize>) -> Result<Self, EncodeError> {
-        self.length(length)
+        self.write_length(length)
     }
 
     fn serialize_tuple(self, _: usize) -> Result<Self, EncodeError> {
@@ -465,7 +467,7 @@ impl<'a, W: WordSink> Serializer for &'a mut CanonicalEncoder<W> {
     }
 
     fn serialize_map(self, length: Option<usize>) -> Result<Self, EncodeError> {
-        self.length(length)
+        self.write_length(length)
     }
 
     fn serialize_struct(self, name: &'static str, _: usize) -> Result<Self, EncodeError> {
@@ -579,8 +581,8 @@ mod tests {
         }
         assert_eq!(digest(&Wire::Ask).kind, "Ask");
         assert_eq!(digest(&Wire::Answer { of: NodeId(1) }).kind, "Answer");
-        let inside: Either<u8, Wire> = Either::Right(Wire::Ask);
-        assert_eq!(digest(&inside).kind, "Ask");
+        let wrapped: Either<u8, Wire> = Either::Right(Wire::Ask);
+        assert_eq!(digest(&wrapped).kind, "Ask");
         assert_eq!(digest(&7u8).kind, "");
 
         #[derive(Serialize)]
@@ -624,24 +626,24 @@ mod tests {
 
         fn assert_equivalent<M: Serialize>(msg: &M) {
             let (seq, code) = (7, [1, 2, 3]);
-            let before = || Cached(msg, Encoding::of(msg));
+            let cached = || Cached(msg, Encoding::new(msg));
             let frames = [Frame::Msg { seq, msg, code }, Frame::Own(msg)];
             let cached_frames = [
                 Frame::Msg {
                     seq,
-                    msg: before(),
+                    msg: cached(),
                     code,
                 },
-                Frame::Own(before()),
+                Frame::Own(cached()),
             ];
             for (frame, cached_frames) in frames.iter().zip(&cached_frames) {
                 assert_eq!(digest(frame), digest(cached_frames));
                 assert_eq!(wire::encode(frame), wire::encode(cached_frames));
                 // Values after the cached encoding are encoded normally.
-                let followed = (cached_frames, SimDuration::from_millis(1));
+                let with_suffix = (cached_frames, SimDuration::from_millis(1));
                 assert_eq!(
                     digest(&(frame, SimDuration::from_millis(1))),
-                    digest(&followed)
+                    digest(&with_suffix)
                 );
             }
         }

@@ -91,7 +91,7 @@ impl<U: Disk, L: Disk> Disk for DiskPair<U, L> {
 pub struct Boot<D> {
     /// The contents of stable storage. The first incarnation gets the default value.
     pub disk: D,
-    /// The number of earlier starts of this node, so 0 on the first boot.
+    /// The number of times that this node has started before. It is 0 on the first boot.
     pub incarnation: u32,
 }
 

@@ -38,8 +38,8 @@ pub struct Env {
     pub choices: ChoiceSource,
     /// A hash of all random choices made so far. The driver includes it in the fingerprint.
     pub choice_hash: StableHasher,
-    /// Counts of clock reads and sampled durations. A clock or slowdown fault fires only if the node uses the affected
-    /// value.
+    /// Counts of clock reads and sampled durations. The driver uses them to decide whether a clock or slowdown fault
+    /// has fired, which is the case only if the node used an affected value.
     pub reads: ReadCounts,
     /// The number of messages for other nodes that protocols have passed to a link layer, or `None` if there is no link
     /// layer. The link layer updates this counter, and only the driver reads it.
@@ -68,7 +68,8 @@ pub struct Adversary {
     pub active: u64,
     /// A bit mask of the behaviors that had an effect since the driver last checked, set by the Byzantine layer.
     pub fired: u64,
-    /// The key for the adversary's random choices. If `None`, the adversary shares the honest code's source.
+    /// The key for the adversary's random choices. If it is `None`, the adversary draws from [`Env::choices`], like the
+    /// honest code.
     pub key: Option<DrawKey>,
     /// The number of random choices that the adversary has made.
     pub choice_count: u32,
@@ -98,7 +99,7 @@ impl Env {
     ///
     /// # Panics
     /// Panics if `n` is 0, if the scripted choices are exhausted, or if the scripted value is not less than `n`.
-    #[inline(always)] // Inlining computes the lane at compile time for a constant label.
+    #[inline(always)] // If this function is inlined, the lane of a constant label is computed at compile time.
     pub fn pick(&mut self, label: &'static str, n: u32) -> u32 {
         assert!(n > 0, "cannot pick `{label}` from an empty range");
         self.pick_in_lane(lane(label), label, n)
@@ -229,7 +230,8 @@ impl ChoiceSource {
     }
 }
 
-/// Returns the lane for a label, which is its FNV-1a hash. Changing this function changes every trace.
+/// Returns the lane for a label. A lane is a number that selects one of the independent values of a keyed draw. It is
+/// the FNV-1a hash of the label. Changing this function changes every trace.
 #[inline(always)]
 const fn lane(label: &str) -> u32 {
     let bytes = label.as_bytes();

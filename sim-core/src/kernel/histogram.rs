@@ -4,9 +4,10 @@
 //! width, so a bucket is never wider than 0.1% of its values. There are fewer than 57,000 buckets, regardless of the
 //! number and size of the samples. Each duration below 2 µs has a separate bucket.
 //!
-//! The count, sum, minimum and maximum are exact. Percentiles use the nearest-rank method and report the largest sample
-//! in the bucket of that rank. The result is therefore an actual sample that is at least the exact percentile and less
-//! than 0.1% above it. It is exact if all samples in the bucket are equal.
+//! The count, sum, minimum and maximum are exact. A percentile is found with the nearest-rank method, and is reported
+//! as the largest sample in the bucket that contains that rank. The result is therefore an actual sample. It is never
+//! below the exact percentile, and is less than 0.1% above it. The result is exact if all samples in the bucket are
+//! equal.
 //!
 //! # Examples
 //!
@@ -28,7 +29,7 @@ use std::collections::BTreeMap;
 use super::time::{Moment, SimDuration, SimTime};
 
 /// The base-2 logarithm of the number of buckets per power of two.
-const BITS: u32 = 10;
+const SUB_BUCKET_BITS: u32 = 10;
 
 /// A histogram of durations. Record samples with [`Histogram::add`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -49,16 +50,18 @@ struct Bucket {
     end: Moment,
 }
 
-/// Returns the bucket index for a duration, built from the position of its highest set bit and the next `BITS` bits.
+/// Returns the bucket index for a duration. The index combines the position of the highest set bit with the next
+/// `SUB_BUCKET_BITS` bits.
 fn bucket_index(ns: u64) -> u32 {
-    let shift = (u64::BITS - BITS - 1).saturating_sub(ns.leading_zeros());
+    let shift = (u64::BITS - SUB_BUCKET_BITS - 1).saturating_sub(ns.leading_zeros());
     #[expect(
         clippy::cast_possible_truncation,
         reason = "at most 11 bits remain after the shift"
     )]
     let mantissa = (ns >> shift) as u32;
-    // If `shift` is positive, bit `BITS` of the mantissa is always set, so consecutive shifts give contiguous indices.
-    (shift << BITS) + mantissa
+    // If `shift` is positive, bit `SUB_BUCKET_BITS` of the mantissa is always set, so consecutive shifts give
+    // contiguous indices.
+    (shift << SUB_BUCKET_BITS) + mantissa
 }
 
 impl Histogram {
@@ -101,9 +104,9 @@ impl Histogram {
     #[must_use]
     pub fn since(&self, earlier: &Histogram) -> Histogram {
         let mut buckets = self.buckets.clone();
-        for (bucket_index, before) in &earlier.buckets {
+        for (bucket_index, earlier_bucket) in &earlier.buckets {
             if let Some(bucket) = buckets.get_mut(bucket_index) {
-                bucket.count -= before.count;
+                bucket.count -= earlier_bucket.count;
             }
         }
         buckets.retain(|_, bucket| bucket.count > 0);
@@ -147,8 +150,8 @@ impl Histogram {
     #[must_use]
     pub fn mean(&self) -> Option<SimDuration> {
         let count = u128::from(self.count);
-        let doubled = (2 * self.sum + count).checked_div(2 * count)?;
-        u64::try_from(doubled).ok().map(SimDuration::from_nanos)
+        let mean = (2 * self.sum + count).checked_div(2 * count)?;
+        u64::try_from(mean).ok().map(SimDuration::from_nanos)
     }
 
     /// Returns a nearest-rank percentile, or `None` if the histogram is empty. For example, `percentile(990)` is the
@@ -162,14 +165,14 @@ impl Histogram {
             permille <= 1_000,
             "a percentile must be at most 1000 permille"
         );
-        let share = u128::from(self.count) * u128::from(permille);
-        let rank = share.div_ceil(1_000).max(1);
+        let permille_share = u128::from(self.count) * u128::from(permille);
+        let rank = permille_share.div_ceil(1_000).max(1);
         let mut cumulative = 0;
-        let reaches = |bucket: &&Bucket| {
+        let reaches_rank = |bucket: &&Bucket| {
             cumulative += u128::from(bucket.count);
             cumulative >= rank
         };
-        let bucket = self.buckets.values().find(reaches)?;
+        let bucket = self.buckets.values().find(reaches_rank)?;
         Some(SimDuration::from_nanos(bucket.longest))
     }
 
@@ -188,7 +191,7 @@ mod tests {
         histogram.add(SimTime::ZERO, Moment { at, event: 1 });
     }
 
-    fn of(samples: impl IntoIterator<Item = u64>) -> Histogram {
+    fn histogram_of(samples: impl IntoIterator<Item = u64>) -> Histogram {
         let mut histogram = Histogram::default();
         samples.into_iter().for_each(|ns| add(&mut histogram, ns));
         histogram
@@ -235,7 +238,7 @@ mod tests {
             for count in [1, 2, 3, 99, 100, 101, 9_999] {
                 let draw = |i| sampler.sample(key.at(entity, i), 0).as_nanos();
                 let mut samples: Vec<u64> = (0..count).map(draw).collect();
-                let histogram = of(samples.iter().copied());
+                let histogram = histogram_of(samples.iter().copied());
                 samples.sort();
                 assert_eq!(histogram.count(), count);
                 assert_eq!(histogram.min().unwrap().as_nanos(), samples[0]);
@@ -290,20 +293,20 @@ mod tests {
 
     #[test]
     fn since_returns_only_later_samples() {
-        let earlier = of([5, 10_000_019, 900]);
+        let earlier = histogram_of([5, 10_000_019, 900]);
         let mut histogram = earlier.clone();
         add(&mut histogram, 7);
         add(&mut histogram, 10_000_019);
-        assert_eq!(histogram.since(&earlier), of([7, 10_000_019]));
+        assert_eq!(histogram.since(&earlier), histogram_of([7, 10_000_019]));
         assert_eq!(histogram.since(&histogram), Histogram::new());
         assert_eq!(histogram.since(&Histogram::new()).count(), 5);
     }
 
     #[test]
     fn percentiles_of_equal_samples_are_exact() {
-        let histogram = of(std::iter::repeat_n(10_000_019, 1_000).chain([70_000_027]));
-        let samples =
-            [500, 990, 999, 1_000].map(|share| histogram.percentile(share).unwrap().as_nanos());
+        let histogram = histogram_of(std::iter::repeat_n(10_000_019, 1_000).chain([70_000_027]));
+        let samples = [500, 990, 999, 1_000]
+            .map(|permille| histogram.percentile(permille).unwrap().as_nanos());
         assert_eq!(samples, [10_000_019, 10_000_019, 10_000_019, 70_000_027]);
     }
 
@@ -312,7 +315,7 @@ mod tests {
         let empty = Histogram::default();
         assert_eq!((empty.min(), empty.max(), empty.mean()), (None, None, None));
         assert_eq!((empty.percentile(500), empty.count()), (None, 0));
-        let longest = of([u64::MAX, u64::MAX]);
+        let longest = histogram_of([u64::MAX, u64::MAX]);
         assert_eq!(longest.mean(), Some(SimDuration::MAX));
         assert_eq!(longest.percentile(10), Some(SimDuration::MAX));
     }

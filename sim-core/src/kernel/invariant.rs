@@ -2,7 +2,7 @@
 //!
 //! Some guarantees are not visible at a port, for example that two logs agree on their common prefix, or that a commit
 //! index never decreases. A layer [declares](super::protocol::Protocol::invariants) such guarantees as predicates over
-//! its state. This works at any position in a stack and in any role.
+//! its state. The layer can be at any position in a stack, and can run on only some of the nodes.
 //!
 //! The simulator checks an invariant after every event if the scenario asserts it, as in `always log_matching`.
 //! Invariants that are not asserted cost nothing.
@@ -86,7 +86,7 @@ pub struct Invariant {
     /// The name and description of the invariant.
     pub info: PropertyInfo,
     layer: TypeId,
-    rule: Predicate,
+    predicate: Predicate,
 }
 
 /// The result of checking an invariant. The error is a short description of the violation.
@@ -140,8 +140,8 @@ impl Invariant {
         description: &'static str,
         rule: impl Fn(&[NodeView<'_, P>]) -> InvariantResult + 'static,
     ) -> Invariant {
-        let rule = move |all: &[NodeLayer<'_>]| {
-            let views = all.iter().filter_map(|entry| {
+        let rule = move |all_layers: &[NodeLayer<'_>]| {
+            let views = all_layers.iter().filter_map(|entry| {
                 Some(NodeView {
                     node: entry.node,
                     is_up: entry.is_up,
@@ -157,8 +157,8 @@ impl Invariant {
     /// Creates an invariant over every pair of nodes that run the layer `P` and are up. `rule` receives the node with
     /// the lower ID first.
     ///
-    /// This is faster than a [global](Invariant::global) invariant, because only the pairs that include the node that
-    /// handled the event are checked.
+    /// This is faster than a [global](Invariant::global) invariant. After an event, only the pairs that include the
+    /// event's node are checked.
     pub fn pairwise<P: Protocol>(
         name: &'static str,
         description: &'static str,
@@ -180,34 +180,34 @@ impl Invariant {
     fn new<P: Protocol>(
         name: &'static str,
         description: &'static str,
-        rule: Predicate,
+        predicate: Predicate,
     ) -> Invariant {
         Invariant {
             info: PropertyInfo::new(name, PropertyKind::Safety, description),
             layer: TypeId::of::<P>(),
-            rule,
+            predicate,
         }
     }
 
     /// Returns whether this is a step invariant.
     pub(crate) const fn is_step(&self) -> bool {
-        matches!(self.rule, Predicate::Step(_))
+        matches!(self.predicate, Predicate::Step(_))
     }
 
-    /// Checks the invariant against the layers of all nodes or, for a step invariant, against the layers of `node`
-    /// before and after an event.
+    /// Checks the invariant after an event on `node`. Global and pairwise invariants are checked against `all_layers`.
+    /// A step invariant compares `before` and `after`, which are the layers of `node` before and after the event.
     ///
-    /// If a node runs the layer more than once, each instance is checked separately. Returns `None` if there is no
-    /// previous state to compare.
+    /// If a node runs the layer more than once, each instance is checked separately. Returns `None` if this is a step
+    /// invariant and there is no previous state to compare.
     pub(crate) fn check(
         &self,
-        all: &[NodeLayer<'_>],
+        all_layers: &[NodeLayer<'_>],
         (node, before, after): (NodeId, &[NodeLayer<'_>], &[NodeLayer<'_>]),
     ) -> Option<InvariantResult> {
-        match &self.rule {
+        match &self.predicate {
             Predicate::Global(rule) => {
-                let mut remaining = self.matching_layers(all);
-                if remaining.is_sorted_by(|one, next| one.node < next.node) {
+                let mut remaining = self.matching_layers(all_layers);
+                if remaining.is_sorted_by(|left, next| left.node < next.node) {
                     return Some(rule(&remaining));
                 }
                 loop {
@@ -219,15 +219,15 @@ impl Invariant {
                             .is_some_and(|last: &NodeLayer<'_>| last.node == entry.node);
                         if is_repeat { &mut others } else { &mut first }.push(entry);
                     }
-                    let checked = rule(&first);
-                    if checked.is_err() || others.is_empty() {
-                        return Some(checked);
+                    let outcome = rule(&first);
+                    if outcome.is_err() || others.is_empty() {
+                        return Some(outcome);
                     }
                     remaining = Cow::Owned(others);
                 }
             }
             Predicate::Pairwise(rule) => {
-                let layers = self.matching_layers(all);
+                let layers = self.matching_layers(all_layers);
                 // The n-th instance on one node is compared only with the n-th instance on other nodes.
                 let instance = |index: usize| {
                     let earlier = layers[..index].iter().rev();
@@ -236,11 +236,11 @@ impl Invariant {
                         .count()
                 };
                 let changed = (0..layers.len()).filter(|index| layers[*index].node == node);
-                for (one, other) in
-                    changed.flat_map(|one| (0..layers.len()).map(move |it| (one, it)))
+                for (left, right) in
+                    changed.flat_map(|left| (0..layers.len()).map(move |it| (left, it)))
                 {
-                    let (a, b) = (&layers[one.min(other)], &layers[one.max(other)]);
-                    if a.node == b.node || !a.is_up || !b.is_up || instance(one) != instance(other)
+                    let (a, b) = (&layers[left.min(right)], &layers[left.max(right)]);
+                    if a.node == b.node || !a.is_up || !b.is_up || instance(left) != instance(right)
                     {
                         continue;
                     }
@@ -254,19 +254,19 @@ impl Invariant {
             Predicate::Step(rule) => {
                 let (before, after) = (self.matching_layers(before), self.matching_layers(after));
                 let pairs = before.iter().zip(after.iter());
-                let mut checked = pairs.map(|(a, b)| rule(a.layer.state, b.layer.state));
-                let result = checked.find(Result::is_err).unwrap_or(Ok(()));
+                let mut outcome = pairs.map(|(a, b)| rule(a.layer.state, b.layer.state));
+                let result = outcome.find(Result::is_err).unwrap_or(Ok(()));
                 Some(result.map_err(|message| format!("node {}: {message}", node.0)))
             }
         }
     }
 
     /// Returns the layers that this invariant applies to.
-    fn matching_layers<'f, 'a>(&self, all: &'f [NodeLayer<'a>]) -> Cow<'f, [NodeLayer<'a>]> {
+    fn matching_layers<'f, 'a>(&self, all_layers: &'f [NodeLayer<'a>]) -> Cow<'f, [NodeLayer<'a>]> {
         let applies = |entry: &NodeLayer<'_>| self.applies_to(entry.layer);
-        match all.iter().all(applies) {
-            true => Cow::Borrowed(all),
-            false => all.iter().copied().filter(applies).collect(),
+        match all_layers.iter().all(applies) {
+            true => Cow::Borrowed(all_layers),
+            false => all_layers.iter().copied().filter(applies).collect(),
         }
     }
 

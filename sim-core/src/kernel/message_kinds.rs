@@ -17,27 +17,27 @@ use serde::forward_to_deserialize_any;
 use super::canonical::{MESSAGE_FIELD, TRANSPARENT_TYPE};
 
 /// The maximum nesting depth of enums to explore.
-const DEPTH_MAX: usize = 32;
+const MAX_DEPTH: usize = 32;
 
 /// The maximum number of attempts. A type with two recursive variants has exponentially many paths.
-const ATTEMPTS_MAX: usize = 10_000;
+const MAX_ATTEMPTS: usize = 10_000;
 
 /// Returns the sorted message kinds of the type `M`.
 ///
 /// Returns `None` if the kind depends on the value, as for a tuple, or if the type has too many paths to explore.
 #[must_use]
 pub fn message_kinds<M: DeserializeOwned>() -> Option<Vec<&'static str>> {
-    let mut found = BTreeSet::new();
+    let mut kinds = BTreeSet::new();
     let mut search = SearchState::default();
-    for _ in 0..ATTEMPTS_MAX {
+    for _ in 0..MAX_ATTEMPTS {
         // Deserialization always fails because the probe has no data. Only the recorded names matter.
         let _ = M::deserialize(Probe(&mut search));
         if search.depends_on_value {
             return None;
         }
-        found.extend(search.kind.take());
+        kinds.extend(search.kind.take());
         if !search.backtrack() {
-            return Some(found.into_iter().collect());
+            return Some(kinds.into_iter().collect());
         }
     }
     None
@@ -46,8 +46,8 @@ pub fn message_kinds<M: DeserializeOwned>() -> Option<Vec<&'static str>> {
 /// The state of the depth-first search through a type.
 #[derive(Debug, Default)]
 struct SearchState {
-    /// The variants chosen along the current path, or along the previous path where this attempt has not reached them
-    /// yet.
+    /// The variant chosen at each enum on the current path. Entries from `depth` onward are left over from the previous
+    /// attempt, and this attempt follows them.
     choices: Vec<ChosenVariant>,
     /// The number of entries of `choices` that this attempt has used.
     depth: usize,
@@ -61,7 +61,7 @@ struct SearchState {
 #[derive(Debug)]
 struct ChosenVariant {
     variant: u32,
-    variants: u32,
+    variant_count: u32,
 }
 
 impl SearchState {
@@ -70,15 +70,18 @@ impl SearchState {
         self.kind.get_or_insert(name);
     }
 
-    /// Returns the variant to follow at an enum with `variants` variants, or `None` if the enum is empty or nested too
-    /// deeply.
-    fn choose_variant(&mut self, variants: u32) -> Option<u32> {
+    /// Returns the variant to follow at an enum with `variant_count` variants, or `None` if the enum is empty or nested
+    /// too deeply.
+    fn choose_variant(&mut self, variant_count: u32) -> Option<u32> {
         if self.depth == self.choices.len() {
-            if variants == 0 || self.depth == DEPTH_MAX {
+            if variant_count == 0 || self.depth == MAX_DEPTH {
                 return None;
             }
             let variant = 0;
-            self.choices.push(ChosenVariant { variant, variants });
+            self.choices.push(ChosenVariant {
+                variant,
+                variant_count,
+            });
         }
         self.depth += 1;
         Some(self.choices[self.depth - 1].variant)
@@ -90,7 +93,7 @@ impl SearchState {
         self.depth = 0;
         while let Some(last) = self.choices.last_mut() {
             last.variant += 1;
-            if last.variant < last.variants {
+            if last.variant < last.variant_count {
                 return true;
             }
             self.choices.pop();
@@ -98,7 +101,7 @@ impl SearchState {
         false
     }
 
-    /// Probes the `msg` field of a frame. If the message has a kind, that kind replaces the frame's.
+    /// Probes the `msg` field of a frame. If the message has a kind, that kind replaces the frame's kind.
     fn probe_message_field<'de, V: Visitor<'de>>(
         &mut self,
         fields: &[&str],
@@ -108,9 +111,9 @@ impl SearchState {
             return no_data();
         }
         let frame = self.kind.take();
-        let read = visitor.visit_map(MessageField(self));
+        let result = visitor.visit_map(MessageField(self));
         self.kind = self.kind.or(frame);
-        read
+        result
     }
 }
 

@@ -77,7 +77,7 @@ impl<P: Protocol> Event<P> {
                 incarnation: boot.incarnation,
             })),
             Event::Request(value) => request(value).map(Event::Request),
-            Event::Indication(said) => indication(said).map(Event::Indication),
+            Event::Indication(payload) => indication(payload).map(Event::Indication),
             Event::Timer(timer_id) => timer(timer_id).map(Event::Timer),
         }
     }
@@ -95,7 +95,7 @@ impl<P: Protocol> Effect<P> {
     ) -> Effect<O> {
         match self {
             Effect::Request(asked) => Effect::Request(request(asked)),
-            Effect::Indicate(said) => Effect::Indicate(indication(said)),
+            Effect::Indicate(payload) => Effect::Indicate(indication(payload)),
             Effect::Arm(timer_id, duration) => Effect::Arm(timer(timer_id), duration),
             Effect::Disarm(timer_id) => Effect::Disarm(timer(timer_id)),
             Effect::Persist(change) => Effect::Persist(write(change)),

@@ -31,13 +31,13 @@ enum Graph {
 /// The sorted neighbor lists of all nodes, in compressed sparse row format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Adjacency {
-    starts: Vec<u32>,
-    lists: Vec<NodeId>,
+    offsets: Vec<u32>,
+    targets: Vec<NodeId>,
 }
 
 impl Adjacency {
-    fn list(&self, node: NodeId) -> &[NodeId] {
-        &self.lists[self.starts[node.index()] as usize..self.starts[node.index() + 1] as usize]
+    fn neighbors(&self, node: NodeId) -> &[NodeId] {
+        &self.targets[self.offsets[node.index()] as usize..self.offsets[node.index() + 1] as usize]
     }
 }
 
@@ -54,8 +54,8 @@ impl Overlay {
     /// Panics if an endpoint is not less than `nodes`, or if there are 2³¹ or more edges.
     #[must_use]
     pub fn from_edges(nodes: u32, edges: impl IntoIterator<Item = (NodeId, NodeId)>) -> Overlay {
-        let both = edges.into_iter().flat_map(|(a, b)| [(a, b), (b, a)]);
-        Overlay::from_arcs(nodes, both)
+        let arcs = edges.into_iter().flat_map(|(a, b)| [(a, b), (b, a)]);
+        Overlay::from_arcs(nodes, arcs)
     }
 
     /// Builds a directed graph. The arc `(a, b)` gives `a` a channel to `b`, but not the reverse.
@@ -76,16 +76,16 @@ impl Overlay {
         }
         pairs.sort();
         pairs.dedup();
-        let mut starts = vec![0; nodes as usize + 1];
+        let mut offsets = vec![0; nodes as usize + 1];
         for (from, _) in &pairs {
-            starts[from.index() + 1] += 1;
+            offsets[from.index() + 1] += 1;
         }
         for node in 0..nodes as usize {
-            starts[node + 1] += starts[node];
+            offsets[node + 1] += offsets[node];
         }
         let _ = u32::try_from(pairs.len()).expect("an overlay should have fewer than 2^31 edges");
-        let lists = pairs.into_iter().map(|(_, to)| to).collect();
-        Overlay(Graph::Sparse(Arc::new(Adjacency { starts, lists })))
+        let targets = pairs.into_iter().map(|(_, to)| to).collect();
+        Overlay(Graph::Sparse(Arc::new(Adjacency { offsets, targets })))
     }
 
     /// Returns the number of nodes.
@@ -93,9 +93,8 @@ impl Overlay {
     pub fn nodes(&self) -> u32 {
         match &self.0 {
             Graph::Complete(nodes) => *nodes,
-            Graph::Sparse(adjacency) => {
-                u32::try_from(adjacency.starts.len() - 1).expect("the node count came from a u32")
-            }
+            Graph::Sparse(adjacency) => u32::try_from(adjacency.offsets.len() - 1)
+                .expect("the node count should fit in a u32"),
         }
     }
 
@@ -110,7 +109,9 @@ impl Overlay {
     pub fn memory_bytes(&self) -> u64 {
         match &self.0 {
             Graph::Complete(_) => 0,
-            Graph::Sparse(adjacency) => 4 * (adjacency.starts.len() + adjacency.lists.len()) as u64,
+            Graph::Sparse(adjacency) => {
+                4 * (adjacency.offsets.len() + adjacency.targets.len()) as u64
+            }
         }
     }
 
@@ -120,7 +121,7 @@ impl Overlay {
         match &self.0 {
             Graph::Complete(nodes) => nodes - 1,
             Graph::Sparse(adjacency) => {
-                adjacency.starts[node.index() + 1] - adjacency.starts[node.index()]
+                adjacency.offsets[node.index() + 1] - adjacency.offsets[node.index()]
             }
         }
     }
@@ -138,7 +139,7 @@ impl Overlay {
         );
         match &self.0 {
             Graph::Complete(_) => NodeId(index + u32::from(index >= node.0)),
-            Graph::Sparse(adjacency) => adjacency.list(node)[index as usize],
+            Graph::Sparse(adjacency) => adjacency.neighbors(node)[index as usize],
         }
     }
 
@@ -155,7 +156,7 @@ impl Overlay {
                 (other != node && other.0 < *nodes).then(|| other.0 - u32::from(other.0 > node.0))
             }
             Graph::Sparse(adjacency) => {
-                let index = adjacency.list(node).binary_search(&other).ok()?;
+                let index = adjacency.neighbors(node).binary_search(&other).ok()?;
                 u32::try_from(index).ok()
             }
         }

@@ -2,8 +2,8 @@
 //!
 //! Cachin, Guerraoui and Rodrigues (CGR) specify each abstraction by its *requests* (inputs from the layer above) and
 //! its *indications* (outputs to the layer above). A [`Port`] is that pair of types. Each layer offers one port to the
-//! layer above and needs one port from the layer below. Two layers can be stacked if the port that the upper one needs
-//! is the port that the lower one offers.
+//! layer above and needs one port from the layer below. Two layers can be stacked if the lower layer offers the port
+//! that the upper layer needs.
 //!
 //! # Examples
 //!
@@ -87,10 +87,10 @@ pub enum Group {
     /// All nodes except the sender.
     Others,
     /// The sender's neighbors in the overlay.
-    Neighbours,
+    Neighbors,
     /// The sender's neighbors except the given one. Flooding uses this to avoid sending a message back to the previous
     /// hop.
-    NeighboursBut(NodeId),
+    NeighborsExcept(NodeId),
 }
 
 impl From<NodeId> for Group {
@@ -123,8 +123,10 @@ impl<M: Display> Display for Transmit<M> {
             Group::One(to) => write!(f, "{} to {to}", self.msg),
             Group::All => write!(f, "{} to all", self.msg),
             Group::Others => write!(f, "{} to the others", self.msg),
-            Group::Neighbours => write!(f, "{} to the neighbours", self.msg),
-            Group::NeighboursBut(but) => write!(f, "{} to the neighbours but {but}", self.msg),
+            Group::Neighbors => write!(f, "{} to the neighbors", self.msg),
+            Group::NeighborsExcept(excluded) => {
+                write!(f, "{} to the neighbors except {excluded}", self.msg)
+            }
         }
     }
 }
@@ -169,7 +171,8 @@ impl<M: Display> Display for Arrival<M> {
 /// The port of a point-to-point link that carries messages of type `M` with the guarantee `Q` (CGR §2.4).
 pub struct Link<M, Q>(PhantomData<fn() -> (M, Q)>);
 
-// Derived impls would add bounds on `M` and `Q`, and compiler errors about a message type would then point here.
+// These traits are implemented by hand. Derived impls would add bounds on `M` and `Q`, and compiler errors about a
+// message type would then point here.
 impl<M, Q> Clone for Link<M, Q> {
     fn clone(&self) -> Self {
         Link(PhantomData)

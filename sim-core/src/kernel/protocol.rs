@@ -110,8 +110,8 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
 
     /// Passes this layer to the invariant checker. A composite protocol overrides this method to visit each of its
     /// layers.
-    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
-        to(LayerRef::of(self, disk));
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, visit: &mut dyn FnMut(LayerRef<'a>)) {
+        visit(LayerRef::of(self, disk));
     }
 
     /// Stacks this layer on top of `lower`. Calls can be chained from top to bottom: `a.over(b).over(c)`.
@@ -247,8 +247,8 @@ pub trait Effects<P: Protocol>: Emit<P> {
         self.env().nodes
     }
 
-    /// Returns whether `node` was a member of the group at the start of the run. A protocol should not wait for a node
-    /// that joins later until it has received a message from that node.
+    /// Returns whether `node` was a member of the group at the start of the run. If `node` joins later, a protocol
+    /// should wait for it only after receiving a message from it.
     fn is_initial_member(&mut self, node: NodeId) -> bool {
         self.env().late_joiners.binary_search(&node).is_err()
     }
@@ -316,8 +316,8 @@ pub trait Effects<P: Protocol>: Emit<P> {
     /// Returns an effect sink for a [nested](super::nested) protocol. `outer` converts each of the nested protocol's
     /// effects into an effect of this protocol.
     ///
-    /// Prefer a named function to a closure. A closure's type includes the type of `self`, so it grows with every
-    /// layer.
+    /// Prefer a named function to a closure. A closure's type includes the type of `self`, so the type of the sink
+    /// would grow with every nested layer.
     #[inline]
     fn map_effects<I: Protocol, M: Fn(Effect<I>) -> Effect<P>>(
         &mut self,

@@ -23,15 +23,15 @@ impl Group {
     #[must_use]
     pub fn receivers(self, from: NodeId, overlay: &Overlay) -> Receivers {
         let excluded = match self {
-            Group::NeighboursBut(excluded) => overlay.neighbor_index(from, excluded),
+            Group::NeighborsExcept(excluded) => overlay.neighbor_index(from, excluded),
             _ => None,
         };
         let count = match self {
             Group::One(_) => 1,
             Group::All => overlay.nodes(),
             Group::Others => overlay.nodes() - 1,
-            Group::Neighbours => overlay.degree(from),
-            Group::NeighboursBut(_) => overlay.degree(from) - u32::from(excluded.is_some()),
+            Group::Neighbors => overlay.degree(from),
+            Group::NeighborsExcept(_) => overlay.degree(from) - u32::from(excluded.is_some()),
         };
         Receivers {
             from,
@@ -51,8 +51,8 @@ impl Group {
             Group::One(_) => 0,
             Group::All => member.0,
             Group::Others => member.0 - u32::from(member > from),
-            Group::Neighbours => neighbor_index(member).unwrap_or(0),
-            Group::NeighboursBut(excluded) => {
+            Group::Neighbors => neighbor_index(member).unwrap_or(0),
+            Group::NeighborsExcept(excluded) => {
                 let follows_excluded = neighbor_index(excluded).is_some() && excluded < member;
                 neighbor_index(member).unwrap_or(0) - u32::from(follows_excluded)
             }
@@ -81,18 +81,18 @@ impl Receivers {
 
     /// Returns the remaining receivers in order.
     pub fn iter(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.indices.clone().map(|index| self.at(index))
+        self.indices.clone().map(|index| self.node_at(index))
     }
 
-    /// Returns the receivers as two ranges of consecutive node IDs, or `None` if the group and overlay do not allow
-    /// that.
+    /// Returns the receivers as two ranges of consecutive node IDs. Returns `None` if the receivers cannot be
+    /// represented this way.
     #[must_use]
     pub fn id_ranges(&self) -> Option<[Range<u32>; 2]> {
         let Range { start, end } = self.indices;
         let from = self.from.0;
         match self.to {
             Group::All => Some([start..end, end..end]),
-            Group::Others | Group::Neighbours if self.overlay.is_complete() => Some([
+            Group::Others | Group::Neighbors if self.overlay.is_complete() => Some([
                 start..end.min(from).max(start),
                 start.max(from) + 1..end.max(from) + 1,
             ]),
@@ -120,9 +120,13 @@ impl Receivers {
         );
         let start = self.indices.start;
         let mut end =
-            start + u32::try_from(count).expect("the count is at most the number of nodes");
-        // The sender does not count, so a prefix that includes it needs one more index.
-        if count > 0 && self.sender_index().is_some_and(|own| own < end) {
+            start + u32::try_from(count).expect("the count should not exceed the number of nodes");
+        // The sender does not count toward `count`, so a prefix that includes the sender needs one more index.
+        if count > 0
+            && self
+                .sender_index()
+                .is_some_and(|self_entry| self_entry < end)
+        {
             end += 1;
         }
         self.indices.start = end;
@@ -134,20 +138,20 @@ impl Receivers {
 
     /// Returns the receiver at `index`.
     #[inline]
-    fn at(&self, index: u32) -> NodeId {
+    fn node_at(&self, index: u32) -> NodeId {
         match self.to {
             Group::One(to) => to,
             Group::All => NodeId(index),
             Group::Others => NodeId(index + u32::from(index >= self.from.0)),
-            Group::Neighbours => self.overlay.neighbor(self.from, index),
-            Group::NeighboursBut(_) => {
+            Group::Neighbors => self.overlay.neighbor(self.from, index),
+            Group::NeighborsExcept(_) => {
                 let skip = self.excluded.is_some_and(|excluded| index >= excluded);
                 self.overlay.neighbor(self.from, index + u32::from(skip))
             }
         }
     }
 
-    /// Returns the sender's index if it is among the remaining receivers.
+    /// Returns the sender's index if the sender is among the remaining receivers.
     #[inline]
     fn sender_index(&self) -> Option<u32> {
         match self.to {
@@ -165,7 +169,7 @@ impl Iterator for Receivers {
 
     fn next(&mut self) -> Option<NodeId> {
         let index = self.indices.next()?;
-        Some(self.at(index))
+        Some(self.node_at(index))
     }
 }
 
@@ -181,13 +185,13 @@ mod tests {
     fn receivers_and_indices_match_the_group() {
         let edge = |a, b| (NodeId(a), NodeId(b));
         let overlay = Overlay::from_edges(5, [edge(1, 0), edge(1, 3), edge(1, 4)]);
-        let one = Group::One(NodeId(2));
-        let excluded = |node| Group::NeighboursBut(NodeId(node));
+        let unicast = Group::One(NodeId(2));
+        let excluded = |node| Group::NeighborsExcept(NodeId(node));
         for (group, expected) in [
-            (one, &[2][..]),
+            (unicast, &[2][..]),
             (Group::All, &[0, 1, 2, 3, 4]),
             (Group::Others, &[0, 2, 3, 4]),
-            (Group::Neighbours, &[0, 3, 4]),
+            (Group::Neighbors, &[0, 3, 4]),
             (excluded(3), &[0, 4]),
             (excluded(2), &[0, 3, 4]),
         ] {
@@ -205,22 +209,24 @@ mod tests {
 
     #[test]
     fn id_ranges_match_the_iterator() {
-        let (complete, line) = (Overlay::complete(6), Overlay::from_edges(6, []));
+        let (complete, edgeless) = (Overlay::complete(6), Overlay::from_edges(6, []));
         for from in (0..6).map(NodeId) {
-            for group in [Group::All, Group::Others, Group::Neighbours] {
+            for group in [Group::All, Group::Others, Group::Neighbors] {
                 for first in 0..3 {
                     let mut receivers = group.receivers(from, &complete);
                     let front = receivers.split_front(first);
                     for receivers in [front, receivers] {
-                        let id_ranges = receivers.id_ranges().expect("the overlay is complete");
+                        let id_ranges = receivers
+                            .id_ranges()
+                            .expect("receivers in a complete overlay should form two ID ranges");
                         let nodes: Vec<u32> = id_ranges.into_iter().flatten().collect();
                         assert_eq!(nodes, ids(&receivers), "{from} {group:?} {first}");
                     }
                 }
             }
-            let neighbors = Group::Neighbours.receivers(from, &line);
-            let one = Group::One(NodeId(3)).receivers(from, &complete);
-            assert_eq!((neighbors.id_ranges(), one.id_ranges()), (None, None));
+            let neighbors = Group::Neighbors.receivers(from, &edgeless);
+            let unicast = Group::One(NodeId(3)).receivers(from, &complete);
+            assert_eq!((neighbors.id_ranges(), unicast.id_ranges()), (None, None));
         }
     }
 
@@ -228,21 +234,21 @@ mod tests {
     #[test]
     fn split_counts_only_remote_receivers() {
         let overlay = Overlay::complete(5);
-        let cut = |from: u32, to: Group, count: u64| {
+        let split = |from: u32, to: Group, count: u64| {
             let mut rest = to.receivers(NodeId(from), &overlay);
             let first = rest.split_front(count);
             (ids(&first), first.remote_count(), ids(&rest))
         };
-        assert_eq!(cut(0, Group::All, 2), (vec![0, 1, 2], 2, vec![3, 4]));
-        assert_eq!(cut(3, Group::All, 3), (vec![0, 1, 2], 3, vec![3, 4]));
-        assert_eq!(cut(4, Group::All, 4), (vec![0, 1, 2, 3], 4, vec![4]));
-        assert_eq!(cut(2, Group::All, 0), (vec![], 0, vec![0, 1, 2, 3, 4]));
-        assert_eq!(cut(2, Group::Others, 2), (vec![0, 1], 2, vec![3, 4]));
-        let own = Group::One(NodeId(2)).receivers(NodeId(2), &overlay);
+        assert_eq!(split(0, Group::All, 2), (vec![0, 1, 2], 2, vec![3, 4]));
+        assert_eq!(split(3, Group::All, 3), (vec![0, 1, 2], 3, vec![3, 4]));
+        assert_eq!(split(4, Group::All, 4), (vec![0, 1, 2, 3], 4, vec![4]));
+        assert_eq!(split(2, Group::All, 0), (vec![], 0, vec![0, 1, 2, 3, 4]));
+        assert_eq!(split(2, Group::Others, 2), (vec![0, 1], 2, vec![3, 4]));
+        let self_entry = Group::One(NodeId(2)).receivers(NodeId(2), &overlay);
         assert_eq!(
-            own.remote_count(),
+            self_entry.remote_count(),
             0,
-            "a message to self has no remote receivers"
+            "a message to self should have no remote receivers"
         );
     }
 }

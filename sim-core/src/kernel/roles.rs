@@ -41,7 +41,7 @@ use super::invariant::{Invariant, LayerRef};
 use super::port::Port;
 use super::protocol::{Effect, Effects, Event, Protocol};
 
-/// The union of two ports. A node offers it if it runs one of two roles, or two protocols [side by
+/// The union of two ports. A node offers this port if it runs one of two roles, or if it runs two protocols [side by
 /// side](super::beside).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EitherPort<A, B>(PhantomData<fn() -> (A, B)>);
@@ -87,10 +87,10 @@ where
         [A::invariants(), B::invariants()].concat()
     }
 
-    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, visit: &mut dyn FnMut(LayerRef<'a>)) {
         match self {
-            Either::Left(left) => left.visit_layers(&disk.upper, to),
-            Either::Right(right) => right.visit_layers(&disk.lower, to),
+            Either::Left(left) => left.visit_layers(&disk.upper, visit),
+            Either::Right(right) => right.visit_layers(&disk.lower, visit),
         }
     }
 }

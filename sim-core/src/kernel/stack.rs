@@ -100,8 +100,8 @@ where
         }
     }
 
-    /// Calls the upper layer first, because its final messages pass through the lower layer. Discards any indications
-    /// from the lower layer.
+    /// Calls the upper layer first, because the upper layer's final messages must pass through the lower layer.
+    /// Discards any indications from the lower layer.
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         let mut pending = IndicationQueue::default();
         self.upper.leave(&mut UpperFx {
@@ -120,9 +120,9 @@ where
         [U::invariants(), L::invariants()].concat()
     }
 
-    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
-        self.upper.visit_layers(&disk.upper, to);
-        self.lower.visit_layers(&disk.lower, to);
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, visit: &mut dyn FnMut(LayerRef<'a>)) {
+        self.upper.visit_layers(&disk.upper, visit);
+        self.lower.visit_layers(&disk.lower, visit);
     }
 }
 
@@ -243,8 +243,9 @@ where
 
 /// A FIFO queue of indications for the upper layer.
 ///
-/// Nearly every event produces at most one indication, which is stored inline. A queue is created for each layer and
-/// event, so the overflow is boxed: a null pointer is cheaper to create and check than an empty `VecDeque`.
+/// Nearly every event produces at most one indication, which is stored inline. Further indications go into a boxed
+/// `VecDeque`. A new queue is created for each layer and event, and a null pointer is cheaper to create and check than
+/// an empty `VecDeque`.
 struct IndicationQueue<S> {
     first: Option<S>,
     #[expect(clippy::box_collection, reason = "boxing makes `None` a single word")]

@@ -15,9 +15,9 @@ use super::id::NodeId;
 use super::text::is_printable;
 
 /// The maximum number of nodes that a list names individually.
-const LISTED_NODES_MAX: usize = 6;
+const MAX_LISTED_NODES: usize = 6;
 /// The maximum length of a payload summary, in characters.
-const LENGTH_MAX: usize = 60;
+const MAX_SUMMARY_CHARS: usize = 60;
 
 /// Returns the `Display` output of `value`, truncated to 60 characters and with control characters replaced. Formatting
 /// stops at the limit, so large payloads are cheap to summarize.
@@ -32,7 +32,7 @@ pub fn summary(value: &(impl Display + ?Sized)) -> String {
 pub fn summarize_into(text: &mut String, value: &(impl Display + ?Sized)) {
     let mut writer = TruncatingWriter {
         text,
-        remaining: LENGTH_MAX,
+        remaining: MAX_SUMMARY_CHARS,
         truncated: false,
     };
     // If formatting fails, keep the partial output.
@@ -46,32 +46,32 @@ pub fn summarize_into(text: &mut String, value: &(impl Display + ?Sized)) {
 /// Formats a list of nodes: `node 1`, `nodes 2, 3, 4` or `nodes 2, 3, 4, 5, 6, 7 and 92 more`.
 #[must_use]
 pub fn node_list(nodes: &[NodeId]) -> String {
-    let named: Vec<String> = nodes
+    let ids: Vec<String> = nodes
         .iter()
-        .take(LISTED_NODES_MAX)
+        .take(MAX_LISTED_NODES)
         .map(|node| node.0.to_string())
         .collect();
     let word = if nodes.len() == 1 { "node" } else { "nodes" };
-    match nodes.len().saturating_sub(LISTED_NODES_MAX) {
-        0 => format!("{word} {}", named.join(", ")),
-        more => format!("{word} {} and {more} more", named.join(", ")),
+    match nodes.len().saturating_sub(MAX_LISTED_NODES) {
+        0 => format!("{word} {}", ids.join(", ")),
+        omitted_count => format!("{word} {} and {omitted_count} more", ids.join(", ")),
     }
 }
 
 /// Formats a count with a singular or plural noun: `1 message`, `2 messages`, `3 deliveries`.
 #[must_use]
-pub fn pluralize(count: u64, kind: &str) -> String {
-    match (count, kind.strip_suffix('y')) {
-        (1, _) => format!("1 {kind}"),
+pub fn pluralize(count: u64, noun: &str) -> String {
+    match (count, noun.strip_suffix('y')) {
+        (1, _) => format!("1 {noun}"),
         (_, Some(stem)) => format!("{count} {stem}ies"),
-        _ => format!("{count} {kind}s"),
+        _ => format!("{count} {noun}s"),
     }
 }
 
 /// Returns whether a message matches one of `kinds`. An empty list matches every message.
 ///
-/// A message matches each unquoted word of its `Display` output. For example, `Msg{#3 Data{"hi"}}` matches both `Msg`
-/// and `Data`.
+/// A message matches a kind if that word appears in its `Display` output, outside quotes. For example,
+/// `Msg{#3 Data{"hi"}}` matches both `Msg` and `Data`.
 #[must_use]
 pub fn is_of_kind(msg: &impl Display, kinds: &[String]) -> bool {
     if kinds.is_empty() {
@@ -80,38 +80,38 @@ pub fn is_of_kind(msg: &impl Display, kinds: &[String]) -> bool {
     let mut matcher = KindMatcher {
         kinds,
         word: String::new(),
-        quoted: false,
+        in_quotes: false,
         escaped: false,
-        found: false,
+        has_match: false,
     };
     // The matcher returns an error to stop formatting at the first match.
     let _ = write!(matcher, "{msg} ");
-    matcher.found
+    matcher.has_match
 }
 
 /// A writer that compares each unquoted word of its input with a list of kinds.
 struct KindMatcher<'a> {
     kinds: &'a [String],
     word: String,
-    quoted: bool,
+    in_quotes: bool,
     escaped: bool,
-    found: bool,
+    has_match: bool,
 }
 
 impl Write for KindMatcher<'_> {
     fn write_str(&mut self, part: &str) -> fmt::Result {
         for c in part.chars() {
-            if self.quoted {
-                let plain = !self.escaped;
-                self.escaped = plain && c == '\\';
-                self.quoted = !(plain && c == '"');
+            if self.in_quotes {
+                let is_unescaped = !self.escaped;
+                self.escaped = is_unescaped && c == '\\';
+                self.in_quotes = !(is_unescaped && c == '"');
             } else if c.is_alphanumeric() || c == '_' {
                 self.word.push(c);
             } else {
-                self.quoted = c == '"';
-                self.found = self.kinds.contains(&self.word);
+                self.in_quotes = c == '"';
+                self.has_match = self.kinds.contains(&self.word);
                 self.word.clear();
-                if self.found {
+                if self.has_match {
                     return Err(fmt::Error);
                 }
             }
@@ -129,7 +129,8 @@ struct TruncatingWriter<'a> {
 
 impl Write for TruncatingWriter<'_> {
     fn write_str(&mut self, part: &str) -> fmt::Result {
-        // Fast path for printable ASCII that fits. Recording a trace formats a summary for every event.
+        // Fast path for printable ASCII that fits. Speed matters because recording a trace formats a summary for every
+        // event.
         if part.len() <= self.remaining && part.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
             self.text.push_str(part);
             self.remaining -= part.len();
@@ -158,13 +159,19 @@ mod tests {
 
     #[test]
     fn kind_matches_only_unquoted_words() {
-        let is = |summary: &str, kind: &str| is_of_kind(&summary, &[kind.to_string()]);
-        assert!(is("Data{1.0 \"hi\"}", "Data"));
-        assert!(is("Frame{7 Data{1.0 \"hi\"}}", "Data"), "nested");
-        assert!(is("Ack", "Ack"), "at the end");
-        assert!(!is("Database{1}", "Data") && !is("Data_2", "Data"));
+        let has_kind = |summary: &str, kind: &str| is_of_kind(&summary, &[kind.to_string()]);
+        assert!(has_kind("Data{1.0 \"hi\"}", "Data"));
+        assert!(
+            has_kind("Frame{7 Data{1.0 \"hi\"}}", "Data"),
+            "a nested kind should match"
+        );
+        assert!(
+            has_kind("Ack", "Ack"),
+            "a kind at the end of the summary should match"
+        );
+        assert!(!has_kind("Database{1}", "Data") && !has_kind("Data_2", "Data"));
         let quoted = Text::from("say \"Data\" \\").to_string();
-        assert!(!is(&quoted, "Data") && is(&(quoted + " Data"), "Data"));
+        assert!(!has_kind(&quoted, "Data") && has_kind(&(quoted + " Data"), "Data"));
         assert!(is_of_kind(&"anything", &[]));
     }
 

@@ -31,7 +31,8 @@ impl Text {
     }
 }
 
-/// Compares pointers first. Invariants compare whole logs after each event, and most equal values are clones.
+/// Compares pointers before contents. This fast path helps invariants, which compare whole logs after each event: most
+/// equal strings in those logs share an allocation.
 impl PartialEq for Text {
     #[inline]
     fn eq(&self, other: &Text) -> bool {

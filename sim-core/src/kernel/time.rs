@@ -66,11 +66,11 @@ impl SimDuration {
         self.0
     }
 
-    /// Formats the duration for messages: exactly if that takes at most four digits (`50ms`), and otherwise rounded to
-    /// three significant digits (`4.63ms`).
+    /// Formats the duration for reports and diagnostics. The output is exact if it needs at most four digits (`50ms`).
+    /// Otherwise it is rounded to three significant digits (`4.63ms`).
     #[must_use]
     pub fn rounded(self) -> impl fmt::Display {
-        Rounded(self)
+        RoundedDuration(self)
     }
 
     /// Adds two durations, saturating at [`SimDuration::MAX`].
@@ -113,17 +113,17 @@ impl fmt::Display for SimDuration {
 }
 
 /// The formatter returned by [`SimDuration::rounded`].
-struct Rounded(SimDuration);
+struct RoundedDuration(SimDuration);
 
-impl fmt::Display for Rounded {
+impl fmt::Display for RoundedDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Rounded(SimDuration(ns)) = *self;
+        let RoundedDuration(SimDuration(ns)) = *self;
         let is_short = |(_, unit): &(&str, u64)| ns % unit == 0 && ns / unit < 10_000;
         if UNITS.iter().any(is_short) {
             return self.0.fmt(f);
         }
-        let decimal = UNITS[2..].iter().find(|(_, unit)| ns >= *unit);
-        let (name, unit) = *decimal.unwrap_or(&("ns", 1));
+        let decimal_unit = UNITS[2..].iter().find(|(_, unit)| ns >= *unit);
+        let (name, unit) = *decimal_unit.unwrap_or(&("ns", 1));
         let mut decimals = match ns / unit {
             0..10 => 2,
             10..100 => 1,
@@ -182,8 +182,8 @@ impl FromStr for SimDuration {
             .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '_'))
             .unwrap_or(text.len());
         let (number, unit) = (&text[..end], text[end..].trim_start());
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        if !whole.starts_with(|c: char| c.is_ascii_digit()) || fraction.contains('.') {
+        let (integer_part, fraction) = number.split_once('.').unwrap_or((number, ""));
+        if !integer_part.starts_with(|c: char| c.is_ascii_digit()) || fraction.contains('.') {
             return Err(ParseDurationError::MissingNumber);
         }
         if unit.is_empty() {
@@ -195,7 +195,7 @@ impl FromStr for SimDuration {
             .find(|(name, _)| *name == unit)
             .ok_or(ParseDurationError::UnknownUnit)?;
         let mut ns: u128 = 0;
-        for digit in whole.bytes().filter(u8::is_ascii_digit) {
+        for digit in integer_part.bytes().filter(u8::is_ascii_digit) {
             ns = ns * 10 + u128::from(digit - b'0') * u128::from(scale);
             if ns > u128::from(u64::MAX) {
                 return Err(ParseDurationError::TooLong);
@@ -292,16 +292,17 @@ impl SimTime {
         SimTime(self.0.saturating_add(duration.0))
     }
 
-    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
+    /// Returns the time elapsed since `earlier`. Returns zero if `earlier` is after `self`.
     #[must_use]
     pub const fn since(self, earlier: SimTime) -> SimDuration {
         SimDuration(self.0.saturating_sub(earlier.0))
     }
 
-    /// Formats the time since the start of the run for messages, with a unit. See [`SimDuration::rounded`].
+    /// Formats the time since the start of the run with a unit, for reports and diagnostics. See
+    /// [`SimDuration::rounded`].
     #[must_use]
     pub fn rounded(self) -> impl fmt::Display {
-        Rounded(SimDuration(self.0))
+        RoundedDuration(SimDuration(self.0))
     }
 }
 
@@ -356,7 +357,7 @@ impl LocalTime {
         LocalTime(self.0.saturating_add_unsigned(duration.0))
     }
 
-    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
+    /// Returns the time elapsed since `earlier`. Returns zero if `earlier` is after `self`.
     #[must_use]
     pub const fn since(self, earlier: LocalTime) -> SimDuration {
         if self.0 <= earlier.0 {

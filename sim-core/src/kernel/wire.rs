@@ -90,8 +90,12 @@ mod tests {
         assert_eq!(
             decode::<(u32, String, Option<bool>)>(&bytes[..4]),
             None,
-            "truncated input"
+            "truncated input should be rejected"
         );
-        assert_eq!(decode::<u32>(&bytes), None, "trailing bytes");
+        assert_eq!(
+            decode::<u32>(&bytes),
+            None,
+            "trailing bytes should be rejected"
+        );
     }
 }

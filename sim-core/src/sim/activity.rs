@@ -46,8 +46,8 @@ impl CurrentActivity {
     #[must_use]
     pub fn read(&self) -> Activity {
         let number = self.0.load(Ordering::Relaxed);
-        let known = Activity::ALL.get(usize::from(number));
-        known.copied().unwrap_or(Activity::Idle)
+        let activity = Activity::ALL.get(usize::from(number));
+        activity.copied().unwrap_or(Activity::Idle)
     }
 
     #[inline]
@@ -65,9 +65,9 @@ mod tests {
         let activity = CurrentActivity::default();
         let reader = activity.clone();
         assert_eq!(reader.read(), Activity::Idle);
-        for doing in Activity::ALL {
-            activity.set(doing);
-            assert_eq!(reader.read(), doing);
+        for expected in Activity::ALL {
+            activity.set(expected);
+            assert_eq!(reader.read(), expected);
         }
     }
 }

@@ -11,12 +11,12 @@ use crate::kernel::time::SimDuration;
 use super::footprint::accounted_size;
 use super::outcome::PropertyVerdict;
 
-/// The checkers of a run with the top-level port `P`. Properties observe events at the port and never individual
-/// messages. Invariants, if there are any, are checked after every event.
+/// The checkers of a run whose top-level port is `P`. Properties observe only the events at that port, not individual
+/// messages. Invariants are checked after every event.
 pub(super) struct Checkers<P: Port> {
     entries: Vec<CheckerEntry<P>>,
     /// Index of the first entry that collects metrics instead of checking a property.
-    metrics_from: usize,
+    first_metric_index: usize,
 }
 
 struct CheckerEntry<P: Port> {
@@ -60,17 +60,18 @@ impl<P: Port> Checkers<P> {
     pub(super) const fn new() -> Self {
         Checkers {
             entries: Vec::new(),
-            metrics_from: usize::MAX,
+            first_metric_index: usize::MAX,
         }
     }
 
-    /// Returns the accounted size of all checkers and metrics, in bytes.
-    pub(super) fn bytes(&self) -> u64 {
+    /// Returns the estimated memory usage of all checkers and metrics, in bytes.
+    pub(super) fn accounted_bytes(&self) -> u64 {
         let size = |entry: &CheckerEntry<P>| match &entry.check {
             Check::Property { property, .. } => accounted_size(property),
             Check::Invariant { .. } => 0,
         };
-        // Checkers consist mostly of maps and short strings, which take about three times the bytes that they hash.
+        // `accounted_size` counts hashed bytes. Checkers consist mostly of maps and short strings, which use about
+        // three bytes of memory per hashed byte.
         3 * self.entries.iter().map(size).sum::<u64>()
     }
 
@@ -95,7 +96,7 @@ impl<P: Port> Checkers<P> {
 
     /// Marks the most recently added property as a metric collector, which can be read during the run.
     pub(super) fn mark_as_metric(&mut self) {
-        self.metrics_from = self.metrics_from.min(self.entries.len() - 1);
+        self.first_metric_index = self.first_metric_index.min(self.entries.len() - 1);
     }
 
     fn add(&mut self, check: Check<P>, within: SimDuration) {
@@ -114,7 +115,7 @@ impl<P: Port> Checkers<P> {
         };
         Checkers {
             entries: self.entries.iter().map(fork).collect(),
-            metrics_from: self.metrics_from,
+            first_metric_index: self.first_metric_index,
         }
     }
 
@@ -139,29 +140,30 @@ impl<P: Port> Checkers<P> {
     }
 
     /// Returns whether any invariant that matches `filter` has not been violated yet.
-    pub(super) fn has_unviolated(&self, filter: fn(&Invariant) -> bool) -> bool {
+    pub(super) fn has_unviolated_invariant(&self, filter: fn(&Invariant) -> bool) -> bool {
         self.entries.iter().any(|entry| match &entry.check {
             Check::Invariant { invariant, .. } => entry.violation.is_none() && filter(invariant),
             Check::Property { .. } => false,
         })
     }
 
-    /// Checks the invariants after an event at `node`. Takes the layers of all nodes, and the layers of `node` before
-    /// and after the event.
+    /// Checks the invariants after an event at `node`. `all_layers` holds the layers of all nodes. `before` and `after`
+    /// hold the layers of `node` before and after the event.
     pub(super) fn check_invariants(
         &mut self,
         moment: Moment,
         node: NodeId,
-        [mut all, mut before, mut after]: [Vec<NodeLayer<'_>>; 3],
+        [mut all_layers, mut before, mut after]: [Vec<NodeLayer<'_>>; 3],
     ) {
-        // Usually all invariants concern the same layer. Filtering once saves each of them the search.
-        let is_checked = |found: &NodeLayer<'_>| {
+        // Usually all invariants apply to the same layer. Filtering the layers once here avoids a search for each
+        // invariant.
+        let is_checked = |item: &NodeLayer<'_>| {
             self.entries.iter().any(|entry| match &entry.check {
-                Check::Invariant { invariant, .. } => invariant.applies_to(found.layer),
+                Check::Invariant { invariant, .. } => invariant.applies_to(item.layer),
                 Check::Property { .. } => false,
             })
         };
-        for layers in [&mut all, &mut before, &mut after] {
+        for layers in [&mut all_layers, &mut before, &mut after] {
             layers.retain(is_checked);
         }
         for entry in &mut self.entries {
@@ -172,7 +174,7 @@ impl<P: Port> Checkers<P> {
                 },
                 None,
             ) = (&mut entry.check, &entry.violation)
-                && let Some(result) = invariant.check(&all, (node, &before, &after))
+                && let Some(result) = invariant.check(&all_layers, (node, &before, &after))
             {
                 *evaluations += 1;
                 if let Err(message) = result {
@@ -184,16 +186,16 @@ impl<P: Port> Checkers<P> {
 
     /// Returns the metrics collected so far.
     pub(super) fn measure(&self, end: &RunEnd) -> Vec<Measurement> {
-        let collectors = self.entries.iter().skip(self.metrics_from);
-        let found = collectors.map(|entry| match &entry.check {
+        let collectors = self.entries.iter().skip(self.first_metric_index);
+        let results = collectors.map(|entry| match &entry.check {
             Check::Property { property, .. } => property.fork().finish(end),
             Check::Invariant { .. } => CheckResult::NotExercised,
         });
-        let measures = found.map(|result| match result {
-            CheckResult::Measured(measures) => measures,
+        let measurements = results.map(|result| match result {
+            CheckResult::Measured(measurements) => measurements,
             _ => Vec::new(),
         });
-        measures.flatten().collect()
+        measurements.flatten().collect()
     }
 
     pub(super) fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {

@@ -3,7 +3,7 @@
 //! The engine is not generic over the protocol, so it is compiled only once. All protocol-specific values (programs,
 //! disks, messages, timer names, requests, indications and checkers) are stored behind the [`Cluster`] trait. The
 //! engine refers to a value by its slot in a slab and knows only its digest and size. Calls go only from the engine to
-//! the cluster, and each event needs a single call to run its handler: [`Cluster::handle`].
+//! the cluster. Running an event's handler takes a single call, [`Cluster::handle`].
 
 use std::fmt::Display;
 
@@ -21,8 +21,8 @@ use super::outcome::PropertyVerdict;
 use super::real_time::BootState;
 use super::schedule::ScheduledEvent;
 
-/// A reference to a protocol-specific value, given as a slot in the slab for its kind. The holder of the last reference
-/// must free the slot.
+/// A reference to a protocol-specific value: a slot in the slab that stores values of that kind. The holder of the last
+/// reference must free the slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueRef {
     /// A network message.
@@ -43,7 +43,11 @@ pub enum ErasedEvent {
     /// The node boots. `incarnation` is the number of previous boots.
     Boot { incarnation: u32 },
     /// A message arrives. Handling the last copy frees the slot.
-    Message { from: NodeId, slot: u32, last: bool },
+    Message {
+        from: NodeId,
+        slot: u32,
+        is_last_copy: bool,
+    },
     /// A timer fires. Handling the event frees the slot.
     Timer(u32),
     /// The workload issues a request. Handling the event frees the slot.
@@ -96,7 +100,7 @@ pub struct Transmission {
     pub to: Group,
     /// Slot of the payload.
     pub body: u32,
-    /// Sequence number among the sender's sends, across all its incarnations.
+    /// Sequence number of this send at its sender. The numbering continues across restarts.
     pub ordinal: u32,
     pub digest: Digest,
 }
@@ -113,10 +117,10 @@ pub struct HandlerContext {
 pub enum ErasedObservation {
     Requested(NodeId, u32),
     Indicated(NodeId, u32),
-    Away(NodeId),
+    Absent(NodeId),
     Crashed(NodeId),
     Recovered(NodeId),
-    Failed(NodeId),
+    Byzantine(NodeId),
     Omitted(NodeId),
     Disrupted(SimTime),
     Healed,
@@ -160,9 +164,9 @@ pub trait Cluster {
     /// Runs a node's handler for one event and buffers its effects in the context.
     fn handle(&mut self, node: NodeId, input: ErasedEvent, context: &mut HandlerContext);
 
-    /// Loads the data that the given upcoming events need into the CPU cache. A large cluster causes many cache misses,
-    /// but the CPU can overlap independent loads. The return value only keeps the loads from being optimized away.
-    fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32;
+    /// Loads the data for the upcoming events into the CPU cache. A large cluster causes many cache misses, but the CPU
+    /// can overlap independent loads. The return value only keeps the loads from being optimized away.
+    fn prefetch(&self, upcoming: &[(NodeId, ScheduledEvent)]) -> u32;
 
     /// Returns a value for display or encoding.
     fn value(&self, value: ValueRef) -> &dyn ErasedValue;
@@ -170,7 +174,7 @@ pub trait Cluster {
     /// Drops a value and frees its slot.
     fn free(&mut self, value: ValueRef);
 
-    /// Rolls back a node's send counter by `count`, so that the next sends reuse the ordinals of discarded ones.
+    /// Rolls back a node's send counter by `count`, so that the next sends reuse the ordinals of the discarded sends.
     fn roll_back_sends(&mut self, node: NodeId, count: u32);
 
     /// Clones a message and returns the slot of the clone.
@@ -186,23 +190,23 @@ pub trait Cluster {
     fn create_request(&mut self, job: u32, n: u64) -> (u32, u64);
 
     /// Returns whether two slots hold the same timer name.
-    fn is_same_timer(&self, one: u32, other: u32) -> bool;
+    fn is_same_timer(&self, first_slot: u32, second_slot: u32) -> bool;
 
     /// Builds a new program for a node that restarts.
     fn rebuild(&mut self, node: NodeId);
 
-    /// Resets to new programs, empty disks and fresh checkers. Keeps the jobs and the set of checkers. See
-    /// [`Cluster::built_count`].
+    /// Rebuilds the programs, empties the disks and resets the checkers to their initial state. Keeps the jobs. Stops
+    /// building nodes once their size exceeds `memory` bytes; see [`Cluster::built_count`].
     fn reset(&mut self, nodes: u32, memory: u64);
 
     /// Returns the number of nodes that were built. This is less than the cluster size if the memory limit was
     /// exceeded.
     fn built_count(&self) -> usize;
 
-    /// Returns the accounted size of a node's program and disk, in bytes.
+    /// Returns the estimated size of a node's program and disk, in bytes.
     fn state_bytes(&self, node: NodeId) -> u64;
 
-    /// Returns the accounted size of all checkers and metrics, in bytes.
+    /// Returns the estimated size of all checkers and metrics, in bytes.
     fn checker_bytes(&self) -> u64;
 
     /// Applies a write to a node's disk and frees the slot.
@@ -235,7 +239,7 @@ pub trait Cluster {
     /// Returns the verdicts that [`Cluster::finish`] would return now, without modifying the checkers.
     fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict>;
 
-    /// Returns a human-readable dump of a node's program and, unless it is empty, its disk.
+    /// Returns a human-readable dump of a node's program and disk. An empty disk is omitted.
     fn format_state(&self, node: NodeId) -> String;
 
     /// Hashes a node's program and disk.

@@ -21,12 +21,12 @@ use crate::kernel::id::NodeId;
 use crate::kernel::property::Moment;
 use crate::kernel::random::{DrawKey, Purpose};
 use crate::kernel::time::SimTime;
-use crate::trace::{Recorder, TextId, TraceEvent, TraceEventKind};
+use crate::trace::{Recorder, StringId, TraceEvent, TraceEventKind};
 
 use super::activity::{Activity, CurrentActivity};
 use super::cluster::{Cluster, ErasedEvent, ErasedObservation, HandlerContext, ValueRef};
 use super::event_log::{EventKind, EventLog};
-use super::expiries::ScriptedExpiries;
+use super::expiries::ScriptedTimers;
 use super::faults::Faults;
 use super::faults::fault::late_joiners;
 use super::idle::IdlePeriod;
@@ -51,8 +51,8 @@ pub struct Engine<'s, C: ?Sized> {
     pub(super) net: NetworkState,
     pub(super) processes: Processes,
     pub(super) timers: Timers,
-    /// The only times at which timers may fire, if expiries are scripted.
-    pub(super) expiries: Option<Rc<ScriptedExpiries>>,
+    /// The scripted times at which timers may fire, or `None` if timers fire at their deadlines.
+    pub(super) expiries: Option<Rc<ScriptedTimers>>,
     pub(super) workload: Workload,
     pub(super) faults: Faults,
     pub(super) event_log: EventLog<'s>,
@@ -60,15 +60,15 @@ pub struct Engine<'s, C: ?Sized> {
     pub(super) idle_period: IdlePeriod,
     /// Whether any state invariant is being checked.
     pub(super) checks_invariants: bool,
-    /// Accounted size in bytes of the node states and the overlay at the last measurement. If the memory limit was hit
-    /// during startup, this is an estimate for the whole cluster.
+    /// The last measured size of the node states and the overlay, in bytes. If the memory limit was hit during startup,
+    /// the size is extrapolated to the whole cluster.
     pub(super) state_bytes: u64,
-    /// Event number at which the state size is measured next.
+    /// The next measurement of `state_bytes` happens at this event number.
     pub(super) next_memory_check: u64,
     /// State of real-time mode, or `None` in a simulation.
     pub(super) real_time: Option<RealTimeState>,
     pub(super) activity: CurrentActivity,
-    pub(super) progress: RunState,
+    pub(super) run_state: RunState,
     /// Must be the last field, so that `&mut Engine<TypedCluster<P>>` can be unsized to `&mut AnyEngine`.
     pub(super) cluster: C,
 }
@@ -78,24 +78,24 @@ pub type AnyEngine<'s> = Engine<'s, dyn Cluster + 's>;
 
 impl<'s, C> Engine<'s, C> {
     pub(super) fn new(mut setup: Setup, real_time: Option<RealTimeState>, cluster: C) -> Self {
-        let (base, since) = real_time
+        let (base, start_time) = real_time
             .as_ref()
             .map_or((0, SimTime::ZERO), RealTimeState::origin);
         setup.limits.max_events = setup.limits.max_events.saturating_add(base);
-        let choices = real_time
+        let choice_seed = real_time
             .as_ref()
             .map_or(setup.seed, RealTimeState::choice_seed);
-        let env = environment(&setup, choices);
+        let env = environment(&setup, choice_seed);
         let net = NetworkState::new(&setup, real_time.is_some());
         Engine {
             limits: setup.limits,
-            scheduler: Scheduler::new(net.model(), since),
+            scheduler: Scheduler::new(net.model(), start_time),
             processes: Processes::new(setup.nodes, setup.seed, setup.timers_first),
             timers: Timers::default(),
             expiries: setup.expiries.map(Rc::new),
             workload: Workload::new(setup.seed),
-            event_log: EventLog::new(base, setup.counted_faults),
-            faults: Faults::new(setup.faults, setup.counted_faults, net.model().gst()),
+            event_log: EventLog::new(base, setup.fault_count),
+            faults: Faults::new(setup.faults, setup.fault_count, net.model().gst()),
             net,
             step: HandlerContext {
                 env,
@@ -107,12 +107,13 @@ impl<'s, C> Engine<'s, C> {
             next_memory_check: FIRST_MEMORY_CHECK,
             real_time,
             activity: CurrentActivity::default(),
-            progress: RunState::Ready,
+            run_state: RunState::Ready,
             cluster,
         }
     }
 
-    /// Clones the engine around `cluster`, which must be a fork of `self.cluster`. The recorder is not cloned.
+    /// Clones the engine, except for the trace recorder. The clone uses `cluster`, which must be a fork of
+    /// `self.cluster`.
     pub(super) fn fork<'t>(&self, cluster: C) -> Engine<'t, C> {
         Engine {
             limits: self.limits,
@@ -131,15 +132,15 @@ impl<'s, C> Engine<'s, C> {
             next_memory_check: self.next_memory_check,
             real_time: self.real_time.clone(),
             activity: CurrentActivity::default(),
-            progress: self.progress,
+            run_state: self.run_state,
             cluster,
         }
     }
 }
 
 impl<'s> AnyEngine<'s> {
-    /// Starts recording a trace. Recording does not change the execution. Messages that are already in flight have no
-    /// cause in the trace.
+    /// Starts recording a trace. Recording does not change the execution. If a message is already in flight, the trace
+    /// does not link its arrival to a send event.
     pub fn record(&mut self, recorder: Recorder<'s>) {
         self.event_log.start_recording(recorder);
     }
@@ -172,34 +173,34 @@ impl AnyEngine<'_> {
     /// Pops the next event and dispatches it.
     #[inline]
     pub(super) fn step(&mut self) {
-        let Some((at, node, due)) = self.scheduler.pop() else {
+        let Some((at, node, scheduled)) = self.scheduler.pop() else {
             return;
         };
         self.activity.set(Activity::Engine);
-        let last = self.scheduler.now();
+        let previous_time = self.scheduler.now();
         // In real-time mode an event can be processed late, but never early.
         self.scheduler.advance(at);
-        match due {
+        match scheduled {
             ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_)
                 if self.is_busy_or_slow(node) =>
             {
-                self.enqueue_or_process(node, PendingInput::Event(due));
+                self.enqueue_or_process(node, PendingInput::Event(scheduled));
             }
-            ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_) => self.arrive(node, due),
+            ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_) => self.arrive(node, scheduled),
             ScheduledEvent::Timer(slot) if !self.timers.is_armed(slot) => {
                 self.fire_timer(node, slot);
                 let events = self.event_log.last_event();
-                self.idle_period.extend(last, events, events);
+                self.idle_period.extend(previous_time, events, events);
             }
             ScheduledEvent::Timer(_) if self.is_missed_timer(at) => {
-                self.scheduler.push(self.scheduler.now(), node, due)
+                self.scheduler.push(self.scheduler.now(), node, scheduled)
             }
             ScheduledEvent::Timer(_) if self.is_busy_or_slow(node) => {
-                self.enqueue_or_process(node, PendingInput::Event(due))
+                self.enqueue_or_process(node, PendingInput::Event(scheduled))
             }
             ScheduledEvent::Timer(slot) => self.fire_timer(node, slot),
             ScheduledEvent::Job(slot) => self.on_job_due(node, slot, at),
-            ScheduledEvent::Fault(slot) => self.on_fault_due(slot, last),
+            ScheduledEvent::Fault(slot) => self.on_fault_due(slot, previous_time),
             ScheduledEvent::Resume => self.resume(node),
         }
     }
@@ -208,7 +209,7 @@ impl AnyEngine<'_> {
     #[inline]
     pub(super) fn is_busy_or_slow(&self, node: NodeId) -> bool {
         self.processes
-            .has(node, NodeFlags::BUSY.with(NodeFlags::SLOW))
+            .has_any_flag(node, NodeFlags::BUSY.with(NodeFlags::SLOW))
     }
 
     /// Handles the queue entry of a timer. The timer fires unless it was canceled.
@@ -219,8 +220,8 @@ impl AnyEngine<'_> {
         };
         self.event_log.counters_mut().timers += 1;
         let event = self.event(EventKind::Timer, node, expired.hash);
-        self.trace_event(event, expired.cause, node, |text| {
-            TraceEventKind::Timer(text(ValueRef::Timer(slot)))
+        self.trace_event(event, expired.cause, node, |summarize| {
+            TraceEventKind::Timer(summarize(ValueRef::Timer(slot)))
         });
         let depth = expired.depth;
         self.handle(node, ErasedEvent::Timer(slot), EventCause { event, depth });
@@ -231,16 +232,16 @@ impl AnyEngine<'_> {
         let slot = self.workload.add(job);
         self.start_job(slot);
         // The new job wakes up a quiescent run.
-        if matches!(self.progress, RunState::Stopped(StopReason::Quiescent, _)) {
-            self.progress = RunState::Running;
+        if matches!(self.run_state, RunState::Stopped(StopReason::Quiescent, _)) {
+            self.run_state = RunState::Running;
         }
     }
 
     /// Schedules the first request of a job at each of its nodes. Each node gets a separate queue entry, so that the
     /// limits are checked between requests.
     pub(super) fn start_job(&mut self, slot: u32) {
-        let since = self.start_time().max(self.scheduler.now());
-        for (node, at) in self.workload.start(slot, since.as_nanos()) {
+        let start_time = self.start_time().max(self.scheduler.now());
+        for (node, at) in self.workload.start(slot, start_time.as_nanos()) {
             if self.is_local(node) {
                 self.scheduler
                     .push(SimTime::from_nanos(at), node, ScheduledEvent::Job(slot));
@@ -277,13 +278,15 @@ impl AnyEngine<'_> {
         if !self.processes.is_up(node) {
             self.event_log.counters_mut().requests_to_crashed += 1;
             let event = self.event(EventKind::Skip, node, hash);
-            self.trace_event(event, 0, node, |text| TraceEventKind::Skip(text(request)));
+            self.trace_event(event, 0, node, |summarize| {
+                TraceEventKind::Skip(summarize(request))
+            });
             return self.cluster.free(request);
         }
         self.event_log.counters_mut().requests += 1;
         let event = self.event(EventKind::Request, node, hash);
-        self.trace_event(event, 0, node, |text| {
-            TraceEventKind::Request(text(request))
+        self.trace_event(event, 0, node, |summarize| {
+            TraceEventKind::Request(summarize(request))
         });
         self.observe(event, ErasedObservation::Requested(node, slot));
         self.handle(
@@ -309,22 +312,22 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Records that a fault fired, that is, had an effect, in `event`.
-    pub(super) fn fire_fault(&mut self, fault: u32, event: u64) {
+    /// Records that a fault fired (had an effect) in `event`.
+    pub(super) fn record_fault_effect(&mut self, fault: u32, event: u64) {
         let moment = self.moment(event);
         self.event_log.count_fault(fault, moment);
-        self.activate(fault, event);
+        self.suspend_deadlines_on_first_effect(fault, event);
     }
 
-    /// Appends an event to the trace if one is being recorded. The closure builds the event and receives a function
-    /// that returns the summary of a value.
+    /// Appends an event to the trace if a trace is being recorded. `make_kind` builds the [`TraceEventKind`]. Its
+    /// argument is a function that returns the summary of a value.
     #[inline(always)]
     pub(super) fn trace_event(
         &mut self,
         id: u64,
         cause: u64,
         node: NodeId,
-        make_kind: impl FnOnce(&mut dyn FnMut(ValueRef) -> TextId) -> TraceEventKind,
+        make_kind: impl FnOnce(&mut dyn FnMut(ValueRef) -> StringId) -> TraceEventKind,
     ) {
         if self.event_log.is_recording() {
             self.record_trace_event(id, cause, node, make_kind);
@@ -337,30 +340,30 @@ impl AnyEngine<'_> {
         id: u64,
         cause: u64,
         node: NodeId,
-        make_kind: impl FnOnce(&mut dyn FnMut(ValueRef) -> TextId) -> TraceEventKind,
+        make_kind: impl FnOnce(&mut dyn FnMut(ValueRef) -> StringId) -> TraceEventKind,
     ) {
         let Some(recorder) = self.event_log.recorder() else {
             return;
         };
-        let before = self.activity.read();
+        let previous_activity = self.activity.read();
         self.activity.set(Activity::Trace);
         let cluster = &self.cluster;
-        let make_kind = make_kind(&mut |value| recorder.summary(cluster.value(value)));
+        let make_kind = make_kind(&mut |value| recorder.intern_summary(cluster.value(value)));
         recorder.record(TraceEvent {
             id,
             cause,
             at: self.scheduler.now(),
             node,
-            what: make_kind,
+            kind: make_kind,
         });
-        self.activity.set(before);
+        self.activity.set(previous_activity);
     }
 
     /// Passes an observation to the checkers.
     pub(super) fn observe(&mut self, event: u64, observation: ErasedObservation) {
         self.activity.set(Activity::Properties);
         let moment = self.moment(event);
-        if let Some(gst) = self.faults.take_unstable_until() {
+        if let Some(gst) = self.faults.take_unreported_gst() {
             let at = SimTime::ZERO;
             self.cluster
                 .observe(Moment { at, event }, ErasedObservation::Disrupted(gst));
@@ -384,10 +387,10 @@ impl AnyEngine<'_> {
     }
 }
 
-/// Creates the handler environment. `choices` is the seed for the protocol's random choices.
-pub(super) fn environment(setup: &Setup, choices: u64) -> Env {
+/// Creates the handler environment. `choice_seed` is the seed for the protocol's random choices.
+pub(super) fn environment(setup: &Setup, choice_seed: u64) -> Env {
     let choices = ChoiceSource::Keyed {
-        key: DrawKey::new(choices, Purpose::Choice),
+        key: DrawKey::new(choice_seed, Purpose::Choice),
         choice_count: 0,
     };
     let mut env = Env::new(NodeId(0), setup.nodes, choices);

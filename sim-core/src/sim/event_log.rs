@@ -33,25 +33,25 @@ pub(crate) enum EventKind {
     Skip = 14,
     Panic = 15,
     Corrupted = 16,
-    Garbled = 17,
+    Undecodable = 17,
     Overflow = 18,
     Partitioned = 19,
     Hold = 20,
-    NotSent = 21,
-    NotReceived = 22,
+    SendOmitted = 21,
+    ReceiveOmitted = 22,
     NoChannel = 23,
     Recover = 24,
     Fault = 25,
     FaultEnd = 26,
-    Deviate = 27,
-    Rejected = 28,
-    Away = 29,
+    ByzantineAction = 27,
+    ForgeryRejected = 28,
+    Absent = 29,
     Join = 30,
 }
 
 impl EventKind {
-    /// Packs the kind (at most 255) and the node into one word, rotated so that neither overlaps the low bits of the
-    /// timestamp.
+    /// Packs the kind (at most 255) and the node into one word. The word is rotated so that neither value overlaps the
+    /// low bits of the timestamp.
     const fn tag(self, node: NodeId) -> u64 {
         ((self as u64) << 32 | node.0 as u64).rotate_left(24)
     }
@@ -59,8 +59,8 @@ impl EventKind {
 
 /// The event numbers, fingerprint, counters and optional trace recorder of a run.
 pub(super) struct EventLog<'s> {
-    /// Offset of event and message numbers. The first number is `base + 1`.
-    base: u64,
+    /// Offset of event and message numbers. The first number is `number_offset + 1`.
+    number_offset: u64,
     /// Numbers of the latest event and the latest message.
     last_event: u64,
     last_message: u64,
@@ -76,11 +76,11 @@ pub(super) struct EventLog<'s> {
 
 impl<'s> EventLog<'s> {
     /// Creates an empty log with counters for the fault numbers `0..faults`.
-    pub(super) fn new(base: u64, faults: u32) -> Self {
+    pub(super) fn new(number_offset: u64, faults: u32) -> Self {
         EventLog {
-            base,
-            last_event: base,
-            last_message: base,
+            number_offset,
+            last_event: number_offset,
+            last_message: number_offset,
             fingerprint: StableHasher::default(),
             counters: Counters::default(),
             marks: BTreeMap::new(),
@@ -93,7 +93,7 @@ impl<'s> EventLog<'s> {
     /// Returns a copy of the log without the recorder.
     pub(super) fn fork<'t>(&self) -> EventLog<'t> {
         EventLog {
-            base: self.base,
+            number_offset: self.number_offset,
             last_event: self.last_event,
             last_message: self.last_message,
             fingerprint: self.fingerprint,
@@ -123,13 +123,13 @@ impl<'s> EventLog<'s> {
         self.recorder.as_mut()
     }
 
-    /// Stops recording and returns the trace, if the recorder retained it.
+    /// Stops recording and returns the trace. Returns `None` if no recorder kept the trace in memory.
     pub(super) fn end_recording(&mut self) -> Option<Trace> {
         self.recorder.take().and_then(Recorder::finish)
     }
 
     /// Enables gauge tracking and returns the gauges.
-    pub(super) fn watch_gauges(&mut self) -> &mut Gauges {
+    pub(super) fn enable_gauges(&mut self) -> &mut Gauges {
         self.gauges.get_or_insert_default()
     }
 
@@ -157,7 +157,7 @@ impl<'s> EventLog<'s> {
 
     /// Returns the number of events so far.
     pub(super) const fn event_count(&self) -> u64 {
-        self.last_event - self.base
+        self.last_event - self.number_offset
     }
 
     #[inline]
@@ -180,8 +180,8 @@ impl<'s> EventLog<'s> {
         self.last_event
     }
 
-    /// Numbers and counts the copies of a send, and hashes the send into the fingerprint. Returns the event number and
-    /// the message number of the first copy.
+    /// Assigns numbers to the copies of a message (one copy per receiver), updates the counters and hashes the send
+    /// into the fingerprint. Returns the event number and the message number of the first copy.
     #[inline(always)] // Most of the arithmetic folds away for a unicast.
     pub(super) fn register_send(
         &mut self,
@@ -197,11 +197,11 @@ impl<'s> EventLog<'s> {
         self.last_event += copies;
         self.last_message += copies;
         self.counters.messages += to_others;
-        let of_kind = MessageCount {
-            net: to_others,
+        let kind_count = MessageCount {
+            to_others,
             with_self: copies,
         };
-        self.counters.kinds.add(digest.kind, of_kind);
+        self.counters.kinds.add(digest.kind, kind_count);
         self.counters.messages_with_self += copies;
         self.counters.bytes += to_others * u64::from(digest.size);
         let tag = EventKind::Send.tag(from);
@@ -215,7 +215,7 @@ impl<'s> EventLog<'s> {
         first
     }
 
-    /// Counts one effect of a fault. Fault numbers without a counter are ignored.
+    /// Records that `fault` had an effect at `moment`. Does nothing if there is no counter for that fault number.
     pub(super) fn count_fault(&mut self, fault: u32, moment: Moment) {
         if let Some(count) = self.faults.get_mut(fault as usize) {
             count.fired += 1;
@@ -242,9 +242,9 @@ impl<'s> EventLog<'s> {
     }
 
     /// Returns the fingerprint of all events so far, combined with the results of the protocol's random choices.
-    pub(super) fn fingerprint(&self, choice_results: StableHasher) -> u64 {
+    pub(super) fn fingerprint(&self, choice_hash: StableHasher) -> u64 {
         let mut fingerprint = self.fingerprint;
-        fingerprint.write_word(choice_results.finish());
+        fingerprint.write_word(choice_hash.finish());
         fingerprint.finish()
     }
 }

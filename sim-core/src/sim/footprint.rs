@@ -1,14 +1,15 @@
 //! A machine-independent estimate of the memory used by node states.
 //!
-//! Allocations are not tracked. Instead, all protocol state implements `Hash`, and its size is taken to be the number
-//! of bytes that it feeds to a hasher. Large clusters are sampled, because all nodes run the same few programs.
+//! Allocations are not tracked. Instead, the *accounted size* of a state is the number of bytes that its `Hash`
+//! implementation feeds to a hasher. Large clusters are sampled, because all nodes run the same few programs.
 
 use std::hash::{Hash, Hasher};
 
-/// Accounted overhead per node in bytes, in addition to its state.
+/// Fixed overhead in bytes that each node counts toward the memory limit, in addition to its state.
 pub const BYTES_PER_NODE: u64 = 64;
 
-/// The first `SAMPLE_STRIDE` nodes are all measured, and after that one in every `SAMPLE_STRIDE`.
+/// The sampling interval. The first `SAMPLE_STRIDE` nodes are all measured. After that, one node in every
+/// `SAMPLE_STRIDE` is measured.
 const SAMPLE_STRIDE: u64 = 64;
 
 /// A hasher that counts its input bytes.
@@ -39,13 +40,13 @@ pub(super) fn accounted_size(state: &impl Hash) -> u64 {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SizeEstimator {
     bytes: u64,
-    /// Number of nodes that the sampled ones represent.
+    /// Number of nodes that the sample represents.
     processes: u64,
 }
 
 impl SizeEstimator {
-    /// Measures the node at `index` if it belongs to the sample, and returns whether it does. Must be called for every
-    /// node, in order.
+    /// Measures the node at `index` if it belongs to the sample. Returns whether the node was measured. Must be called
+    /// for every node, in order.
     pub(super) fn sample(&mut self, index: usize, bytes: impl FnOnce() -> u64) -> bool {
         let index = index as u64;
         let weight = match index {
@@ -113,15 +114,15 @@ mod tests {
         (outcome.stop_reason, outcome.events, outcome.state_bytes)
     }
 
-    /// 5,000 nodes with 5,000 integers each need 200 MB. The run must stop long before all of it is allocated.
+    /// 5,000 nodes with 5,000 integers each need 200 MB. The run must stop long before that much memory is allocated.
     #[test]
     fn initial_state_counts_toward_memory_limit() {
-        let (ended, events, state) = run(5_000, 10_000_000);
-        assert_eq!((ended, events), (StopReason::Memory, 1));
+        let (stop_reason, events, state) = run(5_000, 10_000_000);
+        assert_eq!((stop_reason, events), (StopReason::Memory, 1));
         assert!((200_000_000..210_000_000).contains(&state), "{state}");
-        let (ended, events, _) = run(5_000, 1_000);
+        let (stop_reason, events, _) = run(5_000, 1_000);
         assert_eq!(
-            (ended, events),
+            (stop_reason, events),
             (StopReason::Memory, 0),
             "no node should have booted"
         );
@@ -129,8 +130,8 @@ mod tests {
 
     #[test]
     fn state_growth_counts_toward_memory_limit() {
-        let (ended, events, _) = run(1, 1_000_000);
-        assert_eq!(ended, StopReason::Memory);
+        let (stop_reason, events, _) = run(1, 1_000_000);
+        assert_eq!(stop_reason, StopReason::Memory);
         assert!(events < 1_000_000, "{events}");
         assert_eq!(run(1, 1 << 30).0, StopReason::Events);
     }

@@ -16,8 +16,9 @@ pub struct GaugeStats {
     pub area: u128,
     /// Observed time in nanoseconds, summed over all nodes. The time-weighted mean is `area / time`.
     pub time: u128,
-    /// For the node with the maximum value, the time at which the gauge last rose from 0 and the event that set the
-    /// maximum. `None` if no event set it.
+    /// The origin of the maximum: the time at which the gauge last rose from 0, and the event that set the maximum.
+    /// Both refer to the node with the maximum value. This is `None` if the value was sampled by the engine rather than
+    /// set by an event.
     pub peak: Option<(SimTime, Moment)>,
 }
 
@@ -31,7 +32,7 @@ impl GaugeStats {
     };
 
     /// Merges in the statistics of the following interval.
-    pub fn extend(&mut self, next: &GaugeStats) {
+    pub fn merge_next(&mut self, next: &GaugeStats) {
         if self.peak.is_none() || next.max > self.max {
             self.peak = next.peak;
         }
@@ -43,7 +44,7 @@ impl GaugeStats {
 
     fn include(&mut self, now: &GaugeValue) {
         if self.peak.is_none() || now.value > self.max {
-            self.peak = now.set_by.map(|set| (now.rose_at, set));
+            self.peak = now.set_by.map(|set| (now.nonzero_since, set));
         }
         self.min = self.min.min(now.value);
         self.max = self.max.max(now.value);
@@ -54,7 +55,7 @@ impl GaugeStats {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Gauges {
     /// Whether the `memory` gauge is enabled. Nodes do not report it, so the engine has to sample it.
-    pub(super) memory: bool,
+    pub(super) samples_memory: bool,
     by_name: BTreeMap<&'static str, GaugeState>,
 }
 
@@ -71,29 +72,29 @@ struct GaugeState {
 struct GaugeValue {
     value: u64,
     /// Time up to which the value is included in the statistics.
-    since: SimTime,
+    accumulated_until: SimTime,
     /// The event that set the value.
     set_by: Option<Moment>,
     /// Time at which the value last rose from 0.
-    rose_at: SimTime,
+    nonzero_since: SimTime,
 }
 
 impl GaugeState {
-    /// Adds the time that has elapsed at the node's current value to the statistics.
+    /// Adds the node's current value to the statistics, weighted by the time since the last update.
     fn accumulate(&mut self, node: NodeId, now: SimTime) {
         if let Some(GaugeValue {
             value,
-            since,
-            rose_at,
+            accumulated_until,
+            nonzero_since,
             ..
         }) = self.current.get_mut(&node)
         {
-            let time = u128::from(now.since(*since).as_nanos());
+            let time = u128::from(now.since(*accumulated_until).as_nanos());
             self.stats.area += u128::from(*value) * time;
             self.stats.time += time;
-            *since = now;
+            *accumulated_until = now;
             if *value == 0 {
-                *rose_at = now;
+                *nonzero_since = now;
             }
         }
     }
@@ -102,9 +103,12 @@ impl GaugeState {
 impl Gauges {
     /// Returns empty gauges with the same settings, for a new run.
     pub(super) fn cleared(&self) -> Gauges {
-        let memory = self.memory;
+        let samples_memory = self.samples_memory;
         let by_name = BTreeMap::new();
-        Gauges { memory, by_name }
+        Gauges {
+            samples_memory,
+            by_name,
+        }
     }
 
     /// Sets a gauge at `node` to `value`. `event` is the event that caused the change, if any.
@@ -120,12 +124,15 @@ impl Gauges {
             stats: GaugeStats::EMPTY,
         });
         gauge.accumulate(node, now);
-        let rose_at = gauge.current.get(&node).map_or(now, |known| known.rose_at);
+        let nonzero_since = gauge
+            .current
+            .get(&node)
+            .map_or(now, |previous| previous.nonzero_since);
         let now = GaugeValue {
             value,
-            since: now,
+            accumulated_until: now,
             set_by: event.map(|event| Moment { at: now, event }),
-            rose_at,
+            nonzero_since,
         };
         gauge.stats.include(&now);
         gauge.current.insert(node, now);
@@ -161,26 +168,29 @@ mod tests {
     use super::*;
     use crate::kernel::time::SimDuration;
 
-    fn at(ns: u64) -> SimTime {
+    fn at_ns(ns: u64) -> SimTime {
         SimTime::ZERO.after(SimDuration::from_nanos(ns))
     }
 
     #[test]
     fn mean_is_time_weighted_across_nodes() {
         let mut gauges = Gauges::default();
-        gauges.set("queue", NodeId(0), 0, (at(0), Some(1)));
-        gauges.set("queue", NodeId(1), 4, (at(10), Some(2)));
-        gauges.set("queue", NodeId(0), 2, (at(30), Some(3)));
-        let moment = |ns, event| Moment { at: at(ns), event };
+        gauges.set("queue", NodeId(0), 0, (at_ns(0), Some(1)));
+        gauges.set("queue", NodeId(1), 4, (at_ns(10), Some(2)));
+        gauges.set("queue", NodeId(0), 2, (at_ns(30), Some(3)));
+        let moment = |ns, event| Moment {
+            at: at_ns(ns),
+            event,
+        };
         let first = GaugeStats {
             min: 0,
             max: 4,
             area: 4 * 40 + 2 * 20,
             time: 50 + 40,
-            peak: Some((at(10), moment(10, 2))),
+            peak: Some((at_ns(10), moment(10, 2))),
         };
-        assert_eq!(gauges.read(at(50)), [("queue", first)]);
-        gauges.remove_node(NodeId(1), at(60));
+        assert_eq!(gauges.read(at_ns(50)), [("queue", first)]);
+        gauges.remove_node(NodeId(1), at_ns(60));
         let second = GaugeStats {
             min: 2,
             max: 4,
@@ -188,9 +198,9 @@ mod tests {
             time: 60,
             peak: first.peak,
         };
-        assert_eq!(gauges.read(at(100)), [("queue", second)]);
+        assert_eq!(gauges.read(at_ns(100)), [("queue", second)]);
         let mut merged = first;
-        merged.extend(&second);
+        merged.merge_next(&second);
         assert_eq!((merged.min, merged.max, merged.time), (0, 4, 150));
     }
 }

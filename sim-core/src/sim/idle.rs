@@ -1,4 +1,4 @@
-//! Tracks when the nodes went idle in a run that continues only because a fault is still scheduled.
+//! Tracks when the nodes went idle. A run can continue past that time if a fault is still scheduled.
 
 use crate::kernel::time::SimTime;
 
@@ -11,17 +11,19 @@ pub(super) struct IdlePeriod {
 }
 
 impl IdlePeriod {
-    /// Returns the time at which a node was last active, given that `events` is the latest event number at time `now`.
-    pub(super) const fn since(self, now: SimTime, events: u64) -> SimTime {
-        if self.last_event == events {
+    /// Returns the time at which a node was last active. `latest_event` is the number of the latest event at time
+    /// `now`.
+    pub(super) const fn since(self, now: SimTime, latest_event: u64) -> SimTime {
+        if self.last_event == latest_event {
             self.since
         } else {
             now
         }
     }
 
-    /// Records that no node has been active since `last`, while the event number advanced from `before` to `after`.
-    pub(super) const fn extend(&mut self, last: SimTime, before: u64, after: u64) {
-        (self.since, self.last_event) = (self.since(last, before), after);
+    /// Extends the idle period over the events from `from_event` to `to_event`, which involved no node activity.
+    /// `previous_time` is the time of `from_event`.
+    pub(super) const fn extend(&mut self, previous_time: SimTime, from_event: u64, to_event: u64) {
+        (self.since, self.last_event) = (self.since(previous_time, from_event), to_event);
     }
 }

@@ -1,5 +1,5 @@
-//! Queries on a run: metrics, node states and interim verdicts while it is in progress, and the outcome when it ends.
-//! Queries do not affect the execution.
+//! Read-only queries on a run. Metrics, node states and interim verdicts are available while the run is in progress,
+//! and the outcome when it ends. Queries do not affect the execution.
 
 use crate::kernel::id::NodeId;
 use crate::kernel::property::RunEnd;
@@ -15,12 +15,12 @@ use super::outcome::{Counters, MetricsSnapshot, PropertyVerdict, SimOutcome, Sto
 impl AnyEngine<'_> {
     /// Enables tracking of the gauges that nodes report.
     pub fn watch_gauges(&mut self) {
-        self.event_log.watch_gauges();
+        self.event_log.enable_gauges();
     }
 
     /// Enables the built-in `memory` gauge. Each snapshot then traverses the state of every node.
     pub fn watch_memory(&mut self) {
-        self.event_log.watch_gauges().memory = true;
+        self.event_log.enable_gauges().samples_memory = true;
     }
 
     /// Returns the counters and metrics collected so far. All events up to time `at` must have been processed.
@@ -30,13 +30,13 @@ impl AnyEngine<'_> {
             at,
             events: self.event_log.event_count(),
             counters: self.total_counters(),
-            in_flight: self.net.copies(),
+            in_flight: self.net.copies_in_flight(),
             gauges: self.read_gauges(at),
-            measures: self.cluster.measure(&end),
+            measurements: self.cluster.measure(&end),
         }
     }
 
-    /// Returns a multi-line, human-readable dump of a node's program and, unless it is empty, its disk.
+    /// Returns a multi-line, human-readable dump of a node's program and disk. An empty disk is omitted.
     #[must_use]
     pub fn format_state(&self, node: NodeId) -> String {
         self.cluster.format_state(node)
@@ -53,7 +53,7 @@ impl AnyEngine<'_> {
         let Some(gauges) = self.event_log.gauges() else {
             return Vec::new();
         };
-        if gauges.memory {
+        if gauges.samples_memory {
             for node in (0..self.processes.len()).map(node_id) {
                 if self.processes.is_up(node) {
                     let bytes = self.cluster.state_bytes(node);
@@ -76,13 +76,13 @@ impl AnyEngine<'_> {
         &self,
         at: SimTime,
         stop_reason: StopReason,
-        quiet_since: Option<SimTime>,
+        idle_since: Option<SimTime>,
     ) -> RunEnd {
         let complete = matches!(stop_reason, StopReason::Quiescent | StopReason::Time);
         RunEnd {
             at,
             complete,
-            idle_since: quiet_since.filter(|_| !self.faults.outlasts_run()),
+            idle_since: idle_since.filter(|_| !self.faults.outlasts_run()),
             within: SimDuration::ZERO,
             disruptions: self.faults.disruptions().clone(),
         }
@@ -101,25 +101,26 @@ impl AnyEngine<'_> {
     pub(super) fn outcome(
         &mut self,
         stop_reason: StopReason,
-        quiet_since: Option<SimTime>,
+        idle_since: Option<SimTime>,
     ) -> SimOutcome {
         self.activity.set(Activity::Idle);
-        // No deadline applies before the global stabilization time (GST), even if the run ends before it.
+        // Deadlines start at the global stabilization time (GST), so record GST as a repair even if the run ended
+        // before GST.
         self.faults.take_elapsed_gst(SimTime::from_nanos(u64::MAX));
-        let end = self.run_end_at(self.scheduler.now(), stop_reason, quiet_since);
+        let end = self.run_end_at(self.scheduler.now(), stop_reason, idle_since);
         SimOutcome {
             stop_reason,
-            at: self.scheduler.now(),
+            end_time: self.scheduler.now(),
             events: self.event_log.event_count(),
             fingerprint: self.event_log.fingerprint(self.step.env.choice_hash),
             counters: self.total_counters(),
             marks: self.event_log.marks().clone(),
             faults: self.event_log.faults().to_vec(),
             verdicts: self.cluster.finish(&end),
-            in_flight: self.net.copies(),
+            in_flight: self.net.copies_in_flight(),
             gauges: self.read_gauges(end.at),
             last_repair: self.faults.last_repair(),
-            crashed: self.processes.crashed(),
+            crashed_nodes: self.processes.crashed_nodes(),
             state_bytes: self.state_bytes,
             trace: self.event_log.end_recording(),
         }

@@ -28,7 +28,7 @@ pub(crate) struct EventCause {
 }
 
 /// Node flags that change the environment of a handler.
-const VISIBLE_TO_HANDLER: NodeFlags = NodeFlags::CLOCK
+const HANDLER_VISIBLE_FLAGS: NodeFlags = NodeFlags::CLOCK
     .with(NodeFlags::BYZANTINE)
     .with(NodeFlags::BROWNOUT);
 
@@ -50,7 +50,7 @@ impl AnyEngine<'_> {
         let now = i64::try_from(self.scheduler.now().as_nanos()).unwrap_or(i64::MAX);
         let local = LocalTime::from_nanos(now);
         (env.me, env.now, env.monotonic) = (node, local, local);
-        let has_visible_faults = self.processes.has(node, VISIBLE_TO_HANDLER);
+        let has_visible_faults = self.processes.has_any_flag(node, HANDLER_VISIBLE_FLAGS);
         if has_visible_faults {
             self.expose_faults(node);
         }
@@ -87,7 +87,8 @@ impl AnyEngine<'_> {
         self.step.effects = effects;
     }
 
-    /// Completes a write to a slow disk, which is now durable, and executes the effects that it blocked.
+    /// Completes a write to a slow disk when its latency has elapsed, and executes the effects that were waiting for
+    /// the write.
     pub(super) fn resume_effects(
         &mut self,
         node: NodeId,
@@ -173,7 +174,10 @@ impl AnyEngine<'_> {
         });
         self.observe(event, ErasedObservation::Indicated(node, slot));
         if let Some(real_time) = &mut self.real_time {
-            real_time.push_output(Output::Said(node, self.cluster.value(indication).encode()));
+            real_time.push_output(Output::Indicated(
+                node,
+                self.cluster.value(indication).encode(),
+            ));
         }
         self.cluster.free(indication);
     }
@@ -187,13 +191,13 @@ impl AnyEngine<'_> {
         cause: EventCause,
     ) {
         // Hash the timer name together with the duration.
-        let mut pair = StableHasher::resume(hash);
-        pair.write_word(duration.as_nanos());
-        let event = self.event(EventKind::Arm, node, pair.finish());
+        let mut hasher = StableHasher::resume(hash);
+        hasher.write_word(duration.as_nanos());
+        let event = self.event(EventKind::Arm, node, hasher.finish());
         self.trace_event(event, cause.event, node, |text| {
             TraceEventKind::Arm(text(ValueRef::Timer(slot)), duration)
         });
-        let at = if self.processes.has(node, NodeFlags::CLOCK) {
+        let at = if self.processes.has_any_flag(node, NodeFlags::CLOCK) {
             self.local_timer_deadline(node, duration, event)
         } else {
             self.scheduler.now().after(duration)
@@ -211,8 +215,8 @@ impl AnyEngine<'_> {
             depth: cause.depth,
         };
         let (cluster, nodes) = (&self.cluster, self.processes.len());
-        let is_same = |other| cluster.is_same_timer(slot, other);
-        self.timers.arm((node, nodes), slot, armed, is_same);
+        let is_same_timer = |other| cluster.is_same_timer(slot, other);
+        self.timers.arm((node, nodes), slot, armed, is_same_timer);
         // A timer that never fires is queued as well, because the queue entry keeps its slot allocated.
         let at = at.unwrap_or(SimTime::from_nanos(u64::MAX));
         self.scheduler.push(at, node, ScheduledEvent::Timer(slot));
@@ -220,8 +224,8 @@ impl AnyEngine<'_> {
 
     fn disarm_timer(&mut self, node: NodeId, slot: u32, hash: u64, cause: EventCause) {
         let cluster = &self.cluster;
-        let is_same = |other| cluster.is_same_timer(slot, other);
-        if self.timers.disarm(node, hash, is_same) {
+        let is_same_timer = |other| cluster.is_same_timer(slot, other);
+        if self.timers.disarm(node, hash, is_same_timer) {
             let event = self.event(EventKind::Disarm, node, hash);
             self.trace_event(event, cause.event, node, |text| {
                 TraceEventKind::Disarm(text(ValueRef::Timer(slot)))
@@ -233,7 +237,7 @@ impl AnyEngine<'_> {
     fn mark(&mut self, node: NodeId, name: &'static str, cause: EventCause) {
         let event = self.event(EventKind::Mark, node, digest(name).hash);
         if let Some(recorder) = self.event_log.recorder() {
-            let text = recorder.summary(name);
+            let text = recorder.intern_summary(name);
             self.trace_event(event, cause.event, node, |_| TraceEventKind::Mark(text));
         }
         let first = self.moment(event);

@@ -88,7 +88,7 @@ mod workload;
 
 pub use activity::{Activity, CurrentActivity};
 pub use engine::{AnyEngine, Engine};
-pub use expiries::ScriptedExpiries;
+pub use expiries::ScriptedTimers;
 pub use faults::fault::{
     Action, DiskFault, Fault, FaultDuration, NetworkPartition, NodeBitSet, Trigger,
 };

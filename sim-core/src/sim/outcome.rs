@@ -50,13 +50,13 @@ pub struct Counters {
     /// Messages dropped because the channel's queue was full.
     pub overflowed: u64,
     /// Messages dropped by a partition.
-    pub cut: u64,
+    pub partitioned: u64,
     /// Messages buffered until a partition healed.
     pub held: u64,
     /// Messages dropped by send or receive omission faults.
     pub omitted: u64,
     /// Messages with a forged sender that an authenticated link rejected.
-    pub refused: u64,
+    pub forgeries_rejected: u64,
     /// Messages addressed to a node that is not a neighbor.
     pub no_channel: u64,
     /// Messages that arrived at a node that was down.
@@ -81,20 +81,20 @@ pub struct Counters {
     /// equals the number of *communication steps* in the textbooks.
     pub depth: u32,
     /// Peak number of pending events.
-    pub pending_max: u64,
+    pub peak_pending: u64,
 }
 
 impl Counters {
     /// Adds the counters of another engine instance of the same run.
     pub fn add(&mut self, other: &Counters) {
-        self.combine(other, |own, other| own + other);
+        self.combine(other, |current, other| current + other);
         self.depth = self.depth.max(other.depth);
-        self.pending_max = self.pending_max.max(other.pending_max);
+        self.peak_pending = self.peak_pending.max(other.peak_pending);
     }
 
-    /// Subtracts an earlier snapshot of the same counters. The maxima `depth` and `pending_max` are unchanged.
+    /// Subtracts an earlier snapshot of the same counters. The maxima `depth` and `peak_pending` are unchanged.
     pub fn subtract(&mut self, earlier: &Counters) {
-        self.combine(earlier, |own, earlier| own - earlier);
+        self.combine(earlier, |current, earlier| current - earlier);
     }
 
     fn combine(&mut self, other: &Counters, op: fn(u64, u64) -> u64) {
@@ -108,10 +108,10 @@ impl Counters {
             lost,
             corrupted,
             overflowed,
-            cut,
+            partitioned,
             held,
             omitted,
-            refused,
+            forgeries_rejected,
             no_channel,
             to_crashed,
             duplicated,
@@ -123,12 +123,12 @@ impl Counters {
             indications,
             timers,
             depth: _,
-            pending_max: _,
+            peak_pending: _,
         } = other;
         for (kind, copies) in kinds.iter() {
             self.kinds.combine(kind, copies, op);
         }
-        for (own, other) in [
+        for (current, other) in [
             (&mut self.messages, messages),
             (&mut self.messages_with_self, messages_with_self),
             (&mut self.sends, sends),
@@ -137,10 +137,10 @@ impl Counters {
             (&mut self.lost, lost),
             (&mut self.corrupted, corrupted),
             (&mut self.overflowed, overflowed),
-            (&mut self.cut, cut),
+            (&mut self.partitioned, partitioned),
             (&mut self.held, held),
             (&mut self.omitted, omitted),
-            (&mut self.refused, refused),
+            (&mut self.forgeries_rejected, forgeries_rejected),
             (&mut self.no_channel, no_channel),
             (&mut self.to_crashed, to_crashed),
             (&mut self.duplicated, duplicated),
@@ -152,7 +152,7 @@ impl Counters {
             (&mut self.indications, indications),
             (&mut self.timers, timers),
         ] {
-            *own = op(*own, *other);
+            *current = op(*current, *other);
         }
     }
 }
@@ -161,63 +161,64 @@ impl Counters {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MessageCount {
     /// Messages to other nodes.
-    pub net: u64,
+    pub to_others: u64,
     /// All messages, including those that a node sent to itself.
     pub with_self: u64,
 }
 
 impl MessageCount {
-    const fn add(&mut self, more: MessageCount) {
-        self.net += more.net;
-        self.with_self += more.with_self;
+    const fn add(&mut self, increment: MessageCount) {
+        self.to_others += increment.to_others;
+        self.with_self += increment.with_self;
     }
 }
 
 /// Message counts by kind. See [`Digest::kind`](crate::kernel::canonical::Digest::kind).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KindCounts {
-    /// Sorted by name. There are few kinds, and a lookup nearly always succeeds by pointer equality.
+    /// The counts, sorted by kind name. Lookups use a linear search, because there are few kinds and comparing the name
+    /// pointers nearly always finds a match.
     counts: Vec<(&'static str, MessageCount)>,
 }
 
 impl KindCounts {
     /// Adds to the count of a kind. An empty kind is ignored.
     #[inline]
-    pub fn add(&mut self, kind: &'static str, more: MessageCount) {
+    pub fn add(&mut self, kind: &'static str, increment: MessageCount) {
         match self
             .counts
             .iter_mut()
-            .find(|(known, _)| std::ptr::eq(*known, kind))
+            .find(|(name, _)| std::ptr::eq(*name, kind))
         {
-            Some((_, count)) => count.add(more),
-            None => self.add_by_name(kind, more),
+            Some((_, count)) => count.add(increment),
+            None => self.add_by_name(kind, increment),
         }
     }
 
     #[cold]
-    fn add_by_name(&mut self, kind: &'static str, more: MessageCount) {
+    fn add_by_name(&mut self, kind: &'static str, increment: MessageCount) {
         if kind.is_empty() {
             return;
         }
-        match self.counts.binary_search_by_key(&kind, |(known, _)| known) {
-            Ok(index) => self.counts[index].1.add(more),
-            Err(index) => self.counts.insert(index, (kind, more)),
+        match self.counts.binary_search_by_key(&kind, |(name, _)| name) {
+            Ok(index) => self.counts[index].1.add(increment),
+            Err(index) => self.counts.insert(index, (kind, increment)),
         }
     }
 
     fn combine(&mut self, kind: &'static str, other: MessageCount, op: fn(u64, u64) -> u64) {
         self.add(kind, MessageCount::default());
-        if let Some((_, own)) = self.counts.iter_mut().find(|(known, _)| *known == kind) {
-            own.net = op(own.net, other.net);
-            own.with_self = op(own.with_self, other.with_self);
+        if let Some((_, current)) = self.counts.iter_mut().find(|(name, _)| *name == kind) {
+            current.to_others = op(current.to_others, other.to_others);
+            current.with_self = op(current.with_self, other.with_self);
         }
     }
 
     /// Returns the count of a kind, or zero if it never occurred.
     #[must_use]
     pub fn get(&self, kind: &str) -> MessageCount {
-        let found = self.counts.iter().find(|(known, _)| *known == kind);
-        found.map_or(MessageCount::default(), |(_, copies)| *copies)
+        let entry = self.counts.iter().find(|(name, _)| *name == kind);
+        entry.map_or(MessageCount::default(), |(_, copies)| *copies)
     }
 
     /// Iterates over all kinds, sorted by name.
@@ -231,7 +232,7 @@ impl KindCounts {
 pub struct FaultCount {
     /// Number of times that the fault had an effect.
     pub fired: u64,
-    /// The first event in which it had an effect.
+    /// The first event in which the fault had an effect.
     pub first: Option<Moment>,
 }
 
@@ -253,8 +254,8 @@ pub struct PropertyVerdict {
     pub result: CheckResult,
     /// The event at which the property was violated, if the violation was detected during the run.
     pub violated_at: Option<Moment>,
-    /// For a property that held despite faults, the time from the last repair until its obligations were met, to the
-    /// microsecond. `None` if no obligation was waiting for the repair.
+    /// The time from the end of the last fault until the property's obligations were met, accurate to a microsecond.
+    /// Set only if the property held despite faults and an obligation was still pending when the fault ended.
     pub recovery_time: Option<SimDuration>,
 }
 
@@ -273,8 +274,8 @@ impl PropertyVerdict {
     }
 }
 
-/// Finds by binary search the smallest positive time bound after the last repair with which the property holds. Returns
-/// `None` if the slowest obligation arose only after the repair.
+/// Returns the time that the property needed after the last repair. This is the smallest positive `within` for which
+/// the property holds, found by binary search. Returns `None` if the slowest obligation arose only after the repair.
 fn recovery_time<P: Port>(property: &dyn Property<P>, end: &RunEnd) -> Option<SimDuration> {
     let holds = |within: u64, earlier: SimDuration| {
         let within = SimDuration::from_micros(within);
@@ -294,7 +295,8 @@ fn recovery_time<P: Port>(property: &dyn Property<P>, end: &RunEnd) -> Option<Si
             low = middle + 1;
         }
     }
-    // The bound depends on the repair if it no longer suffices when the repair is one microsecond earlier.
+    // Pretend that the repair happened one microsecond earlier. If the property then fails with the same bound, the
+    // slowest obligation was waiting for the repair.
     let is_due_to_repair = high > 0 && !holds(high, SimDuration::from_micros(1));
     is_due_to_repair.then_some(SimDuration::from_micros(high))
 }
@@ -322,7 +324,7 @@ pub struct MetricsSnapshot {
     /// Gauge statistics since the previous snapshot.
     pub gauges: Vec<(&'static str, GaugeStats)>,
     /// Metrics collected at the top-level port.
-    pub measures: Vec<Measurement>,
+    pub measurements: Vec<Measurement>,
 }
 
 /// The results of a simulation run.
@@ -330,8 +332,8 @@ pub struct MetricsSnapshot {
 pub struct SimOutcome {
     /// Reason that the run stopped.
     pub stop_reason: StopReason,
-    /// Virtual time of the last event, or the time limit if that stopped the run.
-    pub at: SimTime,
+    /// Virtual time of the last event. If the time limit stopped the run, this is the time limit.
+    pub end_time: SimTime,
     /// Number of events, as numbered in the trace.
     pub events: u64,
     /// A 64-bit hash of all events.
@@ -351,8 +353,8 @@ pub struct SimOutcome {
     /// The last repair, if any fault or unstable period ended.
     pub last_repair: Option<FaultRepair>,
     /// Nodes that crashed and did not recover, each with its crash event.
-    pub crashed: BTreeMap<NodeId, Moment>,
-    /// Accounted size in bytes of all node states and the overlay at the last measurement.
+    pub crashed_nodes: BTreeMap<NodeId, Moment>,
+    /// The last measured size of all node states and the overlay, in bytes.
     pub state_bytes: u64,
     /// The trace, if one was recorded.
     pub trace: Option<Trace>,

@@ -1,7 +1,7 @@
 //! A request rate that ramps linearly up or down, as in a load test.
 //!
-//! The ramp is a time change of the arrival process. Requests arrive at a constant rate in *operational time*, which
-//! runs faster or slower than virtual time. A Poisson process therefore becomes a nonhomogeneous Poisson process.
+//! The ramp works by rescaling time. Requests arrive at a constant rate in *operational time*, which runs faster or
+//! slower than virtual time. A Poisson process therefore becomes a nonhomogeneous Poisson process.
 
 use crate::kernel::time::SimDuration;
 
@@ -11,15 +11,15 @@ pub struct Ramp {
     /// Final rate, in thousandths of the initial rate.
     pub permille: u32,
     /// Duration of the ramp. Must be greater than zero.
-    pub over: SimDuration,
+    pub duration: SimDuration,
 }
 
 impl Ramp {
-    /// Returns the time of the request that follows the one at `last`, both in nanoseconds since the start of the load.
-    /// `gap` is the interarrival time without the ramp.
+    /// Returns the time of the next request, given the time `last` of the previous request. Both are in nanoseconds
+    /// since the start of the load. `gap` is the interarrival time without the ramp.
     pub(super) fn next_arrival(&self, last: u64, gap: SimDuration) -> u64 {
         let next =
-            self.to_virtual_time(self.to_operational_time(float(last)) + float(gap.as_nanos()));
+            self.to_virtual_time(self.to_operational_time(to_f64(last)) + to_f64(gap.as_nanos()));
         // Time must advance, however high the rate is.
         next.max(last.saturating_add(u64::from(gap > SimDuration::ZERO)))
     }
@@ -27,27 +27,31 @@ impl Ramp {
     /// Returns the ratio of the final rate to the initial rate, and the duration of the ramp in nanoseconds.
     fn factor_and_duration(&self) -> (f64, f64) {
         let factor = f64::from(self.permille) / 1e3;
-        (factor, float(self.over.as_nanos()))
+        (factor, to_f64(self.duration.as_nanos()))
     }
 
     /// Converts virtual time to operational time by integrating the relative rate, which goes from 1 to the final
     /// factor.
-    fn to_operational_time(&self, time: f64) -> f64 {
-        let (factor, over) = self.factor_and_duration();
-        let rising = time.min(over);
-        rising + (factor - 1.0) * rising * rising / (2.0 * over) + (time - rising) * factor
+    fn to_operational_time(self, time: f64) -> f64 {
+        let (factor, duration) = self.factor_and_duration();
+        let time_in_ramp = time.min(duration);
+        time_in_ramp
+            + (factor - 1.0) * time_in_ramp * time_in_ramp / (2.0 * duration)
+            + (time - time_in_ramp) * factor
     }
 
-    /// Converts operational time to virtual time in nanoseconds. Returns `u64::MAX` if the rate drops to zero first.
-    fn to_virtual_time(&self, operational: f64) -> u64 {
-        let (factor, over) = self.factor_and_duration();
-        let ramp_end = over * (1.0 + factor) / 2.0;
+    /// Converts operational time to virtual time in nanoseconds. Returns `u64::MAX` if the rate drops to zero before
+    /// `operational` is reached.
+    fn to_virtual_time(self, operational: f64) -> u64 {
+        let (factor, duration) = self.factor_and_duration();
+        let ramp_end = duration * (1.0 + factor) / 2.0;
         let time = if operational <= ramp_end {
-            // Invert the integral with the form of the quadratic formula that is numerically stable for a flat ramp.
-            let root = 1.0 + 2.0 * (factor - 1.0) * operational / over;
-            2.0 * operational / (1.0 + root.max(0.0).sqrt())
+            // Invert the integral. This form of the quadratic formula stays numerically stable when the rate barely
+            // changes.
+            let discriminant = 1.0 + 2.0 * (factor - 1.0) * operational / duration;
+            2.0 * operational / (1.0 + discriminant.max(0.0).sqrt())
         } else {
-            over + (operational - ramp_end) / factor
+            duration + (operational - ramp_end) / factor
         };
         #[expect(
             clippy::cast_possible_truncation,
@@ -63,7 +67,7 @@ impl Ramp {
     clippy::cast_precision_loss,
     reason = "the error is half a nanosecond per hundred days"
 )]
-const fn float(ns: u64) -> f64 {
+const fn to_f64(ns: u64) -> f64 {
     ns as f64
 }
 
@@ -75,8 +79,8 @@ mod tests {
 
     /// Returns the arrival times in the first `seconds` for a base period of 10 ms.
     fn requests(permille: u32, seconds: u64) -> Vec<u64> {
-        let over = SimDuration::from_millis(10_000);
-        let ramp = Ramp { permille, over };
+        let duration = SimDuration::from_millis(10_000);
+        let ramp = Ramp { permille, duration };
         let next = |last: &u64| Some(ramp.next_arrival(*last, SimDuration::from_millis(10)));
         let arrivals = std::iter::successors(Some(0), next);
         arrivals.take_while(|at| *at < seconds * SECOND).collect()

@@ -32,40 +32,40 @@ use super::setup::Setup;
 /// Maximum number of events per call of [`AnyEngine::advance`], so that the driver can poll its sockets in between.
 const MAX_EVENTS_PER_ADVANCE: usize = 4_096;
 
-/// A timer that is overdue by more than this is considered missed, because the whole instance was stalled. It fires
-/// only after the messages that arrived in the meantime.
+/// A timer that is overdue by more than this threshold counts as missed, because the whole instance was stalled. A
+/// missed timer fires only after the messages that arrived during the stall.
 const MISSED_TIMER_THRESHOLD: SimDuration = SimDuration::from_millis(10);
 
 /// The configuration of an engine instance that runs a subset of the cluster in real time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceConfig {
     /// Nodes that run in this instance.
-    pub here: BTreeSet<NodeId>,
+    pub local_nodes: BTreeSet<NodeId>,
     /// Start time on the scenario's clock. Local events scheduled before this time are skipped.
-    pub since: SimTime,
+    pub start_time: SimTime,
     /// Seed for the protocol's random choices. Faults use the seed of the setup.
-    pub choices: u64,
+    pub choice_seed: u64,
     /// Offset of event and message numbers, which keeps them unique across instances and restarts.
-    pub base: u64,
+    pub number_offset: u64,
     /// Numbers of the faults that were injected before this instance restarted. Event-triggered faults in this set are
-    /// not injected again. For time-triggered faults, the start time determines whether they are over.
-    pub spent: BTreeSet<u32>,
+    /// not injected again. Time-triggered faults ignore this set: they are skipped if they ended before `start_time`.
+    pub injected_faults: BTreeSet<u32>,
     /// Whether to disable the network model, so that only the real network delays and drops messages. Partitions still
     /// apply.
-    pub own_network: bool,
+    pub disable_network_model: bool,
 }
 
 impl InstanceConfig {
     /// Creates a configuration that runs all nodes from time zero.
     #[must_use]
-    pub fn all_nodes(nodes: u32, choices: u64) -> InstanceConfig {
+    pub fn all_nodes(nodes: u32, choice_seed: u64) -> InstanceConfig {
         InstanceConfig {
-            here: (0..nodes).map(NodeId).collect(),
-            since: SimTime::ZERO,
-            choices,
-            base: 0,
-            spent: BTreeSet::new(),
-            own_network: false,
+            local_nodes: (0..nodes).map(NodeId).collect(),
+            start_time: SimTime::ZERO,
+            choice_seed,
+            number_offset: 0,
+            injected_faults: BTreeSet::new(),
+            disable_network_model: false,
         }
     }
 }
@@ -115,9 +115,9 @@ pub struct Packet {
     /// Length of the causal chain of messages that led to this one.
     pub depth: u32,
     /// Send time on the sender's clock.
-    pub sent: SimTime,
-    /// Time for which the receiver holds the message before delivery. This is the modeled delay, which adds to that of
-    /// the real network.
+    pub sent_at: SimTime,
+    /// Delay that the network model assigned to the message. The receiver waits this long before delivery, in addition
+    /// to the delay of the real network.
     pub delay: SimDuration,
     /// Encoded payload.
     pub body: Vec<u8>,
@@ -131,15 +131,15 @@ pub enum Output {
     /// A node lost its disk.
     DiskLost(NodeId),
     /// A node started a new incarnation. The incarnation number must be durable before any later output is released.
-    Life(NodeId, u32),
+    Restarted(NodeId, u32),
     /// A packet is ready to be sent.
     Sent(Packet),
     /// A node emitted an indication on its top-level port.
-    Said(NodeId, Vec<u8>),
+    Indicated(NodeId, Vec<u8>),
     /// A node crashed because of the fault with the given number.
     Crashed(NodeId, u32),
     /// A crashed node is scheduled to restart.
-    Returns {
+    RestartScheduled {
         /// The crashed node.
         node: NodeId,
         /// Time of the restart.
@@ -153,22 +153,24 @@ pub enum Output {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum InputError {
     /// The destination node does not run in this instance.
-    NotHere,
+    NotLocal,
     /// The claimed sender is not in the cluster.
-    Stranger,
+    UnknownSender,
     /// The requested delay exceeds the maximum of the network model.
-    TooLate,
+    DelayTooLong,
     /// The bytes are not a valid message, request or disk state for this protocol.
-    Unreadable,
+    Malformed,
 }
 
 impl fmt::Display for InputError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            InputError::NotHere => "the destination node does not run in this instance",
-            InputError::Stranger => "the sender is not in the cluster",
-            InputError::TooLate => "the requested delay exceeds the maximum of the network model",
-            InputError::Unreadable => "the data cannot be decoded by this protocol",
+            InputError::NotLocal => "the destination node does not run in this instance",
+            InputError::UnknownSender => "the sender is not in the cluster",
+            InputError::DelayTooLong => {
+                "the requested delay exceeds the maximum of the network model"
+            }
+            InputError::Malformed => "the data cannot be decoded by this protocol",
         })
     }
 }
@@ -180,13 +182,13 @@ pub(super) struct RealTimeState {
     outputs: Vec<Output>,
     /// Time up to which all events have been processed.
     processed_until: SimTime,
-    /// While the engine catches up over several calls of `advance`, the time passed to the first call. Missed timers
-    /// are postponed until then.
-    catching_up: Option<SimTime>,
+    /// The time that the engine is catching up to, if a backlog takes several calls of `advance` to process. This is
+    /// the `now` of the first such call. Missed timers are postponed until this time.
+    catch_up_time: Option<SimTime>,
     /// Whether the workload has been stopped.
     workload_stopped: bool,
-    /// The most recently encoded message, keyed by the number of its first copy and its slot. The copies of a multicast
-    /// share the encoding, except for corrupted ones.
+    /// The most recently encoded message, as (message number of its first copy, slot, encoding). All uncorrupted copies
+    /// of a multicast share the encoding.
     encoding_cache: (u64, u32, Vec<u8>),
 }
 
@@ -195,18 +197,18 @@ impl RealTimeState {
     /// Panics if the instance includes a node that is not in the cluster.
     pub(super) fn new(setup: &mut Setup, instance: InstanceConfig) -> RealTimeState {
         assert!(
-            instance.here.iter().all(|node| node.0 < setup.nodes),
+            instance.local_nodes.iter().all(|node| node.0 < setup.nodes),
             "the instance includes a node that is not in the cluster"
         );
-        if instance.own_network {
-            setup.network = setup.network.clone().without_model();
+        if instance.disable_network_model {
+            setup.network = setup.network.clone().without_emulation();
             setup.expiries = None;
         }
         RealTimeState {
-            processed_until: instance.since,
+            processed_until: instance.start_time,
             instance,
             outputs: Vec::new(),
-            catching_up: None,
+            catch_up_time: None,
             workload_stopped: false,
             encoding_cache: (0, 0, Vec::new()),
         }
@@ -214,12 +216,12 @@ impl RealTimeState {
 
     /// Returns the seed for the protocol's random choices.
     pub(super) const fn choice_seed(&self) -> u64 {
-        self.instance.choices
+        self.instance.choice_seed
     }
 
     /// Returns the offset of event numbers and the start time of the instance.
     pub(super) const fn origin(&self) -> (u64, SimTime) {
-        (self.instance.base, self.instance.since)
+        (self.instance.number_offset, self.instance.start_time)
     }
 
     /// Returns the encoding of the message identified by `key`. Calls `encode` only once for all copies of a multicast.
@@ -242,14 +244,15 @@ impl RealTimeState {
 }
 
 impl AnyEngine<'_> {
-    /// Returns whether a timer with deadline `due` was missed and has not been postponed yet.
-    pub(super) fn is_missed_timer(&self, due: SimTime) -> bool {
+    /// Returns whether the timer with this `deadline` was missed and has not been postponed yet.
+    pub(super) fn is_missed_timer(&self, deadline: SimTime) -> bool {
         let Some(real_time) = &self.real_time else {
             return false;
         };
-        let missed =
-            |until| due > real_time.processed_until && due.after(MISSED_TIMER_THRESHOLD) < until;
-        real_time.catching_up.is_some_and(missed)
+        let is_missed = |until| {
+            deadline > real_time.processed_until && deadline.after(MISSED_TIMER_THRESHOLD) < until
+        };
+        real_time.catch_up_time.is_some_and(is_missed)
     }
 
     /// Returns whether the workload has been stopped.
@@ -266,7 +269,7 @@ impl AnyEngine<'_> {
 
     pub(super) fn is_local(&self, node: NodeId) -> bool {
         self.instance()
-            .is_none_or(|instance| instance.here.contains(&node))
+            .is_none_or(|instance| instance.local_nodes.contains(&node))
     }
 
     /// Returns an error unless `node` is in the cluster and runs in this instance.
@@ -274,14 +277,14 @@ impl AnyEngine<'_> {
         if node.index() < self.processes.len() && self.is_local(node) {
             Ok(())
         } else {
-            Err(InputError::NotHere)
+            Err(InputError::NotLocal)
         }
     }
 
     /// Returns the start time of this instance.
     pub(super) fn start_time(&self) -> SimTime {
         self.instance()
-            .map_or(SimTime::ZERO, |instance| instance.since)
+            .map_or(SimTime::ZERO, |instance| instance.start_time)
     }
 
     /// Emits an output in real-time mode. Does nothing in a simulation.
@@ -299,9 +302,9 @@ impl AnyEngine<'_> {
         let start = match fault.trigger {
             Trigger::Start => SimTime::ZERO,
             Trigger::At(at) => SimTime::ZERO.after(at),
-            _ => instance.since,
+            _ => instance.start_time,
         };
-        let is_over = start < instance.since
+        let has_ended = start < instance.start_time
             && match fault.duration {
                 _ if matches!(
                     fault.action,
@@ -311,15 +314,18 @@ impl AnyEngine<'_> {
                     true
                 }
                 FaultDuration::Forever => false,
-                FaultDuration::Until(end) => SimTime::ZERO.after(end) <= instance.since,
+                FaultDuration::Until(end) => SimTime::ZERO.after(end) <= instance.start_time,
                 FaultDuration::For(duration) | FaultDuration::Recurring(duration) => {
-                    start.after(duration) <= instance.since
+                    start.after(duration) <= instance.start_time
                 }
             };
         let is_time_triggered = matches!(fault.trigger, Trigger::Start | Trigger::At(_));
-        let already_injected = !is_time_triggered && instance.spent.contains(&fault.number);
+        let already_injected =
+            !is_time_triggered && instance.injected_faults.contains(&fault.number);
         let target = fault.action.target();
-        !is_over && !already_injected && target.is_none_or(|node| instance.here.contains(&node))
+        !has_ended
+            && !already_injected
+            && target.is_none_or(|node| instance.local_nodes.contains(&node))
     }
 }
 
@@ -334,14 +340,14 @@ impl AnyEngine<'_> {
     /// Panics if the instance has already been started.
     pub fn start(&mut self, boot_states: &[BootState]) -> Result<(), InputError> {
         assert!(
-            self.progress == RunState::Ready,
+            self.run_state == RunState::Ready,
             "the instance has already been started"
         );
-        self.progress = RunState::Running;
+        self.run_state = RunState::Running;
         for boot_state in boot_states {
             self.ensure_local(boot_state.node)?;
             if !self.cluster.restore(boot_state) {
-                return Err(InputError::Unreadable);
+                return Err(InputError::Malformed);
             }
             self.processes.restore_counters(boot_state);
         }
@@ -359,9 +365,9 @@ impl AnyEngine<'_> {
         Ok(())
     }
 
-    /// Processes a batch of the events that are due at `now`. Call it again while [`AnyEngine::next_at`] is not after
-    /// `now`. Returns the stop reason if the run has ended. Time is monotonic: if `now` is earlier than in a previous
-    /// call, the previous value is used.
+    /// Processes a batch of the events that are due at `now`. Call this method again while [`AnyEngine::next_at`] is at
+    /// or before `now`. Returns the stop reason if the run has ended. Time is monotonic: if `now` is earlier than in a
+    /// previous call, the previous value is used.
     ///
     /// Events are processed in time order, with one exception. A timer that is more than 10 ms overdue was missed
     /// because the instance was suspended or starved of CPU. Such a timer is postponed once, until after all messages
@@ -371,7 +377,7 @@ impl AnyEngine<'_> {
         self.scheduler.advance(now.min(end));
         let until = self.scheduler.now();
         if let Some(real_time) = &mut self.real_time {
-            real_time.catching_up.get_or_insert(until);
+            real_time.catch_up_time.get_or_insert(until);
         }
         for _ in 0..MAX_EVENTS_PER_ADVANCE {
             if let Some(reason) = self.exceeded_limit() {
@@ -381,7 +387,7 @@ impl AnyEngine<'_> {
                 Some(at) if at <= until.as_nanos() => self.step(),
                 _ => {
                     if let Some(real_time) = &mut self.real_time {
-                        (real_time.processed_until, real_time.catching_up) = (until, None);
+                        (real_time.processed_until, real_time.catch_up_time) = (until, None);
                     }
                     return (now >= end).then_some(StopReason::Time);
                 }
@@ -402,10 +408,10 @@ impl AnyEngine<'_> {
     ) -> Result<(), InputError> {
         self.ensure_local(node)?;
         if !self.processes.is_up(node) {
-            return Err(InputError::NotHere);
+            return Err(InputError::NotLocal);
         }
         let request = self.cluster.decode_request(request);
-        let (slot, hash) = request.ok_or(InputError::Unreadable)?;
+        let (slot, hash) = request.ok_or(InputError::Malformed)?;
         self.scheduler.advance(now);
         if self.is_busy_or_slow(node) {
             self.enqueue_or_process(node, PendingInput::Request(slot, hash));
@@ -444,7 +450,7 @@ impl AnyEngine<'_> {
         let real_time = self
             .real_time
             .as_mut()
-            .expect("outputs exist only in real-time mode");
+            .expect("the engine should be in real-time mode");
         &mut real_time.outputs
     }
 
@@ -457,10 +463,10 @@ impl AnyEngine<'_> {
         self.cluster.disk(node)
     }
 
-    /// Ends the run and returns its outcome. `quiet_since` is the time at which the whole cluster became idle, if it
-    /// did.
-    pub fn end(&mut self, ended: StopReason, quiet_since: Option<SimTime>) -> SimOutcome {
-        self.outcome(ended, quiet_since)
+    /// Ends the run and returns its outcome. `idle_since` is the time at which the whole cluster became idle, or `None`
+    /// if the cluster is still active.
+    pub fn end(&mut self, stop_reason: StopReason, idle_since: Option<SimTime>) -> SimOutcome {
+        self.outcome(stop_reason, idle_since)
     }
 }
 

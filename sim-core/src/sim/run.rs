@@ -10,17 +10,18 @@ use super::schedule::ScheduledEvent;
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
 
-/// Accounted sizes in bytes of a queue entry and a timer, as measured on a 64-bit machine.
+/// Bytes that a queue entry and a timer count toward the memory limit, as measured on a 64-bit machine.
 const BYTES_PER_ENTRY: u64 = 16;
 const BYTES_PER_TIMER: u64 = 32;
-/// Accounted size in bytes of a backlog entry, a message held by a partition, a channel state or a job counter.
+/// Bytes that each of these items counts toward the memory limit: a backlog entry, a message held by a partition, a
+/// channel state and a job counter.
 const BYTES_PER_BACKLOG_ITEM: u64 = 32;
 
-/// Number of events after which the state of processes and checkers is first measured again. Each later
-/// measurement follows after 25% more events.
+/// Number of events before the first periodic measurement of the node and checker state sizes. The measurement is
+/// repeated whenever the event count has grown by 25%.
 pub(super) const FIRST_MEMORY_CHECK: u64 = 1 << 17;
 
-/// Number of nodes and messages that fit in the CPU cache of any machine. Larger runs use prefetching.
+/// Number of nodes plus messages up to which a run is assumed to fit in the CPU cache. Larger runs use prefetching.
 const PREFETCH_THRESHOLD: usize = 10_000;
 
 /// Maximum number of events to prefetch.
@@ -42,7 +43,7 @@ pub(super) enum RunState {
     Ready,
     /// Events are being processed.
     Running,
-    /// The run has stopped for the given reason. The time, if any, is when the system became idle.
+    /// The run has stopped. Holds the reason and, if the system is idle, the time at which it became idle.
     Stopped(StopReason, Option<SimTime>),
     /// The outcome has been returned.
     Finished,
@@ -56,11 +57,11 @@ impl AnyEngine<'_> {
     /// [`AnyEngine::outcome_after_panic`] returns the partial results.
     pub fn run(&mut self) -> SimOutcome {
         while self.run_to(u64::MAX) {}
-        let RunState::Stopped(stop_reason, quiet_since) = self.progress else {
-            unreachable!("the run has stopped")
+        let RunState::Stopped(stop_reason, idle_since) = self.run_state else {
+            unreachable!("the run should have stopped")
         };
-        self.progress = RunState::Finished;
-        self.outcome(stop_reason, quiet_since)
+        self.run_state = RunState::Finished;
+        self.outcome(stop_reason, idle_since)
     }
 
     /// Runs until the event with the given number has been processed. The run can overshoot slightly, because an event
@@ -84,20 +85,20 @@ impl AnyEngine<'_> {
 
     fn run_to_breakpoint(&mut self, breakpoint: Breakpoint) -> bool {
         // Mark the run as finished for now, so that it cannot be resumed if a handler panics.
-        match std::mem::replace(&mut self.progress, RunState::Finished) {
+        match std::mem::replace(&mut self.run_state, RunState::Finished) {
             RunState::Ready => self.boot_all(),
             RunState::Running => (),
             stopped @ RunState::Stopped(..) => {
-                self.progress = stopped;
+                self.run_state = stopped;
                 return false;
             }
             RunState::Finished => panic!("the simulation has already finished"),
         }
-        self.progress = match self.event_loop(breakpoint) {
-            Some((stop_reason, quiet_since)) => RunState::Stopped(stop_reason, quiet_since),
+        self.run_state = match self.event_loop(breakpoint) {
+            Some((stop_reason, idle_since)) => RunState::Stopped(stop_reason, idle_since),
             None => RunState::Running,
         };
-        self.progress == RunState::Running
+        self.run_state == RunState::Running
     }
 
     /// Boots all nodes that are up. Stops early if their states exceed the memory limit.
@@ -132,26 +133,26 @@ impl AnyEngine<'_> {
     /// and, if the system is idle, the time at which it became idle.
     fn event_loop(&mut self, breakpoint: Breakpoint) -> Option<(StopReason, Option<SimTime>)> {
         let end = SimTime::from_nanos(self.limits.max_time.as_nanos());
-        let last = end.min(breakpoint.at).as_nanos();
+        let last_time = end.min(breakpoint.at).as_nanos();
         if self.state_bytes > self.limits.max_memory {
             return Some((StopReason::Memory, None));
         }
         let max_event = breakpoint.event.min(self.limits.max_events);
-        let mut stop = max_event.min(self.next_memory_check);
+        let mut next_check = max_event.min(self.next_memory_check);
         loop {
             if self.is_quiescent() {
                 self.check_slot_leaks();
-                let quiet_since = Some(
+                let idle_since = Some(
                     self.idle_period
                         .since(self.scheduler.now(), self.event_log.last_event()),
                 );
                 if self.limits.stop_when_quiescent {
-                    return Some((StopReason::Quiescent, quiet_since));
+                    return Some((StopReason::Quiescent, idle_since));
                 }
                 self.scheduler.advance(end);
-                return Some((StopReason::Time, quiet_since));
+                return Some((StopReason::Time, idle_since));
             }
-            if self.event_log.last_event() >= stop {
+            if self.event_log.last_event() >= next_check {
                 if let Some(reason) = self.exceeded_limit() {
                     return Some((reason, None));
                 }
@@ -164,7 +165,7 @@ impl AnyEngine<'_> {
                 self.state_bytes = self
                     .state_bytes
                     .saturating_add(self.cluster.checker_bytes());
-                stop = max_event.min(self.next_memory_check);
+                next_check = max_event.min(self.next_memory_check);
                 continue;
             }
             if self.exceeds_memory_limit() {
@@ -175,8 +176,8 @@ impl AnyEngine<'_> {
                 self.prefetch();
             }
             match self.scheduler.next_at() {
-                Some(at) if at <= last => self.step(),
-                Some(_) if last < end.as_nanos() => return None,
+                Some(at) if at <= last_time => self.step(),
+                Some(_) if last_time < end.as_nanos() => return None,
                 _ => {
                     self.scheduler.advance(end);
                     return Some((StopReason::Time, None));
@@ -185,10 +186,10 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Estimates the total size of the node states from the first `built` nodes.
-    fn measure_state_size(&mut self, built: usize) {
+    /// Estimates the total size of the node states from the first `built_count` nodes.
+    fn measure_state_size(&mut self, built_count: usize) {
         let mut estimator = SizeEstimator::default();
-        for index in 0..built {
+        for index in 0..built_count {
             estimator.sample(index, || self.cluster.state_bytes(node_id(index)));
         }
         let overlay = self.step.env.overlay.memory_bytes();
@@ -223,7 +224,7 @@ impl AnyEngine<'_> {
         self.exceeds_memory_limit().then_some(StopReason::Memory)
     }
 
-    /// Returns whether the accounted memory exceeds the limit.
+    /// Returns whether the estimated memory usage exceeds the limit.
     #[inline]
     fn exceeds_memory_limit(&self) -> bool {
         self.pending_bytes().saturating_add(self.state_bytes) > self.limits.max_memory
@@ -232,7 +233,7 @@ impl AnyEngine<'_> {
     /// Checks in debug builds that a quiescent run has leaked no slots. Every path that drops an effect or a message
     /// must free its slot. Only faulty disks and partitions may retain values indefinitely.
     fn check_slot_leaks(&self) {
-        if cfg!(debug_assertions) && self.net.held() == 0 && self.processes.never_faulty() {
+        if cfg!(debug_assertions) && self.net.held() == 0 && self.processes.has_no_fault_state() {
             let (occupied, stopped) = (self.cluster.occupied_slots(), self.timers.tombstones());
             assert!(
                 occupied == stopped,
@@ -241,25 +242,25 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns whether no messages, timers or other events are pending. A flapping partition counts only if messages
-    /// are waiting for it to heal.
+    /// Returns whether no messages, timers or other events are pending. A flapping partition prevents quiescence only
+    /// if messages are waiting for it to heal.
     #[inline]
     #[must_use]
     pub fn is_quiescent(&self) -> bool {
-        let idle = self.timers.tombstones() + self.faults.scheduled_flaps();
-        self.scheduler.pending() == idle
+        let ignorable_entries = self.timers.tombstones() + self.faults.scheduled_flaps();
+        self.scheduler.pending() == ignorable_entries
             && self.processes.pending_inputs() == 0
             && (self.net.held() == 0 || self.faults.scheduled_flaps() == 0)
     }
 
-    /// Returns the accounted size in bytes of all messages in flight, timers and other pending events. Deferred copies
-    /// count in full, because the limit does not depend on actual memory use. See
-    /// [`Limits::max_memory`](super::setup::Limits::max_memory).
+    /// Returns the bytes that messages in flight, timers and other pending events count toward the memory limit.
+    /// Deferred multicast copies count as if they were queued, because the limit is independent of actual memory use.
+    /// See [`Limits::max_memory`](super::setup::Limits::max_memory).
     #[inline]
     #[must_use]
     pub fn pending_bytes(&self) -> u64 {
-        // Everything counted here is in memory, so the sum cannot overflow. Overflow checks would double the cost of a
-        // sum that is computed for every event.
+        // Each count is bounded by the available memory, so the sum cannot overflow. The sum is computed for every
+        // event, and overflow checks would double its cost.
         let entries = self.scheduler.pending() as u64;
         let other_items = [
             self.processes.pending_inputs(),

@@ -4,7 +4,7 @@ use crate::kernel::id::NodeId;
 use crate::kernel::random::Sampler;
 use crate::kernel::time::SimDuration;
 
-use super::expiries::ScriptedExpiries;
+use super::expiries::ScriptedTimers;
 use super::faults::fault::{Fault, NodeBitSet};
 use super::net::model::NetworkModel;
 use super::ramp::Ramp;
@@ -20,15 +20,16 @@ pub struct Setup {
     pub network: NetworkModel,
     /// Faults to inject. Simultaneous faults are injected in list order.
     pub faults: Vec<Fault>,
-    /// Number of fault counters, including those for network faults. Every number in `faults` must be less than this.
-    pub counted_faults: u32,
+    /// Number of fault counters, including the counters for network faults. Every number in `faults` must be less than
+    /// this count.
+    pub fault_count: u32,
     /// Stop conditions.
     pub limits: Limits,
-    /// Nodes that process expired timers before the rest of their backlog after a pause, like a runtime with a
-    /// dedicated timer thread. All other nodes process their backlog in FIFO order.
+    /// Nodes that handle expired timers first when they resume after a pause, like a runtime with a dedicated timer
+    /// thread. All other nodes process their backlog in FIFO order.
     pub timers_first: NodeBitSet,
-    /// The only times at which timers may fire, if expiries are scripted.
-    pub expiries: Option<ScriptedExpiries>,
+    /// The scripted times at which timers may fire, or `None` if timers fire at their deadlines.
+    pub expiries: Option<ScriptedTimers>,
 }
 
 impl Setup {
@@ -44,7 +45,7 @@ impl Setup {
             seed,
             network: NetworkModel::new(nodes),
             faults: Vec::new(),
-            counted_faults: 0,
+            fault_count: 0,
             limits: Limits::default(),
             timers_first: NodeBitSet::default(),
             expiries: None,
@@ -57,14 +58,14 @@ impl Setup {
 pub struct Limits {
     /// Maximum virtual time.
     pub max_time: SimDuration,
-    /// Whether to stop as soon as no messages, timers or other events are pending. Otherwise the run continues until
+    /// Whether to stop as soon as no messages, timers or other events are pending. If `false`, the run continues until
     /// `max_time`.
     pub stop_when_quiescent: bool,
     /// Maximum number of events, as numbered in the trace.
     pub max_events: u64,
-    /// Maximum accounted memory in bytes, which covers messages in flight, timers, node and checker state, and the
-    /// overlay. The accounting is machine independent and differs from the memory that is actually allocated. In
-    /// real-time mode, state is not counted.
+    /// Maximum estimated memory usage in bytes. The estimate covers messages in flight, timers, node and checker state,
+    /// and the overlay. It is the same on every machine and differs from the memory that is actually allocated. In
+    /// real-time mode, node and checker state is not counted.
     pub max_memory: u64,
 }
 
@@ -99,7 +100,7 @@ pub struct Job<R> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Repeat {
     /// Time between two requests.
-    pub every: Interarrival,
+    pub interarrival: Interarrival,
     /// Optional linear change of the request rate.
     pub ramp: Option<Ramp>,
     /// End time (exclusive).
@@ -128,7 +129,7 @@ impl Repeat {
     #[must_use]
     pub const fn periodic(every: SimDuration, until: SimDuration) -> Repeat {
         Repeat {
-            every: Interarrival::Period(every),
+            interarrival: Interarrival::Period(every),
             ramp: None,
             until,
             count: u64::MAX,
@@ -137,7 +138,7 @@ impl Repeat {
 
     /// Returns whether the interval between two requests can be greater than zero.
     pub(super) fn has_nonzero_interval(&self) -> bool {
-        match &self.every {
+        match &self.interarrival {
             Interarrival::Period(period) => *period > SimDuration::ZERO,
             Interarrival::Random { distribution, .. } => distribution.max() > SimDuration::ZERO,
         }

@@ -57,9 +57,9 @@ impl<'p, P: Node> Sim<'p, P> {
             None => setup.limits.max_memory,
             Some(_) => u64::MAX,
         };
-        let programs = TypedCluster::new(setup.nodes, Rc::new(program), memory);
+        let cluster = TypedCluster::new(setup.nodes, Rc::new(program), memory);
         let mut sim = Sim {
-            engine: Engine::new(setup, real_time, programs),
+            engine: Engine::new(setup, real_time, cluster),
         };
         sim.schedule_faults();
         sim
@@ -110,8 +110,8 @@ impl<'p, P: Node> Sim<'p, P> {
         self.engine.cluster.watch(property, within);
     }
 
-    /// Adds a property that collects metrics, which [`AnyEngine::snapshot`] can read during the run. Add all checkers
-    /// before the first such property.
+    /// Adds a property that collects metrics. [`AnyEngine::snapshot`] can read the metrics during the run. Add all
+    /// checkers before the first call of this method.
     pub fn measure(&mut self, property: Box<dyn Property<P::Offers>>) {
         self.engine.cluster.watch(property, SimDuration::MAX);
         self.engine.cluster.mark_as_metric();
@@ -120,12 +120,12 @@ impl<'p, P: Node> Sim<'p, P> {
     /// Checks the invariant `name` of the program or of one of its layers. Returns `false` if there is no such
     /// invariant. Verdicts of invariants and properties appear in the order in which they were added.
     pub fn watch_invariant(&mut self, name: &str) -> bool {
-        let found = self.engine.cluster.watch_invariant(name);
-        // Invariants need the state of all nodes, which is unavailable if some run in another instance.
-        let local_nodes = self.instance().map(|instance| instance.here.len());
-        self.engine.checks_invariants |= found
+        let exists = self.engine.cluster.watch_invariant(name);
+        // Invariants need the states of all nodes, so they are not checked if some nodes run in another instance.
+        let local_nodes = self.instance().map(|instance| instance.local_nodes.len());
+        self.engine.checks_invariants |= exists
             && local_nodes.is_none_or(|local_nodes| local_nodes == self.engine.processes.len());
-        found
+        exists
     }
 
     /// Returns the current program state of a node.

@@ -9,11 +9,12 @@ pub(super) struct Slab<T> {
     next_free: u32,
 }
 
-/// One slot of a slab. If `T` has a niche for the discriminant and room for the link, a slot is no larger than `T`.
+/// One slot of a slab. A slot is no larger than `T` if `T` has a niche for the discriminant and room for the free-list
+/// link.
 #[derive(Clone, Debug)]
 enum Slot<T> {
     Occupied(T),
-    /// A vacant slot, with the number of the next one in the free list.
+    /// A vacant slot, which holds the number of the next slot in the free list.
     Vacant(u32),
 }
 

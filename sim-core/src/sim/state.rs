@@ -23,8 +23,8 @@ impl AnyEngine<'_> {
     /// are reused, which is faster than creating a new engine. The recorder is dropped.
     ///
     /// # Panics
-    /// Panics if a fault in `setup` refers to an unknown node or fault number, if the number of nodes differs, or in
-    /// real-time mode.
+    /// Panics if a fault in `setup` refers to an unknown node or fault number, if the number of nodes differs, or if
+    /// the engine is in real-time mode.
     pub fn reset(&mut self, setup: Setup) {
         assert!(self.real_time.is_none(), "a real-time run cannot be reset");
         assert!(
@@ -36,17 +36,17 @@ impl AnyEngine<'_> {
         self.idle_period = IdlePeriod::default();
         self.next_memory_check = FIRST_MEMORY_CHECK;
         self.limits = setup.limits;
-        self.progress = RunState::Ready;
+        self.run_state = RunState::Ready;
         self.net.reset(&setup);
         self.scheduler.reset(self.net.model());
         self.processes = Processes::new(setup.nodes, setup.seed, setup.timers_first.clone());
         self.timers.clear();
         self.expiries = setup.expiries.clone().map(Rc::new);
         self.workload.reset(setup.seed);
-        self.event_log.reset(setup.counted_faults);
+        self.event_log.reset(setup.fault_count);
         self.step.env = environment(&setup, setup.seed);
         self.step.effects.clear();
-        self.faults = Faults::new(setup.faults, setup.counted_faults, self.net.model().gst());
+        self.faults = Faults::new(setup.faults, setup.fault_count, self.net.model().gst());
         self.schedule_faults();
         (0..self.workload.len()).for_each(|slot| self.start_job(slot));
     }
@@ -72,16 +72,16 @@ impl AnyEngine<'_> {
         }
         let mut schedule = self.scheduler.clone();
         while schedule.next_at().is_some() {
-            let Some((at, node, due)) = schedule.pop() else {
+            let Some((at, node, scheduled)) = schedule.pop() else {
                 break;
             };
             // Canceled timers never fire.
-            if matches!(due, ScheduledEvent::Timer(slot) if !self.timers.is_armed(slot)) {
+            if matches!(scheduled, ScheduledEvent::Timer(slot) if !self.timers.is_armed(slot)) {
                 continue;
             }
             hash.write_word(at.as_nanos().saturating_sub(now.as_nanos()));
             hash.write_word(node.0.into());
-            self.hash_scheduled_event(due, node, at, hash);
+            self.hash_scheduled_event(scheduled, node, at, hash);
         }
         for (message, to, delay) in self.net.held_messages() {
             hash.write_word(to.0.into());
@@ -94,14 +94,14 @@ impl AnyEngine<'_> {
 
     fn hash_scheduled_event(
         &self,
-        due: ScheduledEvent,
+        scheduled: ScheduledEvent,
         node: NodeId,
         at: SimTime,
         hash: &mut StableHasher,
     ) {
-        match due {
+        match scheduled {
             ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_) => {
-                let (from, sender, body) = self.net.message(due);
+                let (from, sender, body) = self.net.message(scheduled);
                 hash.write_word(u64::from(from.0) << 32 | u64::from(sender.0));
                 self.hash_value(body, hash);
             }
@@ -136,7 +136,7 @@ impl AnyEngine<'_> {
             let offset = i128::from(reading.as_nanos()) - i128::from(now.as_nanos());
             hash.write_bytes(&offset.to_le_bytes());
         }
-        hash_fault_numbers(&state.slow, hash);
+        hash_fault_numbers(&state.slowdowns, hash);
         hash_fault_numbers(&state.brownouts, hash);
         hash_fault_numbers(&state.omissions, hash);
         hash_fault_numbers(&state.send_delays, hash);
@@ -146,9 +146,9 @@ impl AnyEngine<'_> {
         hash_fault_numbers(&disk.latency, hash);
         hash_fault_numbers(&disk.lost_writes, hash);
         hash_fault_numbers(&disk.torn_writes, hash);
-        hash_fault_numbers(&disk.full, hash);
+        hash_fault_numbers(&disk.capacity_limits, hash);
         hash_fault_numbers(&disk.write_failures, hash);
-        hash.write_word(disk.used);
+        hash.write_word(disk.bytes_written);
         for write in &disk.unsynced {
             self.hash_value(ValueRef::Write(*write), hash);
         }
@@ -168,7 +168,9 @@ impl AnyEngine<'_> {
 
     fn hash_input(&self, input: PendingInput, node: NodeId, hash: &mut StableHasher) {
         match input {
-            PendingInput::Event(due) => self.hash_scheduled_event(due, node, SimTime::ZERO, hash),
+            PendingInput::Event(scheduled) => {
+                self.hash_scheduled_event(scheduled, node, SimTime::ZERO, hash)
+            }
             PendingInput::Job(slot, n) => {
                 hash.write_word(slot.into());
                 hash.write_word(n);
@@ -179,7 +181,9 @@ impl AnyEngine<'_> {
 
     fn hash_effect(&self, effect: ErasedEffect, hash: &mut StableHasher) {
         match effect {
-            ErasedEffect::Send(sent) => hash.write_bytes(format!("{:?}", sent.to).as_bytes()),
+            ErasedEffect::Send(transmission) => {
+                hash.write_bytes(format!("{:?}", transmission.to).as_bytes())
+            }
             ErasedEffect::Arm { duration, .. } => hash.write_word(duration.as_nanos()),
             ErasedEffect::Mark(name) => hash.write_bytes(name.as_bytes()),
             ErasedEffect::Indicate { .. }

@@ -23,7 +23,7 @@ struct TimerEntry {
     armed: bool,
 }
 
-/// The name hash and the cause of a timer, passed in when it is armed and returned when it fires.
+/// The name hash and the cause of a timer. [`Timers::arm`] stores them, and [`Timers::expire`] returns them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ArmedTimer {
     pub(super) hash: u64,
@@ -67,18 +67,18 @@ impl Timers {
     }
 
     /// Arms the timer in `slot` at `node`, replacing any pending timer with the same name. `nodes` is the cluster size,
-    /// and `is_same` returns whether another slot holds the same name.
+    /// and `has_same_name` returns whether another slot holds the same name.
     pub(super) fn arm(
         &mut self,
         (node, nodes): (NodeId, usize),
         slot: u32,
         armed: ArmedTimer,
-        is_same: impl Fn(u32) -> bool,
+        has_same_name: impl Fn(u32) -> bool,
     ) {
         if self.heads.is_empty() {
             self.heads = vec![NONE; nodes];
         }
-        self.disarm(node, armed.hash, is_same);
+        self.disarm(node, armed.hash, has_same_name);
         let ArmedTimer { hash, cause, depth } = armed;
         let timer = TimerEntry {
             hash,
@@ -95,19 +95,22 @@ impl Timers {
         self.slots += 1;
     }
 
-    /// Cancels the timer whose name has the given hash and satisfies `is_same`. Returns whether it was armed.
+    /// Cancels the timer whose name has the given hash and whose slot satisfies `has_same_name`. Returns whether the
+    /// timer was armed.
     pub(super) fn disarm(
         &mut self,
         node: NodeId,
         hash: u64,
-        is_same: impl Fn(u32) -> bool,
+        has_same_name: impl Fn(u32) -> bool,
     ) -> bool {
-        let found = self.unlink(node, |timer, slot| timer.hash == hash && is_same(slot));
-        if let Some(slot) = found {
+        let unlinked_slot = self.unlink(node, |timer, slot| {
+            timer.hash == hash && has_same_name(slot)
+        });
+        if let Some(slot) = unlinked_slot {
             self.timers[slot as usize].armed = false;
             self.tombstones += 1;
         }
-        found.is_some()
+        unlinked_slot.is_some()
     }
 
     /// Cancels all timers of a node.
@@ -123,7 +126,8 @@ impl Timers {
         }
     }
 
-    /// Frees `slot` after its queue entry was popped. Returns the timer, or `None` for a tombstone.
+    /// Frees `slot` after its queue entry was popped. Returns the timer, or `None` if the timer was canceled or
+    /// rearmed.
     pub(super) fn expire(&mut self, node: NodeId, slot: u32) -> Option<ArmedTimer> {
         self.slots -= 1;
         let TimerEntry {
@@ -171,8 +175,8 @@ mod tests {
 
     const N1: NodeId = NodeId(1);
 
-    /// Timers with their names indexed by slot, as in a cluster. All names have the same hash, so the name comparison
-    /// decides.
+    /// Timers with their names indexed by slot, as in a cluster. All names have the same hash, so only the name
+    /// comparison distinguishes them.
     struct NamedTimers {
         names: Vec<char>,
         timers: Timers,
@@ -195,8 +199,8 @@ mod tests {
                 depth: 0,
             };
             let names = &self.names;
-            let is_same = |other| names[other as usize] == name;
-            self.timers.arm((N1, 3), slot, armed, is_same);
+            let has_same_name = |other| names[other as usize] == name;
+            self.timers.arm((N1, 3), slot, armed, has_same_name);
             slot
         }
 

@@ -31,7 +31,7 @@ pub(super) type ProgramFactory<'p, P> = Rc<dyn Fn(NodeId) -> P + 'p>;
 
 /// The nodes of a run with their concrete protocol type.
 pub(super) struct TypedCluster<'p, P: Node> {
-    build: ProgramFactory<'p, P>,
+    factory: ProgramFactory<'p, P>,
     processes: Vec<Process<P>>,
     values: Values<P>,
     jobs: Vec<JobRequest<Req<P::Offers>>>,
@@ -46,7 +46,8 @@ struct Process<P: Protocol> {
     program: P,
     /// Disk contents that survive any crash.
     disk: P::Disk,
-    /// Number of random choices and of sends across all incarnations. These are the next ordinals.
+    /// Number of random choices and number of sends, across all incarnations. Each count is the ordinal for the next
+    /// draw.
     choices: u32,
     sends: u32,
 }
@@ -57,10 +58,10 @@ impl<P: Protocol> Process<P> {
         &'a self,
         program: &'a P,
         (node, is_up): (NodeId, bool),
-        to: &mut Vec<NodeLayer<'a>>,
+        layers: &mut Vec<NodeLayer<'a>>,
     ) {
         program.visit_layers(&self.disk, &mut |layer| {
-            to.push(NodeLayer { node, is_up, layer });
+            layers.push(NodeLayer { node, is_up, layer });
         });
     }
 }
@@ -83,10 +84,10 @@ pub(super) struct JobRequest<R> {
 
 impl<'p, P: Node> TypedCluster<'p, P> {
     /// Builds the nodes. Stops early if their estimated size exceeds `memory` bytes.
-    pub(super) fn new(nodes: u32, build: ProgramFactory<'p, P>, memory: u64) -> Self {
+    pub(super) fn new(nodes: u32, factory: ProgramFactory<'p, P>, memory: u64) -> Self {
         let mut cluster = TypedCluster {
             processes: Vec::new(),
-            build,
+            factory,
             values: Values::new(),
             jobs: Vec::new(),
             checkers: Checkers::new(),
@@ -99,16 +100,16 @@ impl<'p, P: Node> TypedCluster<'p, P> {
     fn build_all(&mut self, nodes: u32, memory: u64) {
         self.processes.clear();
         self.processes.reserve_exact(nodes as usize);
-        let mut sample = SizeEstimator::default();
+        let mut estimator = SizeEstimator::default();
         for (index, id) in (0..nodes).enumerate() {
             self.processes.push(Process {
-                program: (self.build)(NodeId(id)),
+                program: (self.factory)(NodeId(id)),
                 disk: P::Disk::default(),
                 choices: 0,
                 sends: 0,
             });
-            let is_sampled = sample.sample(index, || self.state_bytes(NodeId(id)));
-            if is_sampled && sample.estimate(index + 1) > memory {
+            let is_sampled = estimator.sample(index, || self.state_bytes(NodeId(id)));
+            if is_sampled && estimator.estimate(index + 1) > memory {
                 return;
             }
         }
@@ -123,7 +124,7 @@ impl<'p, P: Node> TypedCluster<'p, P> {
             sends: process.sends,
         };
         TypedCluster {
-            build: Rc::clone(&self.build),
+            factory: Rc::clone(&self.factory),
             processes: self.processes.iter().map(fork).collect(),
             values: self.values.clone(),
             jobs: self.jobs.clone(),
@@ -141,7 +142,7 @@ impl<'p, P: Node> TypedCluster<'p, P> {
         }
         process.program.leave(&mut EffectBuffer {
             values: &mut self.values,
-            step: context,
+            context,
             sends: &mut process.sends,
         });
         if let ChoiceSource::Keyed { choice_count, .. } = context.env.choices {
@@ -212,7 +213,7 @@ impl<P: Node> Clone for Values<P> {
 /// The effect sink of a handler. It erases the type of each effect immediately and moves the payload into a slab.
 struct EffectBuffer<'a, P: Node> {
     values: &'a mut Values<P>,
-    step: &'a mut HandlerContext,
+    context: &'a mut HandlerContext,
     sends: &'a mut u32,
 }
 
@@ -237,18 +238,18 @@ impl<P: Node> Emit<P> for EffectBuffer<'_, P> {
                 let slot = self.values.indications.insert(indication);
                 ErasedEffect::Indicate { slot, hash }
             }
-            Effect::Arm(tag, duration) => {
-                let hash = digest(&tag).hash;
-                let slot = self.values.timers.insert(tag);
+            Effect::Arm(timer, duration) => {
+                let hash = digest(&timer).hash;
+                let slot = self.values.timers.insert(timer);
                 ErasedEffect::Arm {
                     slot,
                     hash,
                     duration,
                 }
             }
-            Effect::Disarm(tag) => {
-                let hash = digest(&tag).hash;
-                let slot = self.values.timers.insert(tag);
+            Effect::Disarm(timer) => {
+                let hash = digest(&timer).hash;
+                let slot = self.values.timers.insert(timer);
                 ErasedEffect::Disarm { slot, hash }
             }
             Effect::Persist(write) => {
@@ -259,12 +260,12 @@ impl<P: Node> Emit<P> for EffectBuffer<'_, P> {
             Effect::Mark(name) => ErasedEffect::Mark(name),
             Effect::Gauge(name, value) => ErasedEffect::Gauge(name, value),
         };
-        self.step.effects.push(effect);
+        self.context.effects.push(effect);
     }
 
     #[inline]
     fn env(&mut self) -> &mut Env {
-        &mut self.step.env
+        &mut self.context.env
     }
 }
 
@@ -273,8 +274,12 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         let process = &mut self.processes[node.index()];
         let values = &mut self.values;
         let event = match input {
-            ErasedEvent::Message { from, slot, last } => {
-                let msg = if last {
+            ErasedEvent::Message {
+                from,
+                slot,
+                is_last_copy,
+            } => {
+                let msg = if is_last_copy {
                     values.messages.remove(slot)
                 } else {
                     values.messages.get(slot).clone()
@@ -296,7 +301,7 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         let sends = &mut process.sends;
         let mut effects = EffectBuffer {
             values,
-            step: context,
+            context,
             sends,
         };
         process.program.on(event, &mut effects);
@@ -305,22 +310,22 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         }
     }
 
-    fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32 {
-        let mut seen = 0;
-        for (_, due) in next {
-            if let ScheduledEvent::Unicast(slot) = due {
-                seen ^= u32::from(self.values.messages.is_occupied(*slot));
+    fn prefetch(&self, upcoming: &[(NodeId, ScheduledEvent)]) -> u32 {
+        let mut checksum = 0;
+        for (_, scheduled) in upcoming {
+            if let ScheduledEvent::Unicast(slot) = scheduled {
+                checksum ^= u32::from(self.values.messages.is_occupied(*slot));
             }
         }
-        for (node, _) in next {
-            // A node can span two cache lines. Its own counters are in the last line, and those of the previous node
-            // are in the first.
-            let before = node.index().saturating_sub(1);
-            if let Some([before, process]) = self.processes.get(before..before + 2) {
-                seen ^= process.choices ^ before.choices;
+        for (node, _) in upcoming {
+            // A node's state can span two cache lines. To load both, read the node's own counters, which are in the
+            // second line, and the previous node's counters, which are adjacent to the start of the state.
+            let previous = node.index().saturating_sub(1);
+            if let Some([previous, process]) = self.processes.get(previous..previous + 2) {
+                checksum ^= process.choices ^ previous.choices;
             }
         }
-        seen
+        checksum
     }
 
     fn value(&self, value: ValueRef) -> &dyn ErasedValue {
@@ -377,12 +382,12 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         (self.values.requests.insert(request), hash)
     }
 
-    fn is_same_timer(&self, one: u32, other: u32) -> bool {
-        self.values.timers.get(one) == self.values.timers.get(other)
+    fn is_same_timer(&self, first_slot: u32, second_slot: u32) -> bool {
+        self.values.timers.get(first_slot) == self.values.timers.get(second_slot)
     }
 
     fn rebuild(&mut self, node: NodeId) {
-        self.processes[node.index()].program = (self.build)(node);
+        self.processes[node.index()].program = (self.factory)(node);
     }
 
     fn reset(&mut self, nodes: u32, memory: u64) {
@@ -401,7 +406,7 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
     }
 
     fn checker_bytes(&self) -> u64 {
-        self.checkers.bytes()
+        self.checkers.accounted_bytes()
     }
 
     fn apply_write(&mut self, node: NodeId, write: u32) {
@@ -428,21 +433,21 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         wire::encode(&self.processes[node.index()].disk)
     }
 
-    fn observe(&mut self, moment: Moment, seen: ErasedObservation) {
+    fn observe(&mut self, moment: Moment, erased: ErasedObservation) {
         if self.checkers.is_empty() {
             return;
         }
-        let observation = match seen {
+        let observation = match erased {
             ErasedObservation::Requested(node, slot) => {
                 Observation::Requested(node, self.values.requests.get(slot))
             }
             ErasedObservation::Indicated(node, slot) => {
                 Observation::Indicated(node, self.values.indications.get(slot))
             }
-            ErasedObservation::Away(node) => Observation::Away(node),
+            ErasedObservation::Absent(node) => Observation::Absent(node),
             ErasedObservation::Crashed(node) => Observation::Crashed(node),
             ErasedObservation::Recovered(node) => Observation::Recovered(node),
-            ErasedObservation::Failed(node) => Observation::Byzantine(node),
+            ErasedObservation::Byzantine(node) => Observation::Byzantine(node),
             ErasedObservation::Omitted(node) => Observation::Omitted(node),
             ErasedObservation::Disrupted(until) => Observation::Disrupted(until),
             ErasedObservation::Healed => Observation::Healed,
@@ -451,7 +456,7 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
     }
 
     fn save_previous_state(&mut self, node: NodeId) {
-        if self.checkers.has_unviolated(Invariant::is_step) {
+        if self.checkers.has_unviolated_invariant(Invariant::is_step) {
             let program = self.processes[node.index()].program.clone();
             self.previous_state = Some((node, program));
         }
@@ -462,7 +467,7 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         let mut all = Vec::new();
         if self
             .checkers
-            .has_unviolated(|invariant| !invariant.is_step())
+            .has_unviolated_invariant(|invariant| !invariant.is_step())
         {
             all.reserve(4 * self.processes.len());
             for (index, process) in self.processes.iter().enumerate() {
@@ -472,17 +477,17 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         }
         // The previous state exists only if the node has just handled an event. Ignore a state that was saved for
         // another node.
-        let before = self
+        let previous = self
             .previous_state
             .take_if(|(saved_node, _)| *saved_node == node);
         let process = &self.processes[node.index()];
-        let (mut then, mut now) = (Vec::new(), Vec::new());
-        if let Some((_, before)) = &before {
-            process.collect_layers(before, (node, true), &mut then);
-            process.collect_layers(&process.program, (node, true), &mut now);
+        let (mut layers_before, mut layers_after) = (Vec::new(), Vec::new());
+        if let Some((_, previous)) = &previous {
+            process.collect_layers(previous, (node, true), &mut layers_before);
+            process.collect_layers(&process.program, (node, true), &mut layers_after);
         }
         self.checkers
-            .check_invariants(moment, node, [all, then, now]);
+            .check_invariants(moment, node, [all, layers_before, layers_after]);
     }
 
     fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {

@@ -1,8 +1,8 @@
 //! Arrival times of workload requests. The request payloads are stored in the cluster.
 //!
-//! With a fixed period, the number of earlier requests follows from the time. With random or ramped intervals, it is
-//! stored per job and node. The interval before the n-th request is a keyed draw, so it does not depend on other
-//! events, on the engine instance or on the incarnation.
+//! With a fixed period, the number of earlier requests can be computed from the time. With random or ramped intervals,
+//! that number is stored per job and node. The interval before the n-th request is a keyed draw, so it does not depend
+//! on other events, on the engine instance or on the incarnation.
 
 use std::collections::BTreeMap;
 
@@ -56,21 +56,21 @@ impl Workload {
         u32::try_from(self.jobs.len()).expect("there should be fewer than 2^29 jobs")
     }
 
-    /// Starts a job. Returns each node that has a request at or after `since`, with the time of that request in
-    /// nanoseconds.
-    pub(super) fn start(&mut self, job_index: u32, since: u64) -> Vec<(NodeId, u64)> {
+    /// Starts a job. For each node, returns the time in nanoseconds of its first request at or after `start_time`.
+    /// Nodes without such a request are omitted.
+    pub(super) fn start(&mut self, job_index: u32, start_time: u64) -> Vec<(NodeId, u64)> {
         let job = &self.jobs[job_index as usize];
-        let mut due = Vec::with_capacity(job.nodes.len());
+        let mut first_arrivals = Vec::with_capacity(job.nodes.len());
         for &node in &job.nodes {
-            let Some((n, at)) = self.first_arrival(job, node, since) else {
+            let Some((n, at)) = self.first_arrival(job, node, start_time) else {
                 continue;
             };
             if job.needs_counter() {
                 self.request_counts.insert((job_index, node), n);
             }
-            due.push((node, at));
+            first_arrivals.push((node, at));
         }
-        due
+        first_arrivals
     }
 
     /// Returns the number of stored request counters.
@@ -78,22 +78,27 @@ impl Workload {
         self.request_counts.len()
     }
 
-    /// Returns the index and the time of the first request of `job` to `node` at or after `since`.
-    fn first_arrival(&self, job: &JobSchedule, node: NodeId, since: u64) -> Option<(u64, u64)> {
+    /// Returns the index and the time of the first request at or after `start_time` that `job` sends to `node`.
+    fn first_arrival(
+        &self,
+        job: &JobSchedule,
+        node: NodeId,
+        start_time: u64,
+    ) -> Option<(u64, u64)> {
         let begin = job.at.as_nanos();
         let Some(repeat) = &job.repeat else {
-            return (begin >= since).then_some((0, begin));
+            return (begin >= start_time).then_some((0, begin));
         };
-        let (mut n, mut at) = match &repeat.every {
+        let (mut n, mut at) = match &repeat.interarrival {
             Interarrival::Period(period) if repeat.ramp.is_none() => {
-                let missed = since.saturating_sub(begin).div_ceil(period.as_nanos());
+                let missed = start_time.saturating_sub(begin).div_ceil(period.as_nanos());
                 let elapsed = period.saturating_mul(missed);
                 (missed, begin.saturating_add(elapsed.as_nanos()))
             }
             Interarrival::Period(_) => (0, begin),
             Interarrival::Random { .. } => (0, self.next_arrival(job, repeat, node, 0, begin)),
         };
-        while at < since && repeat.includes(n, at) {
+        while at < start_time && repeat.includes(n, at) {
             n += 1;
             at = self.next_arrival(job, repeat, node, n, at);
         }
@@ -109,7 +114,7 @@ impl Workload {
         n: u64,
         last: u64,
     ) -> u64 {
-        let gap = match &repeat.every {
+        let gap = match &repeat.interarrival {
             Interarrival::Period(period) => *period,
             Interarrival::Random {
                 distribution,
@@ -139,16 +144,17 @@ impl Workload {
         (n, next)
     }
 
-    /// Returns a number for request `n` to `node` that is unique among all requests of a recurring job.
+    /// Returns a number that identifies request `n` to `node`. The number is unique among all requests of a recurring
+    /// job.
     pub(super) fn request_number(&self, job_index: u32, node: NodeId, n: u64) -> u64 {
         let JobSchedule { repeat, nodes, .. } = &self.jobs[job_index as usize];
         if repeat.is_none() || nodes.len() == 1 {
             return n;
         }
-        // The nodes are nearly always sorted. If they are not, binary search can fail, so fall back to a linear
-        // search.
+        // `nodes` is nearly always sorted, so try a binary search first. That search can fail on an unsorted list, so
+        // fall back to a linear search.
         let position = nodes.binary_search(&node).ok();
-        let position = position.or_else(|| nodes.iter().position(|requests| *requests == node));
+        let position = position.or_else(|| nodes.iter().position(|other| *other == node));
         let position = position.expect("the node should belong to the job");
         n * nodes.len() as u64 + position as u64
     }
@@ -156,7 +162,7 @@ impl Workload {
     /// Returns the number of requests that the job issued to `node` before the one at `at`.
     pub(super) fn request_index(&self, job_index: u32, node: NodeId, at: u64) -> u64 {
         let job = &self.jobs[job_index as usize];
-        match job.repeat.as_ref().map(|repeat| &repeat.every) {
+        match job.repeat.as_ref().map(|repeat| &repeat.interarrival) {
             None => 0,
             Some(Interarrival::Period(period)) if !job.needs_counter() => {
                 (at - job.at.as_nanos()) / period.as_nanos()
@@ -176,7 +182,7 @@ impl Workload {
         node: NodeId,
         n: u64,
     ) -> SimDuration {
-        // Each request uses one lane. The draws for a node and a job have 2^32 lanes.
+        // Each request uses one lane. There are only 2^32 lanes, so the high bits of `n` are added to the ordinal.
         let draws = self
             .key
             .at(u64::from(node.0), stream.wrapping_add(n >> u32::BITS));
@@ -192,14 +198,16 @@ impl Workload {
 impl JobSchedule {
     /// Returns whether the request index must be stored because it cannot be computed from the time.
     fn needs_counter(&self) -> bool {
-        let is_random = |repeat: &Repeat| matches!(repeat.every, Interarrival::Random { .. });
+        let is_random =
+            |repeat: &Repeat| matches!(repeat.interarrival, Interarrival::Random { .. });
         let mut repeat = self.repeat.iter();
         repeat.any(|repeat| is_random(repeat) || repeat.ramp.is_some())
     }
 }
 
 impl Repeat {
-    /// Returns whether request `n` at time `at` is within the count and the end time.
+    /// Returns whether the schedule includes request `n` at time `at`: `n` must be less than `count`, and `at` must be
+    /// before `until`.
     fn includes(&self, n: u64, at: u64) -> bool {
         n < self.count && at < self.until.as_nanos()
     }
@@ -226,14 +234,14 @@ mod tests {
         count: u64,
         until: SimDuration,
     ) -> JobSchedule {
-        let every = Interarrival::Random {
+        let interarrival = Interarrival::Random {
             distribution,
             stream,
         };
         JobSchedule {
             at: SimDuration::from_nanos(BEGIN),
             repeat: Some(Repeat {
-                every,
+                interarrival,
                 ramp: None,
                 until,
                 count,
@@ -243,16 +251,16 @@ mod tests {
     }
 
     /// Returns the time in nanoseconds and the index of every request to each node, for a job that is started at
-    /// `since`.
-    fn arrivals(seed: u64, job: JobSchedule, since: u64) -> [Vec<(u64, u64)>; 2] {
-        let mut jobs = Workload::new(seed);
-        let job_index = jobs.add(job);
-        let due = jobs.start(job_index, since);
+    /// `start_time`.
+    fn arrivals(seed: u64, job: JobSchedule, start_time: u64) -> [Vec<(u64, u64)>; 2] {
+        let mut workload = Workload::new(seed);
+        let job_index = workload.add(job);
+        let first_arrivals = workload.start(job_index, start_time);
         let mut requests = [Vec::new(), Vec::new()];
-        for (node, first) in due {
+        for (node, first) in first_arrivals {
             let mut next = Some(first);
             while let Some(at) = next {
-                let (n, next_at) = jobs.advance(job_index, node, at);
+                let (n, next_at) = workload.advance(job_index, node, at);
                 requests[node.index()].push((at, n));
                 next = next_at;
             }
@@ -267,8 +275,8 @@ mod tests {
         requests.iter().map(gap).collect()
     }
 
-    /// Over 10^5 exponential intervals, the sample mean and standard deviation match the distribution's mean within
-    /// four standard errors, and consecutive intervals are uncorrelated.
+    /// Over 10^5 exponential intervals, the sample mean and the sample standard deviation are both within four standard
+    /// errors of the configured mean. Consecutive intervals are uncorrelated.
     #[test]
     fn exponential_intervals_form_a_poisson_process() {
         let mean = SimDuration::from_millis(10);
@@ -327,7 +335,7 @@ mod tests {
         assert_ne!(run(3, 10, 50)[0], first);
     }
 
-    /// An engine instance that starts late continues with the same request times and indices as one that ran from the
+    /// An engine instance that starts late uses the same request times and indices as an instance that ran from the
     /// start.
     #[test]
     fn late_start_skips_earlier_requests() {
@@ -341,12 +349,12 @@ mod tests {
         };
         for job in [random_job(exponential(ms), 1, 30, until), period] {
             let full_run = arrivals(6, job.clone(), 0);
-            for since in [0, BEGIN, BEGIN + 1, 17_000_000, 17_500_000, 44_999_999] {
+            for start_time in [0, BEGIN, BEGIN + 1, 17_000_000, 17_500_000, 44_999_999] {
                 let rest = full_run.clone().map(|requests| {
-                    let rest = requests.into_iter().filter(|(at, _)| *at >= since);
+                    let rest = requests.into_iter().filter(|(at, _)| *at >= start_time);
                     rest.collect::<Vec<_>>()
                 });
-                assert_eq!(arrivals(6, job.clone(), since), rest, "{since}");
+                assert_eq!(arrivals(6, job.clone(), start_time), rest, "{start_time}");
             }
         }
     }
@@ -375,13 +383,16 @@ mod tests {
         assert_eq!(arrival_millis(period.clone()), [5, 6, 7]);
         assert_eq!(arrival_millis(count(2, period.clone())), [5, 6]);
         // A sampled interval also precedes the first request, even if the distribution is constant.
-        let every = Interarrival::Random {
+        let interarrival = Interarrival::Random {
             distribution: fixed.clone(),
             stream: 0,
         };
-        let drawn = Repeat { every, ..period };
-        assert_eq!(arrival_millis(drawn.clone()), [6, 7]);
-        assert_eq!(arrival_millis(count(1, drawn)), [6]);
+        let random = Repeat {
+            interarrival,
+            ..period
+        };
+        assert_eq!(arrival_millis(random.clone()), [6, 7]);
+        assert_eq!(arrival_millis(count(1, random)), [6]);
         assert_eq!(
             arrival_millis(Repeat::periodic(ms, SimDuration::from_millis(5))),
             []

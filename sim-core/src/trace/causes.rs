@@ -12,10 +12,10 @@ use super::{Trace, TraceEvent};
 pub fn causal_chain(trace: &Trace, id: u64) -> Vec<&TraceEvent> {
     let mut chain = Vec::new();
     let mut next = trace.get(id);
-    while let Some(record) = next {
-        chain.push(record);
+    while let Some(event) = next {
+        chain.push(event);
         // A cause always has a smaller ID, so the loop terminates.
-        next = trace.get(record.cause).filter(|cause| cause.id < record.id);
+        next = trace.get(event.cause).filter(|cause| cause.id < event.id);
     }
     chain.reverse();
     chain

@@ -81,8 +81,8 @@ impl LogicalTimestamp for VectorTimestamp {
 
     fn merge(&mut self, other: &Self) {
         for (node, count) in other.entries() {
-            let known = self.0.entry(node).or_insert(0);
-            *known = count.max(*known);
+            let entry = self.0.entry(node).or_insert(0);
+            *entry = count.max(*entry);
         }
     }
 }
@@ -108,7 +108,7 @@ pub const fn is_node_event(kind: &TraceEventKind) -> bool {
         | TraceEventKind::Recv { .. }
         | TraceEventKind::Crash(_)
         | TraceEventKind::Recover(_)
-        | TraceEventKind::Away(_)
+        | TraceEventKind::Absent(_)
         | TraceEventKind::Join(_)
         | TraceEventKind::Panic
         | TraceEventKind::Arm(..)
@@ -122,68 +122,69 @@ pub const fn is_node_event(kind: &TraceEventKind) -> bool {
         | TraceEventKind::Hold { .. }
         | TraceEventKind::Skip(_)
         | TraceEventKind::Fault(_)
-        | TraceEventKind::Over(_) => false,
+        | TraceEventKind::FaultEnd(_) => false,
     }
 }
 
-/// Returns the events of a trace in order, each with its timestamp. Events that do not occur on a node have `None`.
+/// Returns the events of a trace in order, each with its timestamp. The timestamp is `None` for an event that does not
+/// occur on a node.
 ///
-/// Events for which `counts` returns `false` propagate timestamps but do not advance the clock. The clocks then count
-/// only the selected events and still order them correctly.
+/// If `advances_clock` returns `false` for an event, the event propagates timestamps but does not advance the clock.
+/// The clocks then count only the selected events and still order them correctly.
 pub fn timestamps<'a, T: LogicalTimestamp>(
     trace: &'a Trace,
-    counts: impl Fn(&TraceEvent) -> bool + 'a,
+    advances_clock: impl Fn(&TraceEvent) -> bool + 'a,
 ) -> impl Iterator<Item = (&'a TraceEvent, Option<T>)> {
     let mut clocks = ClockState::<T> {
         by_node: BTreeMap::new(),
-        sent: BTreeMap::new(),
+        send_timestamps: BTreeMap::new(),
         remaining_receives: receive_counts(trace),
     };
-    trace.records.iter().map(move |record| {
-        let time = is_node_event(&record.what).then(|| clocks.advance(record, counts(record)));
-        (record, time)
+    trace.events.iter().map(move |event| {
+        let time = is_node_event(&event.kind).then(|| clocks.advance(event, advances_clock(event)));
+        (event, time)
     })
 }
 
 /// Returns the number of times that each message was received.
 fn receive_counts(trace: &Trace) -> BTreeMap<u64, u64> {
-    let mut receipts = BTreeMap::new();
-    for record in &trace.records {
-        if let TraceEventKind::Recv { msg, .. } = record.what {
-            *receipts.entry(msg).or_insert(0) += 1;
+    let mut counts_by_message = BTreeMap::new();
+    for event in &trace.events {
+        if let TraceEventKind::Recv { msg, .. } = event.kind {
+            *counts_by_message.entry(msg).or_insert(0) += 1;
         }
     }
-    receipts
+    counts_by_message
 }
 
 /// The clocks of all nodes, and the timestamps of the messages that will still be received.
 struct ClockState<T> {
     by_node: BTreeMap<NodeId, T>,
-    sent: BTreeMap<u64, T>,
+    send_timestamps: BTreeMap<u64, T>,
     remaining_receives: BTreeMap<u64, u64>,
 }
 
 impl<T: LogicalTimestamp> ClockState<T> {
-    fn advance(&mut self, record: &TraceEvent, counts: bool) -> T {
-        let clock = self.by_node.entry(record.node).or_default();
-        if let TraceEventKind::Recv { msg, .. } = record.what {
+    fn advance(&mut self, event: &TraceEvent, advances_clock: bool) -> T {
+        let clock = self.by_node.entry(event.node).or_default();
+        if let TraceEventKind::Recv { msg, .. } = event.kind {
             // A message whose send is not in the trace has no timestamp to merge.
-            if let Some(sent) = self.sent.get(&msg) {
+            if let Some(sent) = self.send_timestamps.get(&msg) {
                 clock.merge(sent);
             }
             let remaining = self.remaining_receives.entry(msg).or_insert(1);
             *remaining -= 1;
             if *remaining == 0 {
                 self.remaining_receives.remove(&msg);
-                self.sent.remove(&msg);
+                self.send_timestamps.remove(&msg);
             }
         }
-        if counts {
-            clock.tick(record.node);
+        if advances_clock {
+            clock.tick(event.node);
         }
-        match record.what {
+        match event.kind {
             TraceEventKind::Send { msg, .. } if self.remaining_receives.contains_key(&msg) => {
-                self.sent.insert(msg, clock.clone());
+                self.send_timestamps.insert(msg, clock.clone());
             }
             _ => (),
         }
@@ -195,20 +196,20 @@ impl<T: LogicalTimestamp> ClockState<T> {
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::TextId;
+    use crate::trace::StringId;
 
-    const TEXT: TextId = TextId(0);
+    const TEXT: StringId = StringId(0);
 
     fn trace(events: &[(u32, TraceEventKind)]) -> Trace {
-        let record = |(id, (node, kind)): (u64, &(u32, TraceEventKind))| TraceEvent {
+        let event = |(id, (node, kind)): (u64, &(u32, TraceEventKind))| TraceEvent {
             id,
             cause: 0,
             at: SimTime::ZERO,
             node: NodeId(*node),
-            what: *kind,
+            kind: *kind,
         };
         Trace {
-            records: (1..).zip(events).map(record).collect(),
+            events: (1..).zip(events).map(event).collect(),
             ..Trace::default()
         }
     }
@@ -236,7 +237,7 @@ mod tests {
             .collect()
     }
 
-    /// Returns a trace with one duplicated message, one lost message and one node that receives neither.
+    /// Returns a trace in which the message to node 1 is duplicated and the message to node 2 never arrives.
     fn example_trace() -> Trace {
         trace(&[
             (0, send(1, 1)),
@@ -258,9 +259,9 @@ mod tests {
 
     #[test]
     fn only_node_events_get_timestamps() {
-        let story = example_trace();
+        let example = example_trace();
         assert_eq!(
-            times::<LamportTimestamp>(&story),
+            times::<LamportTimestamp>(&example),
             ["1", "-", "2", "2", "1", "3"]
         );
         let vectors = [
@@ -271,17 +272,21 @@ mod tests {
             "[n2:1]",
             "[n0:1, n1:2]",
         ];
-        assert_eq!(times::<VectorTimestamp>(&story), vectors);
+        assert_eq!(times::<VectorTimestamp>(&example), vectors);
     }
 
     #[test]
     fn vector_timestamps_detect_concurrency() {
-        let story = example_trace();
-        let times: Vec<VectorTimestamp> = timestamps(&story, |_| true)
+        let example = example_trace();
+        let times: Vec<VectorTimestamp> = timestamps(&example, |_| true)
             .filter_map(|(_, time)| time)
             .collect();
         assert_eq!(times[0].partial_cmp(&times[2]), Some(Ordering::Less));
-        assert_eq!(times[1].partial_cmp(&times[2]), None, "lost");
+        assert_eq!(
+            times[1].partial_cmp(&times[2]),
+            None,
+            "a lost message should not order events"
+        );
         assert_eq!(times[4].partial_cmp(&times[2]), Some(Ordering::Greater));
         assert_eq!(times[3].partial_cmp(&times[0]), None);
     }
@@ -296,8 +301,8 @@ mod tests {
             (1, TraceEventKind::Mark(TEXT)),
         ];
         let trace = trace(&events);
-        let marks = |record: &TraceEvent| matches!(record.what, TraceEventKind::Mark(_));
-        let last = timestamps::<VectorTimestamp>(&trace, marks).last();
+        let is_mark = |event: &TraceEvent| matches!(event.kind, TraceEventKind::Mark(_));
+        let last = timestamps::<VectorTimestamp>(&trace, is_mark).last();
         let time = last.and_then(|(_, time)| time).map(|time| time.to_string());
         assert_eq!(time.as_deref(), Some("[n0:1, n1:1]"));
     }

@@ -8,18 +8,18 @@ use crate::kernel::id::NodeId;
 use crate::kernel::time::SimDuration;
 
 /// The header row.
-pub const HEADER: &str = "id,cause,t_ns,node,kind,text,msg,peer,fault,why,span_ns\n";
+pub const HEADER: &str = "id,cause,t_ns,node,kind,text,msg,peer,fault,reason,duration_ns\n";
 
 /// Writes one event as a row, including the newline.
 ///
 /// # Errors
 /// Returns any error from `out`.
-pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::Result {
-    let fields = record.what.fields();
+pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Result {
+    let fields = event.kind.fields();
     let cell = |value: Option<&dyn Display>| value.map(ToString::to_string).unwrap_or_default();
-    let node = (record.node != NodeId::ALL).then_some(&record.node.0 as &dyn Display);
-    let cause = (record.cause > 0).then_some(&record.cause as &dyn Display);
-    let text = fields.text.map_or("", |text| trace.text(text));
+    let node = (event.node != NodeId::ALL).then_some(&event.node.0 as &dyn Display);
+    let cause = (event.cause > 0).then_some(&event.cause as &dyn Display);
+    let text = fields.text.map_or("", |text| trace.string(text));
     let quoted = match text.contains(['"', ',', '\n', '\r']) {
         true => format!("\"{}\"", text.replace('"', "\"\"")),
         false => text.to_owned(),
@@ -27,11 +27,11 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::R
     writeln!(
         out,
         "{},{},{},{},{},{quoted},{},{},{},{},{}",
-        record.id,
+        event.id,
         cell(cause),
-        record.at.as_nanos(),
+        event.at.as_nanos(),
         cell(node),
-        record.what.kind(),
+        event.kind.name(),
         cell(fields.msg.as_ref().map(|msg| msg as &dyn Display)),
         cell(fields.peer.as_ref().map(|peer| &peer.0 as &dyn Display)),
         fields.fault.map_or("", |fault| trace.fault_id(fault)),
@@ -41,7 +41,7 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::R
                 .duration
                 .map(SimDuration::as_nanos)
                 .as_ref()
-                .map(|span| span as &dyn Display)
+                .map(|duration| duration as &dyn Display)
         ),
     )
 }
@@ -50,41 +50,41 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::R
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::{DropReason, TextId, TraceEventKind};
+    use crate::trace::{DropReason, StringId, TraceEventKind};
 
     #[test]
     fn every_kind_has_the_same_columns() {
-        let (text, peer) = (TextId(0), NodeId(2));
-        let reason = DropReason::Cut(0);
+        let (text, peer) = (StringId(0), NodeId(2));
+        let reason = DropReason::Partitioned(0);
         let events = [
             TraceEventKind::Request(text),
             TraceEventKind::Drop {
                 msg: 3,
                 peer,
                 text,
-                why: reason,
+                reason,
             },
             TraceEventKind::Arm(text, SimDuration::from_nanos(5)),
         ];
         let trace = Trace {
-            texts: vec!["a, \"b\"".into()],
+            strings: vec!["a, \"b\"".into()],
             faults: vec!["faults[0]: partition".into()],
             ..Trace::default()
         };
         let mut table = String::new();
         for (id, kind) in (1..).zip(events) {
-            let record = TraceEvent {
+            let event = TraceEvent {
                 id,
                 cause: id - 1,
                 at: SimTime::from_nanos(9),
                 node: NodeId(1),
-                what: kind,
+                kind,
             };
-            write(&mut table, &trace, &record).expect("writing to a String cannot fail");
+            write(&mut table, &trace, &event).expect("writing to a String should not fail");
         }
         let quoted = "\"a, \"\"b\"\"\"";
         let rows = format!(
-            "1,,9,1,request,{quoted},,,,,\n2,1,9,1,drop,{quoted},3,2,faults[0],cut,\n3,2,9,1,arm,{quoted},,,,,5\n"
+            "1,,9,1,request,{quoted},,,,,\n2,1,9,1,drop,{quoted},3,2,faults[0],partitioned,\n3,2,9,1,set_timer,{quoted},,,,,5\n"
         );
         assert_eq!(table, rows);
     }

@@ -7,48 +7,48 @@ use super::{Trace, TraceEvent, text};
 use crate::kernel::id::NodeId;
 
 /// The maximum number of events to export. Larger graphs take minutes to lay out and are unreadable.
-pub const EVENTS_MAX: usize = 2_000;
+pub const MAX_EVENTS: usize = 2_000;
 
-/// Renders the `shown` events, with one cluster per node. An event whose cause is not shown has no incoming edge.
+/// Renders `events`, with one cluster per node. An event has no incoming edge if its cause is not in `events`.
 #[must_use]
-pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> String {
+pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
     let mut output = String::from(
         "digraph run {\n    // made by Stormglass\n    node [shape=box, style=rounded, fontname=\"sans-serif\", fontsize=10]\n",
     );
     let mut nodes: BTreeMap<NodeId, Vec<&TraceEvent>> = BTreeMap::new();
-    for record in shown {
-        nodes.entry(record.node).or_default().push(record);
+    for event in events {
+        nodes.entry(event.node).or_default().push(event);
     }
-    for (node, records) in &nodes {
+    for (node, node_events) in &nodes {
         let _ = writeln!(
             output,
             "    subgraph cluster_{} {{\n        label=\"{}\"",
             node.0,
-            escaped(&trace.node_name(*node))
+            escape(&trace.node_name(*node))
         );
-        for record in records {
-            let line = text::line(trace, record).to_string();
+        for event in node_events {
+            let line = text::line(trace, event).to_string();
             let words: Vec<&str> = line.split_whitespace().collect();
             let _ = writeln!(
                 output,
                 "        e{} [label=\"{}\"]",
-                record.id,
-                escaped(&words.join(" "))
+                event.id,
+                escape(&words.join(" "))
             );
         }
         output.push_str("    }\n");
     }
-    let shown_ids: BTreeSet<u64> = shown.iter().map(|record| record.id).collect();
-    for record in shown
+    let event_ids: BTreeSet<u64> = events.iter().map(|event| event.id).collect();
+    for event in events
         .iter()
-        .filter(|record| shown_ids.contains(&record.cause))
+        .filter(|event| event_ids.contains(&event.cause))
     {
-        let _ = writeln!(output, "    e{} -> e{}", record.cause, record.id);
+        let _ = writeln!(output, "    e{} -> e{}", event.cause, event.id);
     }
     output + "}\n"
 }
 
-fn escaped(text: &str) -> String {
+fn escape(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"")
 }
 
@@ -56,24 +56,24 @@ fn escaped(text: &str) -> String {
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::{TextId, TraceEventKind};
+    use crate::trace::{StringId, TraceEventKind};
 
     #[test]
     fn causes_are_edges() {
-        let record = |id, cause, node| TraceEvent {
+        let event = |id, cause, node| TraceEvent {
             id,
             cause,
             at: SimTime::ZERO,
             node: NodeId(node),
-            what: TraceEventKind::Request(TextId(0)),
+            kind: TraceEventKind::Request(StringId(0)),
         };
         let trace = Trace {
-            records: vec![record(1, 0, 0), record(2, 1, 1), record(3, 9, 1)],
-            texts: vec!["say \"hi\"".into()],
+            events: vec![event(1, 0, 0), event(2, 1, 1), event(3, 9, 1)],
+            strings: vec!["say \"hi\"".into()],
             ..Trace::default()
         };
-        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
-        let graph = render(&trace, &shown);
+        let events: Vec<&TraceEvent> = trace.events.iter().collect();
+        let graph = render(&trace, &events);
         assert!(
             graph.contains("e1 [label=\"0.000 n0 request say \\\"hi\\\"\"]"),
             "{graph}"

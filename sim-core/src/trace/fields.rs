@@ -1,6 +1,6 @@
 //! A flat view of an event, with the same optional fields for every kind.
 
-use super::{DropReason, TextId, TraceEventKind};
+use super::{DropReason, StringId, TraceEventKind};
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimDuration;
 
@@ -8,7 +8,7 @@ use crate::kernel::time::SimDuration;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EventFields {
     /// The summary of the payload, timer or mark.
-    pub text: Option<TextId>,
+    pub text: Option<StringId>,
     /// The message number.
     pub msg: Option<u64>,
     /// The other endpoint of the message.
@@ -54,7 +54,7 @@ impl TraceEventKind {
                 msg,
                 peer,
                 text,
-                why: reason,
+                reason,
             } => EventFields {
                 fault: reason.fault(),
                 reason: Some(reason),
@@ -84,8 +84,8 @@ impl TraceEventKind {
             TraceEventKind::Crash(fault)
             | TraceEventKind::Recover(fault)
             | TraceEventKind::Fault(fault)
-            | TraceEventKind::Over(fault)
-            | TraceEventKind::Away(fault)
+            | TraceEventKind::FaultEnd(fault)
+            | TraceEventKind::Absent(fault)
             | TraceEventKind::Join(fault) => EventFields {
                 fault: Some(fault),
                 ..EventFields::default()

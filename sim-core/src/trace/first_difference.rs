@@ -1,7 +1,7 @@
 //! Finds the first point at which two runs diverge.
 //!
 //! Different seeds give different delays from the first message on, so the comparison ignores times and message
-//! numbers. It compares the event sequence of each node with that of the same node in the other run.
+//! numbers. For each node, it compares the two event sequences.
 
 use std::collections::BTreeMap;
 
@@ -13,13 +13,13 @@ use crate::kernel::time::SimTime;
 /// both runs. An element of the pair is `None` if the node has no further events in that run.
 #[must_use]
 pub fn first_difference<'t>(
-    one: &'t Trace,
-    other: &'t Trace,
+    left: &'t Trace,
+    right: &'t Trace,
 ) -> Option<[Option<&'t TraceEvent>; 2]> {
-    let (first_by_node, mut second_by_node) = (by_node(one), by_node(other));
+    let (left_by_node, mut right_by_node) = (events_by_node(left), events_by_node(right));
     let mut first: Option<[Option<&TraceEvent>; 2]> = None;
     let mut consider = |pair: [Option<&'t TraceEvent>; 2]| {
-        // Keep the earliest difference in either run, because later ones may be its consequences.
+        // Keep the difference that occurs earliest in virtual time, because later differences may be its consequences.
         let at = |pair: &[Option<&TraceEvent>; 2]| pair.iter().flatten().map(|it| it.at).min();
         if first
             .as_ref()
@@ -28,61 +28,69 @@ pub fn first_difference<'t>(
             first = Some(pair);
         }
     };
-    for (node, mine) in first_by_node {
-        let theirs = second_by_node.remove(&node).unwrap_or_default();
-        let same =
-            |(x, y): &(&&TraceEvent, &&TraceEvent)| normalized(one, x) == normalized(other, y);
-        let index = mine.iter().zip(&theirs).take_while(same).count();
-        let pair = [mine.get(index).copied(), theirs.get(index).copied()];
+    for (node, left_events) in left_by_node {
+        let right_events = right_by_node.remove(&node).unwrap_or_default();
+        let is_same = |(x, y): &(&&TraceEvent, &&TraceEvent)| {
+            normalized_line(left, x) == normalized_line(right, y)
+        };
+        let index = left_events
+            .iter()
+            .zip(&right_events)
+            .take_while(is_same)
+            .count();
+        let pair = [
+            left_events.get(index).copied(),
+            right_events.get(index).copied(),
+        ];
         if pair.iter().any(Option::is_some) {
             consider(pair);
         }
     }
-    for theirs in second_by_node.values() {
-        consider([None, theirs.first().copied()]);
+    for right_events in right_by_node.values() {
+        consider([None, right_events.first().copied()]);
     }
     first
 }
 
-fn by_node(trace: &Trace) -> BTreeMap<NodeId, Vec<&TraceEvent>> {
-    let mut all: BTreeMap<_, Vec<&TraceEvent>> = BTreeMap::new();
-    for record in &trace.records {
-        all.entry(record.node).or_default().push(record);
+fn events_by_node(trace: &Trace) -> BTreeMap<NodeId, Vec<&TraceEvent>> {
+    let mut groups: BTreeMap<_, Vec<&TraceEvent>> = BTreeMap::new();
+    for event in &trace.events {
+        groups.entry(event.node).or_default().push(event);
     }
-    all
+    groups
 }
 
 /// Formats an event with its times and message number set to zero.
-fn normalized(trace: &Trace, record: &TraceEvent) -> String {
-    let mut record = *record;
-    record.at = SimTime::ZERO;
-    if let Some(msg) = record.what.msg_mut() {
+fn normalized_line(trace: &Trace, event: &TraceEvent) -> String {
+    let mut event = *event;
+    event.at = SimTime::ZERO;
+    if let Some(msg) = event.kind.msg_mut() {
         *msg = 0;
     }
-    if let TraceEventKind::Recv { sent, .. } = &mut record.what {
+    if let TraceEventKind::Recv { sent, .. } = &mut event.kind {
         *sent = SimTime::ZERO;
     }
-    text::line(trace, &record).to_string()
+    text::line(trace, &event).to_string()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trace::TextId;
+    use crate::trace::StringId;
 
     /// Returns a trace in which node 0 sends to nodes 1 and 2 and receives their responses in the given order.
     fn run(delays: [u64; 2], responders: &[u32]) -> Trace {
-        let text = TextId(0);
-        let mut records = vec![];
+        let text = StringId(0);
+        let mut events = vec![];
         let mut add = |at: u64, node: u32, kind: TraceEventKind| {
-            let id = records.len() as u64 + 1;
+            let id = events.len() as u64 + 1;
             let (at, node) = (SimTime::from_nanos(at), NodeId(node));
-            records.push(TraceEvent {
+            events.push(TraceEvent {
                 id,
                 cause: 0,
                 at,
                 node,
-                what: kind,
+                kind,
             });
         };
         for (to, msg) in [(1, 1), (2, 2)] {
@@ -100,10 +108,10 @@ mod tests {
             };
             add(delays[index], 0, kind);
         }
-        let texts = vec!["Ask".into()];
+        let strings = vec!["Ask".into()];
         Trace {
-            records,
-            texts,
+            events,
+            strings,
             ..Trace::default()
         }
     }
@@ -116,8 +124,9 @@ mod tests {
         let ids =
             first_difference(&quick, &reordered).map(|pair| pair.map(|it| it.map(|it| it.id)));
         assert_eq!(ids, Some([Some(3), Some(3)]));
-        let silent = run([6, 0], &[1]);
-        let ids = first_difference(&quick, &silent).map(|pair| pair.map(|it| it.map(|it| it.id)));
+        let one_response = run([6, 0], &[1]);
+        let ids =
+            first_difference(&quick, &one_response).map(|pair| pair.map(|it| it.map(|it| it.id)));
         assert_eq!(ids, Some([Some(4), None]));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use super::TextId;
+use super::StringId;
 use crate::kernel::canonical::StableHasher;
 use crate::kernel::summary::summarize_into;
 
@@ -12,7 +12,7 @@ const EMPTY: u32 = u32::MAX;
 /// A table of distinct strings in insertion order. It does not use `HashMap`, whose order varies between runs.
 #[derive(Default)]
 pub(super) struct Interner {
-    texts: Vec<String>,
+    strings: Vec<String>,
     /// An open-addressing hash table of string indices, with linear probing and a load factor of at most 0.5.
     slots: Vec<u32>,
     /// A scratch buffer for the summary being looked up.
@@ -21,37 +21,37 @@ pub(super) struct Interner {
 
 impl Interner {
     /// Interns the summary of `value` and returns its ID.
-    pub(super) fn intern(&mut self, value: &(impl Display + ?Sized)) -> TextId {
+    pub(super) fn intern(&mut self, value: &(impl Display + ?Sized)) -> StringId {
         self.scratch.clear();
         summarize_into(&mut self.scratch, value);
-        if self.slots.len() < 2 * (self.texts.len() + 1) {
+        if self.slots.len() < 2 * (self.strings.len() + 1) {
             self.grow();
         }
-        let slot = find_slot(&self.slots, &self.texts, &self.scratch);
+        let slot = find_slot(&self.slots, &self.strings, &self.scratch);
         if self.slots[slot] == EMPTY {
-            let id = u32::try_from(self.texts.len())
+            let id = u32::try_from(self.strings.len())
                 .ok()
                 .filter(|id| *id < EMPTY);
             self.slots[slot] = id.expect("a trace should have fewer than 2^32 distinct summaries");
-            self.texts.push(self.scratch.clone());
+            self.strings.push(self.scratch.clone());
         }
-        TextId(self.slots[slot])
+        StringId(self.slots[slot])
     }
 
     pub(super) fn len(&self) -> usize {
-        self.texts.len()
+        self.strings.len()
     }
 
-    pub(super) fn all(&self) -> &[String] {
-        &self.texts
+    pub(super) fn as_slice(&self) -> &[String] {
+        &self.strings
     }
 
     pub(super) fn into_inner(self) -> Vec<String> {
-        self.texts
+        self.strings
     }
 
     pub(super) fn clear(&mut self) {
-        self.texts.clear();
+        self.strings.clear();
         self.slots.fill(EMPTY);
     }
 
@@ -59,8 +59,8 @@ impl Interner {
         let size = (2 * self.slots.len()).max(64);
         self.slots.clear();
         self.slots.resize(size, EMPTY);
-        for (id, text) in (0..).zip(&self.texts) {
-            let slot = find_slot(&self.slots, &self.texts, text);
+        for (id, text) in (0..).zip(&self.strings) {
+            let slot = find_slot(&self.slots, &self.strings, text);
             self.slots[slot] = id;
         }
     }
@@ -91,11 +91,11 @@ mod tests {
         let mut texts = Interner::default();
         for round in 0..2 {
             for number in 0..10_000 {
-                assert_eq!(texts.intern(&number), TextId(number), "round {round}");
+                assert_eq!(texts.intern(&number), StringId(number), "round {round}");
             }
         }
-        assert_eq!((texts.len(), texts.all()[77].as_str()), (10_000, "77"));
+        assert_eq!((texts.len(), texts.as_slice()[77].as_str()), (10_000, "77"));
         texts.clear();
-        assert_eq!(texts.intern(&77), TextId(0));
+        assert_eq!(texts.intern(&77), StringId(0));
     }
 }

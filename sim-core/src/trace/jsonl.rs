@@ -1,7 +1,7 @@
 //! Exports a trace as JSON Lines, with one object per event. Times are integer nanoseconds.
 //!
 //! Every object has the fields `id`, `cause` (null if the scenario caused the event), `t` (virtual time), `node` and
-//! `kind`. Depending on the kind, it also has `text`, `msg`, `to`, `from`, `sent`, `why`, `fault` or `span`.
+//! `kind`. Depending on the kind, it also has `text`, `msg`, `to`, `from`, `sent`, `reason`, `fault` or `duration`.
 
 use std::fmt::{self, Write};
 
@@ -12,21 +12,21 @@ use crate::kernel::id::NodeId;
 ///
 /// # Errors
 /// Returns any error from `out`.
-pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::Result {
-    write!(out, "{{\"id\":{},\"cause\":", record.id)?;
-    if record.cause == 0 {
+pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Result {
+    write!(out, "{{\"id\":{},\"cause\":", event.id)?;
+    if event.cause == 0 {
         out.write_str("null")?
     } else {
-        write!(out, "{}", record.cause)?
+        write!(out, "{}", event.cause)?
     }
-    write!(out, ",\"t\":{},\"node\":", record.at.as_nanos())?;
-    if record.node == NodeId::ALL {
+    write!(out, ",\"t\":{},\"node\":", event.at.as_nanos())?;
+    if event.node == NodeId::ALL {
         out.write_str("null")?;
     } else {
-        write!(out, "{}", record.node.0)?;
+        write!(out, "{}", event.node.0)?;
     }
-    write!(out, ",\"kind\":\"{}\"", record.what.kind())?;
-    match record.what {
+    write!(out, ",\"kind\":\"{}\"", event.kind.name())?;
+    match event.kind {
         TraceEventKind::Request(text)
         | TraceEventKind::Skip(text)
         | TraceEventKind::Deliver(text)
@@ -34,11 +34,11 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::R
         | TraceEventKind::Timer(text)
         | TraceEventKind::Persist(text)
         | TraceEventKind::Mark(text) => {
-            write_string_field(out, "text", trace.text(text))?;
+            write_string_field(out, "text", trace.string(text))?;
         }
         TraceEventKind::Arm(text, duration) => {
-            write_string_field(out, "text", trace.text(text))?;
-            write!(out, ",\"span\":{}", duration.as_nanos())?;
+            write_string_field(out, "text", trace.string(text))?;
+            write!(out, ",\"duration\":{}", duration.as_nanos())?;
         }
         TraceEventKind::Duplicate {
             msg,
@@ -60,11 +60,11 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::R
         } => {
             write!(out, ",\"msg\":{msg},\"to\":{}", to.0)?;
             write_fault_field(out, fault)?;
-            write_string_field(out, "text", trace.text(text))?;
+            write_string_field(out, "text", trace.string(text))?;
         }
         TraceEventKind::Send { msg, to, text } => {
             write!(out, ",\"msg\":{msg},\"to\":{}", to.0)?;
-            write_string_field(out, "text", trace.text(text))?;
+            write_string_field(out, "text", trace.string(text))?;
         }
         TraceEventKind::Recv {
             msg,
@@ -78,36 +78,36 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::R
                 from.0,
                 sent.as_nanos()
             )?;
-            write_string_field(out, "text", trace.text(text))?;
+            write_string_field(out, "text", trace.string(text))?;
         }
         TraceEventKind::Drop {
             msg,
             peer,
             text,
-            why: reason,
+            reason,
         } => {
-            let end = if reason.is_at_receiver() {
+            let peer_key = if reason.is_at_receiver() {
                 "from"
             } else {
                 "to"
             };
             write!(
                 out,
-                ",\"msg\":{msg},\"{end}\":{},\"why\":\"{}\"",
+                ",\"msg\":{msg},\"{peer_key}\":{},\"reason\":\"{}\"",
                 peer.0,
                 reason.as_str()
             )?;
             if let Some(fault) = reason.fault() {
                 write_fault_field(out, fault)?;
             }
-            write_string_field(out, "text", trace.text(text))?;
+            write_string_field(out, "text", trace.string(text))?;
         }
         TraceEventKind::Panic => (),
         TraceEventKind::Crash(fault)
         | TraceEventKind::Recover(fault)
         | TraceEventKind::Fault(fault)
-        | TraceEventKind::Over(fault)
-        | TraceEventKind::Away(fault)
+        | TraceEventKind::FaultEnd(fault)
+        | TraceEventKind::Absent(fault)
         | TraceEventKind::Join(fault) => {
             write_fault_field(out, fault)?;
             write_string_field(out, "text", trace.fault_description(fault))?;
@@ -120,9 +120,9 @@ pub fn write(out: &mut impl Write, trace: &Trace, record: &TraceEvent) -> fmt::R
 #[must_use]
 pub fn render(trace: &Trace) -> String {
     let mut text = String::new();
-    for record in &trace.records {
+    for event in &trace.events {
         // Writing to a String cannot fail.
-        let _ = write(&mut text, trace, record);
+        let _ = write(&mut text, trace, event);
         text.push('\n');
     }
     text

@@ -7,47 +7,47 @@ use super::{Trace, TraceEvent, TraceEventKind};
 use crate::kernel::id::NodeId;
 
 /// The size of the largest diagram that Mermaid renders by default (`maxTextSize`).
-pub const BYTES_MAX: usize = 50_000;
+pub const MAX_BYTES: usize = 50_000;
 
-/// Renders the `shown` events. A message is drawn at its receive or drop event. If only its send is shown, it is drawn
-/// there with an open arrowhead.
+/// Renders `events`. A message is drawn at its receive or drop event. If `events` contains only the send, the message
+/// is drawn at the send with an open arrowhead.
 #[must_use]
-pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> String {
+pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
     let mut output = String::from("sequenceDiagram\n    %% made by Stormglass\n");
     let mut nodes = BTreeSet::new();
-    for record in shown {
-        let peer = record.what.fields().peer;
-        nodes.extend([record.node].into_iter().chain(peer));
+    for event in events {
+        let peer = event.kind.fields().peer;
+        nodes.extend([event.node].into_iter().chain(peer));
     }
     nodes.remove(&NodeId::ALL);
     for node in &nodes {
         let name = trace.node_name(*node);
         let _ = match trace.roles.is_empty() {
             true => writeln!(output, "    participant {node}"),
-            false => writeln!(output, "    participant {node} as {}", escaped(&name)),
+            false => writeln!(output, "    participant {node} as {}", escape(&name)),
         };
     }
-    let ended: BTreeSet<u64> = shown
+    let completed_messages: BTreeSet<u64> = events
         .iter()
-        .filter(|record| !matches!(record.what, TraceEventKind::Send { .. }))
-        .filter_map(|record| record.what.fields().msg)
+        .filter(|event| !matches!(event.kind, TraceEventKind::Send { .. }))
+        .filter_map(|event| event.kind.fields().msg)
         .collect();
-    for record in shown {
-        let fields = record.what.fields();
-        let node = record.node;
-        let summary = fields.text.map_or("", |text| trace.text(text));
+    for event in events {
+        let fields = event.kind.fields();
+        let node = event.node;
+        let summary = fields.text.map_or("", |text| trace.string(text));
         let fault = fields
             .fault
             .map_or("", |fault| trace.fault_description(fault));
-        let (line, label) = match (&record.what, fields.peer) {
-            (TraceEventKind::Send { msg, .. }, _) if ended.contains(msg) => continue,
+        let (line, label) = match (&event.kind, fields.peer) {
+            (TraceEventKind::Send { msg, .. }, _) if completed_messages.contains(msg) => continue,
             (TraceEventKind::Send { .. }, Some(to)) => {
                 (format!("{node}-){to}"), summary.to_owned())
             }
             (TraceEventKind::Recv { .. }, Some(from)) => {
                 (format!("{from}->>{node}"), summary.to_owned())
             }
-            (TraceEventKind::Drop { why: reason, .. }, Some(peer)) => {
+            (TraceEventKind::Drop { reason, .. }, Some(peer)) => {
                 let (from, to) = match reason.is_at_receiver() {
                     true => (peer, node),
                     false => (node, peer),
@@ -61,20 +61,20 @@ pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> String {
                 TraceEventKind::Crash(_)
                 | TraceEventKind::Recover(_)
                 | TraceEventKind::Fault(_)
-                | TraceEventKind::Over(_)
-                | TraceEventKind::Away(_)
+                | TraceEventKind::FaultEnd(_)
+                | TraceEventKind::Absent(_)
                 | TraceEventKind::Join(_),
                 _,
             ) => (
                 note_over(node, &nodes),
-                format!("{} {fault}", record.what.kind()),
+                format!("{} {fault}", event.kind.name()),
             ),
             _ => (
                 note_over(node, &nodes),
-                format!("{} {summary}", record.what.kind()),
+                format!("{} {summary}", event.kind.name()),
             ),
         };
-        let _ = writeln!(output, "    {line}: {}", escaped(&label));
+        let _ = writeln!(output, "    {line}: {}", escape(&label));
     }
     output
 }
@@ -88,7 +88,7 @@ fn note_over(node: NodeId, nodes: &BTreeSet<NodeId>) -> String {
 }
 
 /// Replaces characters that are special in Mermaid or HTML with numeric entities.
-fn escaped(text: &str) -> String {
+fn escape(text: &str) -> String {
     let mut output = String::new();
     for c in text.trim().chars() {
         match c {
@@ -106,11 +106,11 @@ fn escaped(text: &str) -> String {
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::{DropReason, TextId};
+    use crate::trace::{DropReason, StringId};
 
     #[test]
     fn messages_are_drawn_at_their_receive_or_drop() {
-        let (text, to) = (TextId(0), NodeId(1));
+        let (text, to) = (StringId(0), NodeId(1));
         let (from, sent) = (NodeId(0), SimTime::ZERO);
         let reason = DropReason::Lost(u32::MAX);
         let events = [
@@ -123,7 +123,7 @@ mod tests {
                     msg: 2,
                     peer: to,
                     text,
-                    why: reason,
+                    reason,
                 },
             ),
             (
@@ -137,21 +137,21 @@ mod tests {
             ),
             (u32::MAX, TraceEventKind::Fault(0)),
         ];
-        let record = |(id, (node, kind)): (u64, (u32, TraceEventKind))| TraceEvent {
+        let event = |(id, (node, kind)): (u64, (u32, TraceEventKind))| TraceEvent {
             id,
             cause: 0,
             at: SimTime::ZERO,
             node: NodeId(node),
-            what: kind,
+            kind,
         };
         let trace = Trace {
-            records: (1..).zip(events).map(record).collect(),
-            texts: vec!["<b>;".into()],
+            events: (1..).zip(events).map(event).collect(),
+            strings: vec!["<b>;".into()],
             faults: vec!["faults[0]: partition".into()],
             roles: vec!["client".into(), "server".into()],
-            left_out: 0,
+            unrecorded_events: 0,
         };
-        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
+        let shown: Vec<&TraceEvent> = trace.events.iter().collect();
         let b = "#60;b#62;#59;";
         let output = format!(
             "sequenceDiagram\n    %% made by Stormglass\n    participant n0 as n0 client\n    participant n1 as n1 server\n    n0-)n1: {b}\n    n0-xn1: {b} (lost)\n    n0->>n1: {b}\n    \

@@ -17,29 +17,29 @@ type SpanId = u64;
 
 /// The span of a request or a message.
 struct OtlpSpan<'t> {
-    begin: &'t TraceEvent,
-    /// The ID of the first event in the span's OpenTelemetry trace.
+    start_event: &'t TraceEvent,
+    /// The ID of the root event of the span's OpenTelemetry trace.
     root: u64,
     /// The span that caused this one, or 0 if there is none.
     parent: SpanId,
     end: u64,
-    /// The reason that the message was dropped, if it was.
+    /// The reason that the message was dropped, or `None` if it was not dropped.
     error: Option<String>,
     /// The indications and marks that the span caused, each as (time, kind, summary).
     events: Vec<(u64, &'static str, &'t str)>,
 }
 
-/// Renders the requests and messages among the `shown` events. `run` makes the trace IDs unique across runs.
+/// Renders the requests and messages among `events`. `run_id` makes the trace IDs unique across runs.
 #[must_use]
-pub fn render(trace: &Trace, shown: &[&TraceEvent], run: u64) -> String {
+pub fn render(trace: &Trace, events: &[&TraceEvent], run_id: u64) -> String {
     let spans = spans(trace);
     let mut services: BTreeMap<NodeId, Vec<String>> = BTreeMap::new();
-    for record in shown {
-        if let Some(span) = spans.get(&record.id) {
+    for event in events {
+        if let Some(span) = spans.get(&event.id) {
             services
-                .entry(record.node)
+                .entry(event.node)
                 .or_default()
-                .push(render_span(trace, span, run));
+                .push(render_span(trace, span, run_id));
         }
     }
     let services = services.into_iter().map(|(node, spans)| {
@@ -59,10 +59,10 @@ fn spans(trace: &Trace) -> BTreeMap<SpanId, OtlpSpan<'_>> {
     // The root event and the enclosing span of each event.
     let mut contexts: BTreeMap<u64, (u64, SpanId)> = BTreeMap::new();
     let mut sent: BTreeMap<u64, SpanId> = BTreeMap::new();
-    for record in &trace.records {
-        let at = record.at.as_nanos();
-        let (root, parent) = *contexts.get(&record.cause).unwrap_or(&(record.id, 0));
-        let mut enclosing = parent;
+    for event in &trace.events {
+        let at = event.at.as_nanos();
+        let (root, parent) = *contexts.get(&event.cause).unwrap_or(&(event.id, 0));
+        let mut enclosing_span = parent;
         let mut end_span = |msg: u64, error: Option<String>| {
             let id = *sent.get(&msg)?;
             let span = spans.get_mut(&id)?;
@@ -72,11 +72,11 @@ fn spans(trace: &Trace) -> BTreeMap<SpanId, OtlpSpan<'_>> {
             }
             Some(id)
         };
-        match record.what {
-            TraceEventKind::Recv { msg, .. } => enclosing = end_span(msg, None).unwrap_or(parent),
-            TraceEventKind::Drop {
-                msg, why: reason, ..
-            } => {
+        match event.kind {
+            TraceEventKind::Recv { msg, .. } => {
+                enclosing_span = end_span(msg, None).unwrap_or(parent)
+            }
+            TraceEventKind::Drop { msg, reason, .. } => {
                 let fault = reason
                     .fault()
                     .map_or("", |fault| trace.fault_description(fault));
@@ -84,15 +84,15 @@ fn spans(trace: &Trace) -> BTreeMap<SpanId, OtlpSpan<'_>> {
                 end_span(msg, Some(error.trim_end().to_owned()));
             }
             TraceEventKind::Request(_) | TraceEventKind::Send { .. } => {
-                enclosing = record.id;
-                if let TraceEventKind::Send { msg, .. } = record.what {
-                    sent.insert(msg, record.id);
+                enclosing_span = event.id;
+                if let TraceEventKind::Send { msg, .. } = event.kind {
+                    sent.insert(msg, event.id);
                 }
                 let span = OtlpSpan {
-                    begin: record,
+                    start_event: event,
                     root,
                     parent,
-                    end: if matches!(record.what, TraceEventKind::Request(_)) {
+                    end: if matches!(event.kind, TraceEventKind::Request(_)) {
                         at
                     } else {
                         u64::MAX
@@ -100,44 +100,44 @@ fn spans(trace: &Trace) -> BTreeMap<SpanId, OtlpSpan<'_>> {
                     error: None,
                     events: Vec::new(),
                 };
-                spans.insert(record.id, span);
+                spans.insert(event.id, span);
             }
             TraceEventKind::Deliver(text) | TraceEventKind::Mark(text) => {
                 if let Some(span) = spans.get_mut(&parent) {
-                    span.events.push((at, record.what.kind(), trace.text(text)));
+                    span.events
+                        .push((at, event.kind.name(), trace.string(text)));
                 }
             }
             _ => (),
         }
-        contexts.insert(record.id, (root, enclosing));
+        contexts.insert(event.id, (root, enclosing_span));
         // A request's span lasts until the last event that it caused.
         if let Some(first) = spans.get_mut(&root)
-            && matches!(first.begin.what, TraceEventKind::Request(_))
+            && matches!(first.start_event.kind, TraceEventKind::Request(_))
         {
             first.end = at;
         }
     }
-    let end = trace
-        .records
-        .last()
-        .map_or(0, |record| record.at.as_nanos());
+    let end = trace.events.last().map_or(0, |event| event.at.as_nanos());
     for span in spans.values_mut().filter(|span| span.end == u64::MAX) {
         span.end = end;
     }
     spans
 }
 
-fn render_span(trace: &Trace, span: &OtlpSpan<'_>, run: u64) -> String {
-    let TraceEvent { id, at, what, .. } = *span.begin;
+fn render_span(trace: &Trace, span: &OtlpSpan<'_>, run_id: u64) -> String {
+    let TraceEvent {
+        id, at, kind: what, ..
+    } = *span.start_event;
     let fields = what.fields();
-    let text = fields.text.map_or("", |text| trace.text(text));
+    let text = fields.text.map_or("", |text| trace.string(text));
     // The span name is the message kind or the requested operation.
     let name = text
         .split(['{', '(', ' '])
         .next()
         .filter(|name| !name.is_empty());
     let mut output = format!(
-        "{{\"traceId\":\"{run:016x}{:016x}\",\"spanId\":\"{id:016x}\",",
+        "{{\"traceId\":\"{run_id:016x}{:016x}\",\"spanId\":\"{id:016x}\",",
         span.root
     );
     if span.parent > 0 {
@@ -145,7 +145,7 @@ fn render_span(trace: &Trace, span: &OtlpSpan<'_>, run: u64) -> String {
         let _ = write!(output, "\"parentSpanId\":\"{:016x}\",", span.parent);
     }
     output.push_str("\"name\":\"");
-    let _ = write_escaped(&mut output, name.unwrap_or(what.kind()));
+    let _ = write_escaped(&mut output, name.unwrap_or(what.name()));
     let _ = write!(
         output,
         "\",\"kind\":1,\"startTimeUnixNano\":\"{}\",\"endTimeUnixNano\":\"{}\",\"attributes\":[{},{}",
@@ -188,24 +188,24 @@ fn attribute(key: &str, value: &str) -> String {
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::{DropReason, TextId};
+    use crate::trace::{DropReason, StringId};
 
     #[test]
     fn response_span_is_a_child_of_the_request_span() {
-        let text = TextId(0);
+        let text = StringId(0);
         let (n0, n1, sent) = (NodeId(0), NodeId(1), SimTime::ZERO);
-        let record = |id, cause, node, kind| TraceEvent {
+        let event = |id, cause, node, kind| TraceEvent {
             id,
             cause,
             at: SimTime::from_nanos(id * 10),
             node,
-            what: kind,
+            kind,
         };
-        let reason = DropReason::Cut(0);
+        let reason = DropReason::Partitioned(0);
         let trace = Trace {
-            records: vec![
-                record(1, 0, n0, TraceEventKind::Request(text)),
-                record(
+            events: vec![
+                event(1, 0, n0, TraceEventKind::Request(text)),
+                event(
                     2,
                     1,
                     n0,
@@ -215,7 +215,7 @@ mod tests {
                         text,
                     },
                 ),
-                record(
+                event(
                     3,
                     2,
                     n1,
@@ -226,7 +226,7 @@ mod tests {
                         text,
                     },
                 ),
-                record(
+                event(
                     4,
                     3,
                     n1,
@@ -236,7 +236,7 @@ mod tests {
                         text,
                     },
                 ),
-                record(
+                event(
                     5,
                     4,
                     n1,
@@ -244,11 +244,11 @@ mod tests {
                         msg: 2,
                         peer: n0,
                         text,
-                        why: reason,
+                        reason,
                     },
                 ),
             ],
-            texts: vec!["Call(\"x\")".into()],
+            strings: vec!["Call(\"x\")".into()],
             faults: vec!["faults[0]: partition".into()],
             ..Trace::default()
         };
@@ -259,9 +259,12 @@ mod tests {
         };
         assert_eq!(fields(1), (1, 0, 50, None));
         assert_eq!(fields(2), (1, 1, 30, None));
-        assert_eq!(fields(4), (1, 2, 50, Some("cut faults[0]: partition")));
-        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
-        let output = render(&trace, &shown, 255);
+        assert_eq!(
+            fields(4),
+            (1, 2, 50, Some("partitioned faults[0]: partition"))
+        );
+        let events: Vec<&TraceEvent> = trace.events.iter().collect();
+        let output = render(&trace, &events, 255);
         let head = "{\"traceId\":\"00000000000000ff0000000000000001\",\"spanId\":\"0000000000000004\",\"parentSpanId\":\"0000000000000002\",\"name\":\"Call\",";
         assert!(output.contains(head), "{output}");
         assert!(

@@ -15,124 +15,121 @@ use super::{DropReason, Trace, TraceEvent, TraceEventKind};
 use crate::kernel::id::NodeId;
 
 /// Block types.
-const SECTION: u32 = 0x0a0d_0d0a;
-const INTERFACE: u32 = 1;
-const NAMES: u32 = 4;
-const PACKET: u32 = 6;
+const SECTION_HEADER_BLOCK: u32 = 0x0a0d_0d0a;
+const INTERFACE_DESCRIPTION_BLOCK: u32 = 1;
+const NAME_RESOLUTION_BLOCK: u32 = 4;
+const ENHANCED_PACKET_BLOCK: u32 = 6;
 /// The link type for packets that start with the IP header.
 const RAW_IP: u16 = 101;
 /// Option codes: comment, application name, interface name, timestamp resolution and packet direction.
 const COMMENT: u16 = 1;
-const PROGRAM: u16 = 4;
+const APPLICATION_NAME: u16 = 4;
 const INTERFACE_NAME: u16 = 2;
-const RESOLUTION: u16 = 9;
+const TIMESTAMP_RESOLUTION: u16 = 9;
 const DIRECTION: u16 = 2;
 const INBOUND: u32 = 1;
 const OUTBOUND: u32 = 2;
 /// An unassigned port, so Wireshark shows the payload without dissecting it.
 const PORT: u16 = 49_000;
-const HEADERS: usize = 28;
+const HEADER_BYTES: usize = 28;
 /// The maximum payload size of a datagram, in bytes.
-const TEXT_MAX: usize = 65_535 - HEADERS;
+const PAYLOAD_MAX: usize = 65_535 - HEADER_BYTES;
 
 /// The number of payload bytes repeated in the packet comment, which Wireshark can show as a column.
 const COMMENT_MAX: usize = 200;
 
-/// Renders the sends and receives among the `shown` events.
+/// Renders the sends and receives among `events`.
 #[must_use]
-pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> Vec<u8> {
-    let mut lost: BTreeMap<u64, DropReason> = BTreeMap::new();
-    for record in &trace.records {
-        if let TraceEventKind::Drop {
-            msg, why: reason, ..
-        } = record.what
-        {
-            lost.insert(msg, reason);
+pub fn render(trace: &Trace, events: &[&TraceEvent]) -> Vec<u8> {
+    let mut drop_reasons: BTreeMap<u64, DropReason> = BTreeMap::new();
+    for event in &trace.events {
+        if let TraceEventKind::Drop { msg, reason, .. } = event.kind {
+            drop_reasons.insert(msg, reason);
         }
     }
     // A message is not lost if one of its duplicates was received.
-    for record in &trace.records {
-        if let TraceEventKind::Recv { msg, .. } = record.what {
-            lost.remove(&msg);
+    for event in &trace.events {
+        if let TraceEventKind::Recv { msg, .. } = event.kind {
+            drop_reasons.remove(&msg);
         }
     }
     let mut interface_ids: BTreeMap<NodeId, u32> = BTreeMap::new();
     let mut names = Vec::new();
     let mut output = Vec::new();
-    block(&mut output, SECTION, |body| {
+    write_block(&mut output, SECTION_HEADER_BLOCK, |body| {
         body.extend(0x1a2b_3c4d_u32.to_le_bytes());
         body.extend([1, 0, 0, 0]);
         body.extend((-1_i64).to_le_bytes());
-        option(body, PROGRAM, b"Stormglass");
-        option(body, 0, &[]);
+        write_option(body, APPLICATION_NAME, b"Stormglass");
+        write_option(body, 0, &[]);
     });
     // Interface blocks must precede the packets.
-    for record in shown {
-        let Some((_, peer, ..)) = message(record) else {
+    for event in events {
+        let Some((_, peer, ..)) = message_fields(event) else {
             continue;
         };
-        for node in [record.node, peer] {
+        for node in [event.node, peer] {
             if interface_ids.contains_key(&node) {
                 continue;
             }
             interface_ids.insert(node, u32::try_from(interface_ids.len()).unwrap_or(u32::MAX));
             let name = node.to_string();
-            block(&mut output, INTERFACE, |body| {
+            write_block(&mut output, INTERFACE_DESCRIPTION_BLOCK, |body| {
                 body.extend(RAW_IP.to_le_bytes());
                 body.extend([0; 6]);
-                option(body, INTERFACE_NAME, name.as_bytes());
-                option(body, RESOLUTION, &[9]);
-                option(body, 0, &[]);
+                write_option(body, INTERFACE_NAME, name.as_bytes());
+                write_option(body, TIMESTAMP_RESOLUTION, &[9]);
+                write_option(body, 0, &[]);
             });
             // A name resolution record has the same layout as an option. Type 1 is an IPv4 address with a name.
             let entry = [&address(node)[..], name.as_bytes(), &[0]].concat();
-            option(&mut names, 1, &entry);
+            write_option(&mut names, 1, &entry);
         }
     }
-    block(&mut output, NAMES, |body| {
+    write_block(&mut output, NAME_RESOLUTION_BLOCK, |body| {
         body.extend(&names);
-        option(body, 0, &[]);
+        write_option(body, 0, &[]);
     });
-    for record in shown {
-        let Some((msg, peer, text, direction)) = message(record) else {
+    for event in events {
+        let Some((msg, peer, text, direction)) = message_fields(event) else {
             continue;
         };
         let (from, to) = match direction {
-            OUTBOUND => (record.node, peer),
-            _ => (peer, record.node),
+            OUTBOUND => (event.node, peer),
+            _ => (peer, event.node),
         };
-        let text = trace.text(text).as_bytes();
-        let packet = datagram(msg, from, to, &text[..text.len().min(TEXT_MAX)]);
+        let text = trace.string(text).as_bytes();
+        let packet = datagram(msg, from, to, &text[..text.len().min(PAYLOAD_MAX)]);
         let length = u32::try_from(packet.len()).unwrap_or(u32::MAX);
         let summary = String::from_utf8_lossy(&text[..text.len().min(COMMENT_MAX)]);
-        let mut comment = format!("{summary}   event {}, message #{msg}", record.id);
-        if record.cause > 0 {
-            comment.push_str(&format!(", caused by event {}", record.cause));
+        let mut comment = format!("{summary}   event {}, message #{msg}", event.id);
+        if event.cause > 0 {
+            comment.push_str(&format!(", caused by event {}", event.cause));
         }
-        if let (OUTBOUND, Some(reason)) = (direction, lost.get(&msg)) {
+        if let (OUTBOUND, Some(reason)) = (direction, drop_reasons.get(&msg)) {
             let fault = reason
                 .fault()
                 .map_or("", |fault| trace.fault_description(fault));
             comment.push_str(&format!("; never received: {} {fault}", reason.as_str()));
         }
-        let at = record.at.as_nanos();
-        block(&mut output, PACKET, |body| {
-            body.extend(interface_ids[&record.node].to_le_bytes());
+        let at = event.at.as_nanos();
+        write_block(&mut output, ENHANCED_PACKET_BLOCK, |body| {
+            body.extend(interface_ids[&event.node].to_le_bytes());
             // The high 32 bits of the timestamp come first.
             body.extend(at.rotate_left(32).to_le_bytes());
             body.extend([length.to_le_bytes(), length.to_le_bytes()].concat());
-            padded(body, &packet);
-            option(body, COMMENT, comment.trim_end().as_bytes());
-            option(body, DIRECTION, &direction.to_le_bytes());
-            option(body, 0, &[]);
+            write_padded(body, &packet);
+            write_option(body, COMMENT, comment.trim_end().as_bytes());
+            write_option(body, DIRECTION, &direction.to_le_bytes());
+            write_option(body, 0, &[]);
         });
     }
     output
 }
 
 /// Returns the message number, peer, summary and direction of a send or receive event.
-const fn message(record: &TraceEvent) -> Option<(u64, NodeId, super::TextId, u32)> {
-    match record.what {
+const fn message_fields(event: &TraceEvent) -> Option<(u64, NodeId, super::StringId, u32)> {
+    match event.kind {
         TraceEventKind::Send { msg, to, text } => Some((msg, to, text, OUTBOUND)),
         TraceEventKind::Recv {
             msg, from, text, ..
@@ -155,7 +152,7 @@ fn datagram(msg: u64, from: NodeId, to: NodeId, text: &[u8]) -> Vec<u8> {
             .unwrap_or(u16::MAX)
             .to_be_bytes()
     };
-    let [total, udp] = [length(HEADERS), length(8)];
+    let [total, udp] = [length(HEADER_BYTES), length(8)];
     let mut packet = vec![0x45, 0, total[0], total[1], high, low, 0, 0, 64, 17, 0, 0];
     packet.extend(address(from));
     packet.extend(address(to));
@@ -171,7 +168,7 @@ fn datagram(msg: u64, from: NodeId, to: NodeId, text: &[u8]) -> Vec<u8> {
 }
 
 /// Appends a block: its type, its length, the body written by `fill`, and the length again.
-fn block(output: &mut Vec<u8>, kind: u32, fill: impl FnOnce(&mut Vec<u8>)) {
+fn write_block(output: &mut Vec<u8>, kind: u32, fill: impl FnOnce(&mut Vec<u8>)) {
     let start = output.len();
     output.extend(kind.to_le_bytes());
     output.extend([0; 4]);
@@ -183,16 +180,16 @@ fn block(output: &mut Vec<u8>, kind: u32, fill: impl FnOnce(&mut Vec<u8>)) {
     output.extend(length);
 }
 
-fn option(output: &mut Vec<u8>, kind: u16, value: &[u8]) {
+fn write_option(output: &mut Vec<u8>, kind: u16, value: &[u8]) {
     // The length field has 16 bits, which is enough for comments and names.
     let length = u16::try_from(value.len()).unwrap_or(u16::MAX);
     output.extend(kind.to_le_bytes());
     output.extend(length.to_le_bytes());
-    padded(output, &value[..length.into()]);
+    write_padded(output, &value[..length.into()]);
 }
 
 /// Appends `bytes` and pads the output to a multiple of four bytes.
-fn padded(output: &mut Vec<u8>, bytes: &[u8]) {
+fn write_padded(output: &mut Vec<u8>, bytes: &[u8]) {
     output.extend(bytes);
     output.resize(output.len().next_multiple_of(4), 0);
 }
@@ -201,24 +198,24 @@ fn padded(output: &mut Vec<u8>, bytes: &[u8]) {
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::TextId;
+    use crate::trace::StringId;
 
     #[test]
     fn message_is_captured_at_sender_and_receiver() {
-        let (text, msg) = (TextId(0), 7);
+        let (text, msg) = (StringId(0), 7);
         let (to, from) = (NodeId(256), NodeId(0));
-        let record = |id, node, event_kind| TraceEvent {
+        let event = |id, node, event_kind| TraceEvent {
             id,
             cause: id - 1,
             at: SimTime::from_nanos(id << 33),
             node,
-            what: event_kind,
+            kind: event_kind,
         };
         let sent = SimTime::from_nanos(1 << 33);
         let trace = Trace {
-            records: vec![
-                record(1, from, TraceEventKind::Send { msg, to, text }),
-                record(
+            events: vec![
+                event(1, from, TraceEventKind::Send { msg, to, text }),
+                event(
                     2,
                     to,
                     TraceEventKind::Recv {
@@ -229,37 +226,52 @@ mod tests {
                     },
                 ),
             ],
-            texts: vec!["Ping{1}".into()],
+            strings: vec!["Ping{1}".into()],
             ..Trace::default()
         };
-        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
-        let output = render(&trace, &shown);
+        let events: Vec<&TraceEvent> = trace.events.iter().collect();
+        let output = render(&trace, &events);
         let mut blocks = Vec::new();
         let mut rest = &output[..];
         while let Some((head, _)) = rest.split_first_chunk::<8>() {
             let [kind, length] =
                 [0, 4].map(|at| u32::from_le_bytes(head[at..at + 4].try_into().unwrap()));
-            let (block, remainder) = rest.split_at(length as usize);
-            assert_eq!(block.last_chunk::<4>(), Some(&length.to_le_bytes()));
-            blocks.push((kind, block));
+            let (block_bytes, remainder) = rest.split_at(length as usize);
+            assert_eq!(block_bytes.last_chunk::<4>(), Some(&length.to_le_bytes()));
+            blocks.push((kind, block_bytes));
             rest = remainder;
         }
         let kinds: Vec<u32> = blocks.iter().map(|(kind, _)| *kind).collect();
         assert_eq!(
             kinds,
-            [SECTION, INTERFACE, INTERFACE, NAMES, PACKET, PACKET]
+            [
+                SECTION_HEADER_BLOCK,
+                INTERFACE_DESCRIPTION_BLOCK,
+                INTERFACE_DESCRIPTION_BLOCK,
+                NAME_RESOLUTION_BLOCK,
+                ENHANCED_PACKET_BLOCK,
+                ENHANCED_PACKET_BLOCK
+            ]
         );
-        for (block, index) in [(blocks[4].1, 0), (blocks[5].1, 1)] {
-            assert_eq!(block[8], index, "interface ID");
-            assert_eq!(block[12], 2 * (index + 1), "high 32 bits of the timestamp");
-            let packet = &block[28..28 + HEADERS + 7];
+        for (block_bytes, index) in [(blocks[4].1, 0), (blocks[5].1, 1)] {
+            assert_eq!(block_bytes[8], index, "wrong interface ID");
+            assert_eq!(
+                block_bytes[12],
+                2 * (index + 1),
+                "wrong high 32 bits of the timestamp"
+            );
+            let packet = &block_bytes[28..28 + HEADER_BYTES + 7];
             assert_eq!(packet[12..20], [10, 0, 0, 1, 10, 0, 1, 1]);
-            assert_eq!(&packet[HEADERS..], b"Ping{1}");
+            assert_eq!(&packet[HEADER_BYTES..], b"Ping{1}");
             let words = packet[..20]
                 .chunks(2)
                 .map(|pair| u32::from(pair[0]) << 8 | u32::from(pair[1]));
             let sum: u32 = words.sum();
-            assert_eq!((sum >> 16) + (sum & 0xffff), 0xffff, "IP header checksum");
+            assert_eq!(
+                (sum >> 16) + (sum & 0xffff),
+                0xffff,
+                "the IP header checksum should be valid"
+            );
         }
     }
 }

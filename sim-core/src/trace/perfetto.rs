@@ -4,8 +4,8 @@
 //! each message is a flow (an arrow) between two slices. Timestamps are microseconds with three decimals.
 //!
 //! Perfetto nests slices that start at the same time and drops those deeper than 512 levels (`kMaxDepth` in its
-//! `SliceTracker`). If a node has too many events at one instant, the excess events are shifted by a nanosecond per
-//! batch.
+//! `SliceTracker`). To stay below that limit, simultaneous events on a node are split into batches of 500. Each batch
+//! is drawn one nanosecond after the previous one.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -17,13 +17,13 @@ use crate::kernel::id::NodeId;
 /// The maximum number of slices on a track that start at the same time.
 const NESTING_MAX: u64 = 500;
 
-/// Renders the `shown` events.
+/// Renders `events` as a Perfetto trace.
 #[must_use]
-pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> String {
+pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
     let mut output = String::from(
         "{\"displayTimeUnit\":\"ns\",\"otherData\":{\"program\":\"Stormglass\"},\"traceEvents\":[\n",
     );
-    let mut nodes: Vec<NodeId> = shown.iter().map(|record| record.node).collect();
+    let mut nodes: Vec<NodeId> = events.iter().map(|record| record.node).collect();
     nodes.sort();
     nodes.dedup();
     let mut lines: Vec<String> = nodes
@@ -36,7 +36,7 @@ pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> String {
         .collect();
     // The time of each node's latest event, and the number of earlier events at that same time.
     let mut latest: BTreeMap<NodeId, (u64, u64)> = BTreeMap::new();
-    for record in shown {
+    for record in events {
         let now = record.at.as_nanos();
         let count = match latest.get(&record.node) {
             Some((at, count)) if *at == now => count + 1,
@@ -50,17 +50,17 @@ pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> String {
             at / 1_000,
             at % 1_000
         );
-        let fields = record.what.fields();
-        let summary = fields.text.map_or("", |text| trace.text(text));
+        let fields = record.kind.fields();
+        let summary = fields.text.map_or("", |text| trace.string(text));
         let line = text::line(trace, record).to_string();
         let mut event = format!(
             "{{\"ph\":\"X\",\"dur\":0.001,{location},\"cat\":\"{}\",\"name\":\"",
-            record.what.kind()
+            record.kind.name()
         );
         // Writing to a String cannot fail.
         let _ = write_escaped(
             &mut event,
-            format!("{} {summary}", record.what.kind()).trim(),
+            format!("{} {summary}", record.kind.name()).trim(),
         );
         let _ = write!(
             event,
@@ -69,7 +69,7 @@ pub fn render(trace: &Trace, shown: &[&TraceEvent]) -> String {
         );
         let _ = write_escaped(&mut event, line.trim());
         lines.push(event + "\"}}");
-        let flow = match record.what {
+        let flow = match record.kind {
             TraceEventKind::Send { msg, .. } => Some(("s", msg)),
             TraceEventKind::Recv { msg, .. } => Some(("f\",\"bp\":\"e", msg)),
             _ => None,
@@ -91,7 +91,7 @@ fn track(node: NodeId) -> u32 {
 mod tests {
     use super::*;
     use crate::kernel::time::SimTime;
-    use crate::trace::TextId;
+    use crate::trace::StringId;
 
     /// Without the shift, Perfetto would drop the most deeply nested slices.
     #[test]
@@ -101,24 +101,28 @@ mod tests {
             cause: 0,
             at: SimTime::from_nanos(5_000),
             node: NodeId(0),
-            what: TraceEventKind::Request(TextId(0)),
+            kind: TraceEventKind::Request(StringId(0)),
         };
         let trace = Trace {
-            records: (1..=1_001).map(record).collect(),
+            events: (1..=1_001).map(record).collect(),
             ..Trace::default()
         };
-        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
-        let output = render(&trace, &shown);
-        let begin = |at: &str| output.matches(&format!("\"ts\":{at},")).count();
+        let events: Vec<&TraceEvent> = trace.events.iter().collect();
+        let output = render(&trace, &events);
+        let count_starting_at = |at: &str| output.matches(&format!("\"ts\":{at},")).count();
         assert_eq!(
-            [begin("5.000"), begin("5.001"), begin("5.002")],
+            [
+                count_starting_at("5.000"),
+                count_starting_at("5.001"),
+                count_starting_at("5.002")
+            ],
             [500, 500, 1]
         );
     }
 
     #[test]
     fn messages_are_flows_between_slices() {
-        let (text, msg) = (TextId(0), 7);
+        let (text, msg) = (StringId(0), 7);
         let (to, from) = (NodeId(1), NodeId(0));
         let sent = SimTime::from_nanos(1_500);
         let record = |id, at, node, kind| TraceEvent {
@@ -126,7 +130,7 @@ mod tests {
             cause: id - 1,
             at,
             node,
-            what: kind,
+            kind,
         };
         let recv = TraceEventKind::Recv {
             msg,
@@ -135,15 +139,15 @@ mod tests {
             text,
         };
         let trace = Trace {
-            records: vec![
+            events: vec![
                 record(1, sent, from, TraceEventKind::Send { msg, to, text }),
                 record(2, SimTime::from_nanos(1_000_002), to, recv),
             ],
-            texts: vec!["say \"hi\"".into()],
+            strings: vec!["say \"hi\"".into()],
             ..Trace::default()
         };
-        let shown: Vec<&TraceEvent> = trace.records.iter().collect();
-        let output = render(&trace, &shown);
+        let events: Vec<&TraceEvent> = trace.events.iter().collect();
+        let output = render(&trace, &events);
         let lines: Vec<&str> = output.lines().collect();
         assert_eq!(lines.len(), 8);
         let slice = "{\"ph\":\"X\",\"dur\":0.001,\"pid\":1,\"tid\":1,\"ts\":1.500,\"cat\":\"send\",\"name\":\"send say \\\"hi\\\"\",";

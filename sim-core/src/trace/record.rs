@@ -7,7 +7,7 @@ use crate::kernel::time::{SimDuration, SimTime};
 
 /// An index into the string table of a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct TextId(pub u32);
+pub struct StringId(pub u32);
 
 /// One event of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub struct TraceEvent {
     /// The node on which the event occurred. For a message in flight, this is the sender.
     pub node: NodeId,
     /// The kind of the event and its details.
-    pub what: TraceEventKind,
+    pub kind: TraceEventKind,
 }
 
 /// The kind of a trace event and its details.
@@ -31,9 +31,9 @@ pub struct TraceEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TraceEventKind {
     /// The workload sent a request to the node.
-    Request(TextId),
+    Request(StringId),
     /// The node's top layer emitted an indication.
-    Deliver(TextId),
+    Deliver(StringId),
     /// The node sent a message.
     Send {
         /// The message number.
@@ -41,7 +41,7 @@ pub enum TraceEventKind {
         /// The receiver.
         to: NodeId,
         /// The message summary.
-        text: TextId,
+        text: StringId,
     },
     /// The node received a message.
     Recv {
@@ -52,7 +52,7 @@ pub enum TraceEventKind {
         /// The time at which the message was sent.
         sent: SimTime,
         /// The message summary.
-        text: TextId,
+        text: StringId,
     },
     /// A message to or from the node was dropped.
     Drop {
@@ -61,9 +61,9 @@ pub enum TraceEventKind {
         /// The other endpoint: the sender if the message was dropped at the receiver, and otherwise the receiver.
         peer: NodeId,
         /// The message summary.
-        text: TextId,
+        text: StringId,
         /// The reason for the drop.
-        why: DropReason,
+        reason: DropReason,
     },
     /// The network duplicated a message that the node sent.
     Duplicate {
@@ -72,7 +72,7 @@ pub enum TraceEventKind {
         /// The receiver.
         to: NodeId,
         /// The message summary.
-        text: TextId,
+        text: StringId,
         /// The index of the responsible fault.
         fault: u32,
     },
@@ -83,7 +83,7 @@ pub enum TraceEventKind {
         /// The receiver.
         to: NodeId,
         /// The summary of the corrupted message.
-        text: TextId,
+        text: StringId,
         /// The index of the responsible fault.
         fault: u32,
     },
@@ -94,12 +94,12 @@ pub enum TraceEventKind {
         /// The receiver.
         to: NodeId,
         /// The message summary.
-        text: TextId,
+        text: StringId,
         /// The index of the responsible fault.
         fault: u32,
     },
     /// A workload request was skipped because the node was down.
-    Skip(TextId),
+    Skip(StringId),
     /// The node crashed because of the given fault.
     Crash(u32),
     /// The node recovered from the given crash fault.
@@ -107,21 +107,22 @@ pub enum TraceEventKind {
     /// A fault other than a crash fired. For a cluster-wide fault, the node is [`NodeId::ALL`].
     Fault(u32),
     /// The given fault ended.
-    Over(u32),
+    FaultEnd(u32),
     /// The node's protocol panicked, which ends the run.
     Panic,
     /// The node armed a timer.
-    Arm(TextId, SimDuration),
+    Arm(StringId, SimDuration),
     /// The node canceled a timer.
-    Disarm(TextId),
+    Disarm(StringId),
     /// A timer fired.
-    Timer(TextId),
+    Timer(StringId),
     /// The node wrote to stable storage.
-    Persist(TextId),
+    Persist(StringId),
     /// The node recorded a mark.
-    Mark(TextId),
-    /// The node left the group, or has not joined yet, because of the given fault.
-    Away(u32),
+    Mark(StringId),
+    /// The node is not in the group, because it has left or has not joined yet. Holds the index of the responsible
+    /// membership fault.
+    Absent(u32),
     /// The node joined the group because of the given fault.
     Join(u32),
 }
@@ -136,15 +137,15 @@ pub enum DropReason {
     /// The channel's queue was full.
     Overflow(u32),
     /// A partition separated the sender from the receiver.
-    Cut(u32),
+    Partitioned(u32),
     /// The sender had a send omission fault.
     NotSent(u32),
     /// The receiver had a receive omission fault.
     NotReceived(u32),
     /// The receiver was down.
     Down(u32),
-    /// The sender forged its identity on a link that is assumed to be authenticated.
-    Refused(u32),
+    /// The link is assumed to be authenticated, so it rejected a message with a forged sender.
+    ForgeryRejected(u32),
     /// The receiver is not a neighbor of the sender.
     NoChannel,
 }
@@ -163,11 +164,11 @@ impl DropReason {
             DropReason::Lost(fault)
             | DropReason::Corrupted(fault)
             | DropReason::Overflow(fault)
-            | DropReason::Cut(fault)
+            | DropReason::Partitioned(fault)
             | DropReason::NotSent(fault)
             | DropReason::NotReceived(fault)
             | DropReason::Down(fault)
-            | DropReason::Refused(fault) => Some(fault),
+            | DropReason::ForgeryRejected(fault) => Some(fault),
             DropReason::NoChannel => None,
         }
     }
@@ -179,11 +180,11 @@ impl DropReason {
             DropReason::Lost(_) => "lost",
             DropReason::Corrupted(_) => "corrupted",
             DropReason::Overflow(_) => "overflow",
-            DropReason::Cut(_) => "cut",
+            DropReason::Partitioned(_) => "partitioned",
             DropReason::NotSent(_) => "not sent",
             DropReason::NotReceived(_) => "not received",
             DropReason::Down(_) => "down",
-            DropReason::Refused(_) => "refused",
+            DropReason::ForgeryRejected(_) => "forgery_rejected",
             DropReason::NoChannel => "no channel",
         }
     }
@@ -192,7 +193,7 @@ impl DropReason {
 impl TraceEventKind {
     /// Returns the name of this kind of event in a trace.
     #[must_use]
-    pub const fn kind(&self) -> &'static str {
+    pub const fn name(&self) -> &'static str {
         match self {
             TraceEventKind::Request(_) => "request",
             TraceEventKind::Deliver(_) => "deliver",
@@ -206,20 +207,20 @@ impl TraceEventKind {
             TraceEventKind::Crash(_) => "crash",
             TraceEventKind::Recover(_) => "recover",
             TraceEventKind::Fault(_) => "fault",
-            TraceEventKind::Over(_) => "over",
+            TraceEventKind::FaultEnd(_) => "fault_end",
             TraceEventKind::Panic => "panic",
-            TraceEventKind::Arm(..) => "arm",
-            TraceEventKind::Disarm(_) => "disarm",
+            TraceEventKind::Arm(..) => "set_timer",
+            TraceEventKind::Disarm(_) => "cancel",
             TraceEventKind::Timer(_) => "timer",
             TraceEventKind::Persist(_) => "persist",
             TraceEventKind::Mark(_) => "mark",
-            TraceEventKind::Away(_) => "away",
+            TraceEventKind::Absent(_) => "absent",
             TraceEventKind::Join(_) => "join",
         }
     }
 
-    /// All names that [`TraceEventKind::kind`] can return.
-    pub const KINDS: [&'static str; 21] = [
+    /// All names that [`TraceEventKind::name`] can return.
+    pub const NAMES: [&'static str; 21] = [
         "request",
         "deliver",
         "send",
@@ -232,19 +233,19 @@ impl TraceEventKind {
         "crash",
         "recover",
         "fault",
-        "over",
+        "fault_end",
         "panic",
-        "arm",
-        "disarm",
+        "set_timer",
+        "cancel",
         "timer",
         "persist",
         "mark",
-        "away",
+        "absent",
         "join",
     ];
 
-    /// Returns the event's index into the string table, if it has one.
-    pub const fn text_mut(&mut self) -> Option<&mut TextId> {
+    /// Returns the ID of the event's summary string, if the event has a summary.
+    pub const fn string_id_mut(&mut self) -> Option<&mut StringId> {
         match self {
             TraceEventKind::Request(text)
             | TraceEventKind::Deliver(text)
@@ -263,8 +264,8 @@ impl TraceEventKind {
             TraceEventKind::Crash(_)
             | TraceEventKind::Recover(_)
             | TraceEventKind::Fault(_)
-            | TraceEventKind::Over(_)
-            | TraceEventKind::Away(_)
+            | TraceEventKind::FaultEnd(_)
+            | TraceEventKind::Absent(_)
             | TraceEventKind::Join(_)
             | TraceEventKind::Panic => None,
         }
@@ -299,22 +300,22 @@ impl TraceEventKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trace {
     /// The events in order.
-    pub records: Vec<TraceEvent>,
-    /// The string table of summaries, indexed by [`TextId`].
-    pub texts: Vec<String>,
+    pub events: Vec<TraceEvent>,
+    /// The string table of summaries, indexed by [`StringId`].
+    pub strings: Vec<String>,
     /// The description of each fault, such as `faults[0]: after 2 sends`, by fault index.
     pub faults: Vec<String>,
     /// The role of each node, such as `broker`. Empty if all nodes have the same role or the roles are unknown.
     pub roles: Vec<String>,
     /// The number of events omitted at the end because the recording limit was reached.
-    pub left_out: u64,
+    pub unrecorded_events: u64,
 }
 
 impl Trace {
     /// Returns the string for `id`, or an empty string if there is none.
     #[must_use]
-    pub fn text(&self, id: TextId) -> &str {
-        self.texts.get(id.0 as usize).map_or("", String::as_str)
+    pub fn string(&self, id: StringId) -> &str {
+        self.strings.get(id.0 as usize).map_or("", String::as_str)
     }
 
     /// Returns the description of the fault with the given index.
@@ -345,9 +346,9 @@ impl Trace {
     #[must_use]
     pub fn get(&self, id: u64) -> Option<&TraceEvent> {
         let index = self
-            .records
-            .binary_search_by_key(&id, |record| record.id)
+            .events
+            .binary_search_by_key(&id, |event| event.id)
             .ok()?;
-        self.records.get(index)
+        self.events.get(index)
     }
 }

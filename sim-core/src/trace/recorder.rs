@@ -4,37 +4,37 @@ use std::fmt::Display;
 use std::ops::ControlFlow;
 
 use super::interner::Interner;
-use super::{TextId, Trace, TraceEvent};
+use super::{StringId, Trace, TraceEvent};
 
 /// The maximum number of events passed to a sink in one call.
 pub const EVENTS_PER_CHUNK: usize = 4_096;
 /// The size at which a streaming recorder clears its string table.
-const TEXTS_MAX: usize = 1 << 16;
+const STRINGS_MAX: usize = 1 << 16;
 
 /// A consumer that receives events during a run, so that a trace of any length needs only bounded memory.
 pub trait TraceSink {
     /// Receives the next chunk of events.
     ///
-    /// `texts` contains the strings that the events refer to, and possibly others. A [`TextId`] is valid only within
+    /// `strings` contains the strings that the events refer to, and possibly others. A [`StringId`] is valid only within
     /// this call. Return `Break` to reject the chunk and stop the recording.
-    fn write_chunk(&mut self, records: &[TraceEvent], texts: &[String]) -> ControlFlow<()>;
+    fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()>;
 
-    /// Ends the trace. `omitted` is the number of events that were not recorded, including those that the sink
-    /// rejected.
-    fn finish(&mut self, omitted: u64);
+    /// Ends the trace. `unrecorded_events` is the number of events that were not recorded, including those that the
+    /// sink rejected.
+    fn finish(&mut self, unrecorded_events: u64);
 }
 
 /// A recorder for the events of a run. Recording never affects the run.
 #[derive(Default)]
 pub struct Recorder<'s> {
     /// All recorded events or, when streaming, the events not yet passed to the sink.
-    records: Vec<TraceEvent>,
-    texts: Interner,
+    events: Vec<TraceEvent>,
+    strings: Interner,
     faults: Vec<String>,
-    details: bool,
+    include_details: bool,
     /// The number of events that can still be recorded.
     remaining: usize,
-    omitted: u64,
+    unrecorded_events: u64,
     destination: Destination<'s>,
 }
 
@@ -48,11 +48,11 @@ enum Destination<'s> {
 
 impl<'s> Recorder<'s> {
     /// Creates a recorder that keeps the first `limit` events. Timer and stable storage events are included only if
-    /// `details` is true.
+    /// `include_details` is true.
     #[must_use]
-    pub fn new(details: bool, limit: usize) -> Recorder<'s> {
+    pub fn new(include_details: bool, limit: usize) -> Recorder<'s> {
         Recorder {
-            details,
+            include_details,
             remaining: limit,
             ..Recorder::default()
         }
@@ -67,24 +67,24 @@ impl<'s> Recorder<'s> {
 
     /// Streams events to `sink` instead of keeping them. Memory use is then bounded regardless of the limit.
     #[must_use]
-    pub fn into_sink(mut self, sink: &'s mut dyn TraceSink) -> Recorder<'s> {
+    pub fn with_sink(mut self, sink: &'s mut dyn TraceSink) -> Recorder<'s> {
         self.destination = Destination::TraceSink(sink);
         self
     }
 
     /// Records one event.
     #[inline]
-    pub fn record(&mut self, record: TraceEvent) {
-        if record.what.is_detail() && !self.details {
+    pub fn record(&mut self, event: TraceEvent) {
+        if event.kind.is_detail() && !self.include_details {
             return;
         }
         if self.remaining == 0 {
-            self.omitted += 1;
+            self.unrecorded_events += 1;
             return;
         }
         self.remaining -= 1;
-        self.records.push(record);
-        if self.records.len() >= EVENTS_PER_CHUNK {
+        self.events.push(event);
+        if self.events.len() >= EVENTS_PER_CHUNK {
             self.flush();
         }
     }
@@ -93,16 +93,16 @@ impl<'s> Recorder<'s> {
     ///
     /// # Panics
     /// Panics if the table already holds 2³² distinct summaries.
-    pub fn summary(&mut self, value: &(impl Display + ?Sized)) -> TextId {
+    pub fn intern_summary(&mut self, value: &(impl Display + ?Sized)) -> StringId {
         if self.remaining == 0 {
             // The limit is reached, so the event will not be recorded.
-            return TextId(0);
+            return StringId(0);
         }
-        if self.texts.len() >= TEXTS_MAX && !matches!(self.destination, Destination::Memory) {
+        if self.strings.len() >= STRINGS_MAX && !matches!(self.destination, Destination::Memory) {
             self.flush();
-            self.texts.clear();
+            self.strings.clear();
         }
-        self.texts.intern(value)
+        self.strings.intern(value)
     }
 
     /// Ends the recording. Returns the trace, or `None` if the events were streamed to a sink.
@@ -111,14 +111,14 @@ impl<'s> Recorder<'s> {
         self.flush();
         match self.destination {
             Destination::Memory => Some(Trace {
-                records: self.records,
-                texts: self.texts.into_inner(),
+                events: self.events,
+                strings: self.strings.into_inner(),
                 faults: self.faults,
                 roles: Vec::new(),
-                left_out: self.omitted,
+                unrecorded_events: self.unrecorded_events,
             }),
             Destination::TraceSink(sink) => {
-                sink.finish(self.omitted);
+                sink.finish(self.unrecorded_events);
                 None
             }
         }
@@ -129,12 +129,15 @@ impl<'s> Recorder<'s> {
         let Destination::TraceSink(sink) = &mut self.destination else {
             return;
         };
-        if !self.records.is_empty() && sink.write_chunk(&self.records, self.texts.all()).is_break()
+        if !self.events.is_empty()
+            && sink
+                .write_chunk(&self.events, self.strings.as_slice())
+                .is_break()
         {
-            self.omitted += self.records.len() as u64;
+            self.unrecorded_events += self.events.len() as u64;
             self.remaining = 0;
         }
-        self.records.clear();
+        self.events.clear();
     }
 }
 
@@ -151,31 +154,31 @@ mod tests {
         marks: Vec<String>,
         chunks: usize,
         max_chunks: usize,
-        omitted: Option<u64>,
+        unrecorded_events: Option<u64>,
     }
 
     impl TraceSink for MarkSink {
-        fn write_chunk(&mut self, records: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
+        fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()> {
             if self.chunks == self.max_chunks {
                 return ControlFlow::Break(());
             }
-            assert!(records.len() <= EVENTS_PER_CHUNK && texts.len() <= TEXTS_MAX);
+            assert!(events.len() <= EVENTS_PER_CHUNK && strings.len() <= STRINGS_MAX);
             self.chunks += 1;
-            for record in records {
-                if let TraceEventKind::Mark(text) = record.what {
-                    self.marks.push(texts[text.0 as usize].clone());
+            for event in events {
+                if let TraceEventKind::Mark(text) = event.kind {
+                    self.marks.push(strings[text.0 as usize].clone());
                 }
             }
             ControlFlow::Continue(())
         }
 
-        fn finish(&mut self, omitted: u64) {
-            self.omitted = Some(omitted);
+        fn finish(&mut self, unrecorded_events: u64) {
+            self.unrecorded_events = Some(unrecorded_events);
         }
     }
 
-    fn mark(recorder: &mut Recorder<'_>, id: u64) {
-        let text = recorder.summary(&format_args!("mark {id}"));
+    fn record_mark(recorder: &mut Recorder<'_>, id: u64) {
+        let text = recorder.intern_summary(&format_args!("mark {id}"));
         recorder.record(record(id, TraceEventKind::Mark(text)));
     }
 
@@ -185,54 +188,54 @@ mod tests {
             cause: 0,
             at: SimTime::from_nanos(id),
             node: NodeId(0),
-            what: kind,
+            kind,
         }
     }
 
     /// The string table is cleared twice, and every event still resolves to the right string.
     #[test]
-    fn text_ids_stay_valid_when_the_table_is_cleared() {
+    fn string_ids_stay_valid_when_the_table_is_cleared() {
         let mut sink = MarkSink {
             max_chunks: usize::MAX,
             ..MarkSink::default()
         };
-        let mut recorder = Recorder::new(false, usize::MAX).into_sink(&mut sink);
-        let last = 3 * TEXTS_MAX as u64;
-        (1..=last).for_each(|id| mark(&mut recorder, id));
+        let mut recorder = Recorder::new(false, usize::MAX).with_sink(&mut sink);
+        let last = 3 * STRINGS_MAX as u64;
+        (1..=last).for_each(|id| record_mark(&mut recorder, id));
         assert!(recorder.finish().is_none());
-        let all = (1..=last).map(|id| format!("mark {id}"));
-        assert!(sink.marks.iter().cloned().eq(all));
-        assert_eq!(sink.omitted, Some(0));
+        let expected = (1..=last).map(|id| format!("mark {id}"));
+        assert!(sink.marks.iter().cloned().eq(expected));
+        assert_eq!(sink.unrecorded_events, Some(0));
     }
 
     #[test]
-    fn recording_stops_when_the_sink_breaks() {
+    fn recording_stops_when_the_sink_rejects_a_chunk() {
         let mut sink = MarkSink {
             max_chunks: 1,
             ..MarkSink::default()
         };
-        let mut recorder = Recorder::new(false, usize::MAX).into_sink(&mut sink);
-        (1..=10 * EVENTS_PER_CHUNK as u64).for_each(|id| mark(&mut recorder, id));
-        assert!(recorder.records.is_empty());
+        let mut recorder = Recorder::new(false, usize::MAX).with_sink(&mut sink);
+        (1..=10 * EVENTS_PER_CHUNK as u64).for_each(|id| record_mark(&mut recorder, id));
+        assert!(recorder.events.is_empty());
         assert!(recorder.finish().is_none());
-        let rest = 9 * EVENTS_PER_CHUNK as u64;
+        let rejected = 9 * EVENTS_PER_CHUNK as u64;
         assert_eq!(
-            (sink.marks.len(), sink.omitted),
-            (EVENTS_PER_CHUNK, Some(rest))
+            (sink.marks.len(), sink.unrecorded_events),
+            (EVENTS_PER_CHUNK, Some(rejected))
         );
     }
 
-    /// Omitted events do not add strings to the table.
+    /// Unrecorded events do not add strings to the table.
     #[test]
     fn keeps_the_first_events_and_counts_the_rest() {
         let mut recorder = Recorder::new(false, 2);
-        (1..=5).for_each(|id| mark(&mut recorder, id));
-        let text = recorder.summary(&"a timer");
+        (1..=5).for_each(|id| record_mark(&mut recorder, id));
+        let text = recorder.intern_summary(&"a timer");
         recorder.record(record(6, TraceEventKind::Arm(text, SimDuration::ZERO)));
         let trace = recorder
             .finish()
-            .expect("a recorder without a sink returns its trace");
-        assert_eq!((trace.records.len(), trace.left_out), (2, 3));
-        assert_eq!(trace.texts, ["mark 1", "mark 2"]);
+            .expect("a recorder without a sink should return its trace");
+        assert_eq!((trace.events.len(), trace.unrecorded_events), (2, 3));
+        assert_eq!(trace.strings, ["mark 1", "mark 2"]);
     }
 }

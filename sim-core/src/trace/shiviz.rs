@@ -13,21 +13,21 @@ pub const EVENTS_MAX: usize = 2_000;
 /// The regular expression that ShiViz uses to parse events. It is the first line of the output.
 pub const PATTERN: &str = r"(?<host>n\d+) (?<clock>{.*})\n(?<event>.*)";
 
-/// Renders the node events for which `shown` returns `true`.
+/// Renders the node events that `filter` accepts.
 #[must_use]
-pub fn render(trace: &Trace, shown: impl Fn(&TraceEvent) -> bool) -> String {
+pub fn render(trace: &Trace, filter: impl Fn(&TraceEvent) -> bool) -> String {
     let mut output = format!("{PATTERN}\n\n");
-    for (record, vector) in clocks::timestamps::<VectorTimestamp>(trace, &shown) {
-        let Some(vector) = vector.filter(|_| shown(record)) else {
+    for (event, vector) in clocks::timestamps::<VectorTimestamp>(trace, &filter) {
+        let Some(vector) = vector.filter(|_| filter(event)) else {
             continue;
         };
         let counts = vector
             .entries()
             .map(|(node, count)| format!("\"{node}\":{count}"));
         let counts: Vec<String> = counts.collect();
-        let line = text::line(trace, record).to_string();
+        let line = text::line(trace, event).to_string();
         let words: Vec<&str> = line.split_whitespace().collect();
-        output.push_str(&format!("{} {{{}}}\n", record.node, counts.join(",")));
+        output.push_str(&format!("{} {{{}}}\n", event.node, counts.join(",")));
         output.push_str(&words.join(" "));
         output.push('\n');
     }
@@ -39,25 +39,25 @@ mod tests {
     use super::*;
     use crate::kernel::id::NodeId;
     use crate::kernel::time::SimTime;
-    use crate::trace::{TextId, TraceEventKind};
+    use crate::trace::{StringId, TraceEventKind};
 
     #[test]
     fn renders_pattern_and_two_lines_per_event() {
-        let record = |id, node, kind| TraceEvent {
+        let event = |id, node, kind| TraceEvent {
             id,
             cause: 0,
             at: SimTime::ZERO,
             node: NodeId(node),
-            what: kind,
+            kind,
         };
-        let text = TextId(0);
+        let text = StringId(0);
         let (from, to, sent) = (NodeId(0), NodeId(1), SimTime::ZERO);
         let trace = Trace {
-            records: vec![
-                record(1, 0, TraceEventKind::Request(text)),
-                record(2, 0, TraceEventKind::Send { msg: 1, to, text }),
-                record(3, 0, TraceEventKind::Fault(0)),
-                record(
+            events: vec![
+                event(1, 0, TraceEventKind::Request(text)),
+                event(2, 0, TraceEventKind::Send { msg: 1, to, text }),
+                event(3, 0, TraceEventKind::Fault(0)),
+                event(
                     4,
                     1,
                     TraceEventKind::Recv {
@@ -68,7 +68,7 @@ mod tests {
                     },
                 ),
             ],
-            texts: vec!["hello".into()],
+            strings: vec!["hello".into()],
             ..Trace::default()
         };
         let output = "(?<host>n\\d+) (?<clock>{.*})\\n(?<event>.*)\n\n\
@@ -76,7 +76,7 @@ mod tests {
                    n0 {\"n0\":2}\n0.000 n0 send #1 -> n1 hello\n\
                    n1 {\"n0\":2,\"n1\":1}\n0.000 n1 recv #1 <- n0 hello (+0.000)\n";
         assert_eq!(render(&trace, |_| true), output);
-        let receipts = render(&trace, |record| record.id == 4);
-        assert!(receipts.contains("\nn1 {\"n1\":1}\n"), "{receipts}");
+        let receives = render(&trace, |event| event.id == 4);
+        assert!(receives.contains("\nn1 {\"n1\":1}\n"), "{receives}");
     }
 }

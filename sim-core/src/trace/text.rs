@@ -6,52 +6,52 @@ use super::{DropReason, Trace, TraceEvent, TraceEventKind};
 
 /// Formats one event without its ID: the time in milliseconds, the node, the kind and the details.
 #[must_use]
-pub fn line<'a>(trace: &'a Trace, record: &'a TraceEvent) -> impl Display + 'a {
-    Line { trace, record }
+pub fn line<'a>(trace: &'a Trace, event: &'a TraceEvent) -> impl Display + 'a {
+    Line { trace, event }
 }
 
 struct Line<'a> {
     trace: &'a Trace,
-    record: &'a TraceEvent,
+    event: &'a TraceEvent,
 }
 
 impl Display for Line<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Line { trace, record } = *self;
-        let kind = match record.what {
+        let Line { trace, event } = *self;
+        let kind = match event.kind {
             TraceEventKind::Crash(_) => "CRASH",
             TraceEventKind::Recover(_) => "RECOVER",
-            TraceEventKind::Away(_) => "AWAY",
+            TraceEventKind::Absent(_) => "ABSENT",
             TraceEventKind::Join(_) => "JOIN",
             TraceEventKind::Fault(_) => "FAULT",
-            TraceEventKind::Over(_) => "OVER",
+            TraceEventKind::FaultEnd(_) => "FAULT END",
             TraceEventKind::Panic => "PANIC",
-            ref other => other.kind(),
+            ref other => other.name(),
         };
         write!(
             f,
             "{:>10}  {:<4} {kind:<9}  ",
-            record.at.to_string(),
-            record.node.to_string()
+            event.at.to_string(),
+            event.node.to_string()
         )?;
-        match record.what {
+        match event.kind {
             TraceEventKind::Request(text)
             | TraceEventKind::Skip(text)
             | TraceEventKind::Deliver(text)
             | TraceEventKind::Disarm(text)
             | TraceEventKind::Timer(text)
             | TraceEventKind::Persist(text)
-            | TraceEventKind::Mark(text) => f.write_str(trace.text(text)),
+            | TraceEventKind::Mark(text) => f.write_str(trace.string(text)),
             TraceEventKind::Arm(text, duration) => {
-                write!(f, "{} for {}", trace.text(text), duration.rounded())
+                write!(f, "{} for {}", trace.string(text), duration.rounded())
             }
             TraceEventKind::Send { msg, to, text } => {
-                write!(f, "#{msg} -> {to}  {}", trace.text(text))
+                write!(f, "#{msg} -> {to}  {}", trace.string(text))
             }
             TraceEventKind::Recv {
                 msg, from, text, ..
-            } if from == record.node => {
-                write!(f, "#{msg} <- itself  {}", trace.text(text))
+            } if from == event.node => {
+                write!(f, "#{msg} <- itself  {}", trace.string(text))
             }
             TraceEventKind::Recv {
                 msg,
@@ -59,11 +59,11 @@ impl Display for Line<'_> {
                 sent,
                 text,
             } => {
-                let latency = record.at.since(sent).as_nanos();
+                let latency = event.at.since(sent).as_nanos();
                 write!(
                     f,
                     "#{msg} <- {from}  {}   (+{}.{:03})",
-                    trace.text(text),
+                    trace.string(text),
                     latency / 1_000_000,
                     latency / 1_000 % 1_000
                 )
@@ -88,17 +88,17 @@ impl Display for Line<'_> {
             } => write!(
                 f,
                 "#{msg} -> {to}  {}   ({})",
-                trace.text(text),
+                trace.string(text),
                 trace.fault_id(fault)
             ),
             TraceEventKind::Drop {
                 msg,
                 peer,
                 text,
-                why: reason,
+                reason,
             } => {
                 let arrow = if reason.is_at_receiver() { "<-" } else { "->" };
-                let text = trace.text(text);
+                let text = trace.string(text);
                 write!(f, "#{msg} {arrow} {peer}  {text}   (")?;
                 match reason {
                     DropReason::Lost(fault)
@@ -108,10 +108,14 @@ impl Display for Line<'_> {
                     DropReason::Overflow(fault) => {
                         write!(f, "queue full: {}", trace.fault_id(fault))?
                     }
-                    DropReason::Refused(fault) => write!(f, "refused: {}", trace.fault_id(fault))?,
-                    DropReason::Cut(fault) => write!(f, "cut: {}", trace.fault_id(fault))?,
+                    DropReason::ForgeryRejected(fault) => {
+                        write!(f, "forgery rejected: {}", trace.fault_id(fault))?
+                    }
+                    DropReason::Partitioned(fault) => {
+                        write!(f, "partitioned: {}", trace.fault_id(fault))?
+                    }
                     DropReason::Down(fault) => {
-                        write!(f, "{} is down: {}", record.node, trace.fault_id(fault))?
+                        write!(f, "{} is down: {}", event.node, trace.fault_id(fault))?
                     }
                     DropReason::NoChannel => write!(f, "{peer} is not a neighbor")?,
                 }
@@ -120,8 +124,8 @@ impl Display for Line<'_> {
             TraceEventKind::Crash(fault)
             | TraceEventKind::Recover(fault)
             | TraceEventKind::Fault(fault)
-            | TraceEventKind::Over(fault)
-            | TraceEventKind::Away(fault)
+            | TraceEventKind::FaultEnd(fault)
+            | TraceEventKind::Absent(fault)
             | TraceEventKind::Join(fault) => f.write_str(trace.fault_description(fault)),
             TraceEventKind::Panic => f.write_str("the protocol panicked"),
         }
@@ -132,14 +136,14 @@ impl Display for Line<'_> {
 #[must_use]
 pub fn render(trace: &Trace) -> String {
     let mut text = String::new();
-    for record in &trace.records {
-        text.push_str(line(trace, record).to_string().trim_end());
+    for event in &trace.events {
+        text.push_str(line(trace, event).to_string().trim_end());
         text.push('\n');
     }
-    if trace.left_out > 0 {
+    if trace.unrecorded_events > 0 {
         text.push_str(&format!(
-            "… and {} more events, not recorded\n",
-            trace.left_out
+            "… {} more events were not recorded\n",
+            trace.unrecorded_events
         ));
     }
     text

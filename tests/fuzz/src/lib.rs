@@ -7,18 +7,19 @@ use abstractions::publish_subscribe;
 use abstractions::replicated_log::ReplicatedLog;
 use abstractions::rpc::Rpc;
 use scenarios::Services;
+use scenarios::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
 use scenarios::format::{
-    ConfiguredProtocol, Diagnostic, Fields, LinkGuarantee, Look, MarkInfo, MessageComplexity,
-    ProtocolInfo, RegistryEntry, Sources, flag, human, json, short, whole,
+    ConfiguredProtocol, Diagnostic, DiagnosticStyle, Fields, LinkGuarantee, MarkInfo,
+    MessageComplexity, ProtocolInfo, RegistryEntry, Sources, flag, integer, render_diagnostic,
+    render_diagnostic_json, render_diagnostic_line,
 };
 use scenarios::port_spec::PortSpec;
-use scenarios::stage::{Experiment, RecordedObservation, Watched};
 use sim_core::kernel::property::{self, Metric, RunEnd};
 use sim_core::kernel::text::Text;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
 
-/// Stubs for the protocols that the scenario library uses most. They parse the real operations, properties and metrics of their
-/// ports, without the time it takes to compile the protocols with instrumentation.
+/// Stubs for the protocols that the scenario library uses most. The stubs parse the same operations, properties and
+/// metrics as the real protocols, which would be slow to compile with fuzzing instrumentation.
 pub static REGISTRY: [&dyn RegistryEntry; 10] = [
     &Stub::of::<Multicast<Text, Reliable>>("BestEffortMulticast"),
     &Stub::of::<Multicast<Text, Reliable>>("EagerMulticast"),
@@ -35,14 +36,14 @@ pub static REGISTRY: [&dyn RegistryEntry; 10] = [
 /// Renders each diagnostic in every output format.
 pub fn render(sources: &Sources, problems: &[Diagnostic]) {
     for problem in problems {
-        let text = sources.text(problem.place.source);
+        let text = sources.text(problem.span.source);
         assert!(
-            text.get(problem.place.range()).is_some(),
+            text.get(problem.span.range()).is_some(),
             "invalid span: {problem:?}"
         );
-        let _ = human(sources, problem, Look::Plain);
-        let _ = short(sources, problem);
-        let _ = json(sources, problem);
+        let _ = render_diagnostic(sources, problem, DiagnosticStyle::Plain);
+        let _ = render_diagnostic_line(sources, problem);
+        let _ = render_diagnostic_json(sources, problem);
     }
 }
 
@@ -68,7 +69,7 @@ impl Stub {
             },
             operations: P::OPERATIONS,
             read_operation: |fields| P::read(fields).is_some(),
-            properties: || P::properties().iter().map(|one| one.about).collect(),
+            properties: || P::properties().iter().map(|one| one.info).collect(),
             metrics: || {
                 P::observers()
                     .iter()
@@ -103,7 +104,7 @@ impl RegistryEntry for Stub {
 
     fn read(&self, args: &mut Fields<'_>) -> Box<dyn ConfiguredProtocol> {
         args.field("relay", flag().or(true), "");
-        args.field("fanout", whole(1..=100_u64).or(3), "");
+        args.field("fanout", integer(1..=100_u64).or(3), "");
         Box::new(*self)
     }
 }
@@ -126,14 +127,19 @@ impl ConfiguredProtocol for Stub {
     }
 
     fn marks(&self) -> Vec<&'static str> {
-        vec!["leader_elected", "relay_saved_a_node"]
+        vec!["leader_elected", "delivered_via_relay"]
     }
 
     fn build_engine<'s>(&self, _: Experiment) -> Box<AnyEngine<'s>> {
         unreachable!("fuzz targets do not run scenarios")
     }
 
-    fn check(&self, _: &Watched, _: &[RecordedObservation], _: &RunEnd) -> Vec<PropertyVerdict> {
+    fn check(
+        &self,
+        _: &MonitorConfig,
+        _: &[RecordedObservation],
+        _: &RunEnd,
+    ) -> Vec<PropertyVerdict> {
         unreachable!("fuzz targets do not run scenarios")
     }
 }

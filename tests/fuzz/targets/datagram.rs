@@ -10,13 +10,13 @@ use libfuzzer_sys::fuzz_target;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use udp::peers::Peers;
-use udp::wire::{Bounds, Cluster, Decoder, Encoder, Message, Recipients, TAG_LEN};
+use udp::wire::{Cluster, Decoder, Encoder, Message, Recipients, TAG_LEN, WireLimits};
 
 /// Limits small enough that a short input can trigger every kind of eviction.
-const BOUNDS: Bounds = Bounds {
+const LIMITS: WireLimits = WireLimits {
     message_bytes_max: 4_096,
-    unfinished_max: 2,
-    finished_max: 2,
+    incomplete_max: 2,
+    completed_max: 2,
     pair_bytes_max: 4_096,
     pairs_max: 4,
     table_bytes_max: 2 * 4_096 + (128 << 10),
@@ -37,9 +37,10 @@ fuzz_target!(|data: &[u8]| {
     let _ = receive(&mut Unstructured::new(data));
 });
 
-/// Interprets the input as a sequence of steps, each of which sends a datagram to one receiver or prepares datagrams.
+/// Interprets the input as a sequence of steps. Each step passes a datagram to the decoder, encodes a message into
+/// datagrams, or advances the clock.
 fn receive(input: &mut Unstructured<'_>) -> Result<()> {
-    let mut opener = Decoder::new(&CLUSTER, &BOUNDS);
+    let mut opener = Decoder::new(&CLUSTER, &LIMITS);
     let mut in_flight: Vec<Vec<u8>> = Vec::new();
     let mut now = 0;
     for _ in 0..64 {
@@ -57,14 +58,14 @@ fn receive(input: &mut Unstructured<'_>) -> Result<()> {
                 now += u64::from(input.arbitrary::<u8>()?) * 10_000_000;
                 continue;
             }
-            // Choosing freely among the datagrams in flight loses, duplicates and reorders fragments.
+            // The fuzzer can pick any datagram in flight, which simulates lost, duplicated and reordered fragments.
             4 => input.choose(&in_flight)?.clone(),
             _ => corrupted(input.choose(&in_flight)?, input)?,
         };
         let _ = opener.decode(&datagram, SimTime::from_nanos(now), |message| {
-            assert!(message.body.len() <= BOUNDS.message_bytes_max as usize);
+            assert!(message.body.len() <= LIMITS.message_bytes_max as usize);
         });
-        assert!(opener.table_bytes() <= BOUNDS.table_bytes_max);
+        assert!(opener.table_bytes() <= LIMITS.table_bytes_max);
     }
     opener.expire(SimTime::from_nanos(now + 1_000_000_000));
     assert_eq!(opener.table_bytes(), 0, "every fragment expires");
@@ -116,10 +117,10 @@ fn message(input: &mut Unstructured<'_>) -> Result<Message> {
     })
 }
 
-/// Encodes a message under the standard limits, which are larger than the receiver's.
+/// Encodes a message with the default limits, which are larger than the decoder's `LIMITS`.
 fn pack(message: &Message) -> Vec<Vec<u8>> {
     let mut datagrams = Vec::new();
-    let mut packer = Encoder::new(&CLUSTER, &Bounds::STANDARD);
+    let mut packer = Encoder::new(&CLUSTER, &WireLimits::DEFAULT);
     let _ = packer.push(message, |datagram| datagrams.push(datagram.to_vec()));
     packer.flush(|datagram| datagrams.push(datagram.to_vec()));
     datagrams

@@ -8,7 +8,8 @@ use scenarios::format::{Overrides, Sources, read};
 use scenarios::overlay::read_file;
 use sim_core::kernel::time::SimDuration;
 
-/// Reads the input both as a latency table and as a network trace. Their parsers are reachable only through a scenario.
+/// A scenario that loads the fuzz input both as a latency table and as a network trace. The parsers for these formats
+/// are reachable only through a scenario.
 const SCENARIO: &str = r#"(name: "a", nodes: 2, protocol: Raft, network: (regions: (matrix: "input"), recorded: "input"))"#;
 
 fuzz_target!(|text: &str| {

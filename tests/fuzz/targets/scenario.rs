@@ -30,7 +30,7 @@ fuzz_target!(|text: &str| {
     );
 
     if let Some(scenario) = &reading.scenario {
-        let _ = scenario.resolved();
+        let _ = scenario.resolved_text();
         if is_small_sweep(scenario)
             && let Err(problems) = plan(&mut sources, file, &overrides, &[None], &REGISTRY)
         {
@@ -38,7 +38,8 @@ fuzz_target!(|text: &str| {
         }
     }
 
-    // One variant per input keeps executions fast. Mutations change the length and therefore the choice.
+    // Parse only one variant per input, to keep executions fast. The input length selects the variant, so mutated
+    // inputs cover the other variants.
     if let Some(index) = text.len().checked_rem(reading.variants.len()) {
         overrides.variant = Some(sources.add("--variant", &reading.variants[index].name));
         render(

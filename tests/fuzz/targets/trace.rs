@@ -51,7 +51,7 @@ fn with_valid_frames(data: &[u8]) -> Vec<u8> {
 }
 
 fn read_trace(bytes: &[u8]) -> Option<LoadedTrace> {
-    let whole = TraceReader::new(bytes).and_then(TraceReader::whole);
+    let whole = TraceReader::new(bytes).and_then(TraceReader::read_all);
     whole.map_err(|error| error.to_string()).ok()
 }
 
@@ -63,7 +63,7 @@ fn read_recording(bytes: &[u8]) {
 }
 
 fn export(trace: &Trace) {
-    let all: Vec<&TraceEvent> = trace.records.iter().collect();
+    let all: Vec<&TraceEvent> = trace.events.iter().collect();
     for record in &all {
         let _ = csv::write(&mut String::new(), trace, record);
         let _ = causes::causal_chain(trace, record.id);

@@ -1,7 +1,7 @@
 //! Tests the effect of each fault on processes and messages, using the output of a scripted node.
 
-mod corners;
-mod members;
+mod interactions;
+mod membership;
 mod network;
 mod processes;
 
@@ -14,22 +14,22 @@ use sim_core::trace::{Recorder, text};
 
 /// A scripted node that executes requests and reports every event. Its state is lost in a crash unless it is persisted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Puppet {
-    told: u32,
+struct ScriptedProcess {
+    request_count: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Strings;
+struct ScriptPort;
 
-impl Port for Strings {
-    type Request = Move;
-    type Indication = Said;
+impl Port for ScriptPort {
+    type Request = Command;
+    type Indication = Output;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-enum Move {
+enum Command {
     /// Reports the wall clock and the monotonic clock, in milliseconds.
-    Look,
+    ReadClocks,
     /// Sends a number.
     Send(u8, Group),
     /// Persists a number, reports the write, and sends the number to process 0.
@@ -41,15 +41,15 @@ enum Move {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Said(String);
+struct Output(String);
 
-impl fmt::Display for Move {
+impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{self:?}")
     }
 }
 
-impl fmt::Display for Said {
+impl fmt::Display for Output {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
@@ -66,62 +66,62 @@ impl fmt::Display for Data {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Shelf(Vec<u8>);
+struct TestDisk(Vec<u8>);
 
-impl Disk for Shelf {
+impl Disk for TestDisk {
     type Write = u8;
     fn apply(&mut self, write: u8) {
         self.0.push(write);
     }
 }
 
-impl Protocol for Puppet {
-    type Offers = Strings;
+impl Protocol for ScriptedProcess {
+    type Offers = ScriptPort;
     type Needs = Net<Data>;
     type Timer = char;
-    type Disk = Shelf;
+    type Disk = TestDisk;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) if boot.is_recovery() => {
-                fx.indicate(Said(format!(
-                    "life {} with {:?}",
+                fx.indicate(Output(format!(
+                    "incarnation {} with {:?}",
                     boot.incarnation + 1,
                     boot.disk.0
                 )));
             }
             Event::Boot(_) => (),
-            Event::Request(told) => {
-                self.told += 1;
-                match told {
-                    Move::Look => {
+            Event::Request(input) => {
+                self.request_count += 1;
+                match input {
+                    Command::ReadClocks => {
                         let (wall, monotonic) = (fx.now(), fx.monotonic());
                         let ms = |time: LocalTime| time.as_nanos() / 1_000_000;
-                        fx.indicate(Said(format!("{}/{}", ms(wall), ms(monotonic))));
+                        fx.indicate(Output(format!("{}/{}", ms(wall), ms(monotonic))));
                     }
-                    Move::Send(what, to) => fx.send(to, Data(what)),
-                    Move::Write(what) => {
-                        fx.persist(what);
-                        fx.indicate(Said(format!("wrote {what}")));
-                        fx.send(NodeId(0), Data(what));
+                    Command::Send(value, receivers) => fx.send(receivers, Data(value)),
+                    Command::Write(value) => {
+                        fx.persist(value);
+                        fx.indicate(Output(format!("wrote {value}")));
+                        fx.send(NodeId(0), Data(value));
                     }
-                    Move::Arm(span) => fx.arm('t', span),
-                    Move::Count => {
-                        fx.indicate(Said(format!("told {}", self.told)));
+                    Command::Arm(duration) => fx.arm('t', duration),
+                    Command::Count => {
+                        fx.indicate(Output(format!("count {}", self.request_count)));
                         fx.mark("counted");
                     }
                 }
             }
             Event::Indication(Arrival { from, msg }) => {
-                fx.indicate(Said(format!("{} from {from}", msg.0)));
+                fx.indicate(Output(format!("{} from {from}", msg.0)));
             }
-            Event::Timer(_) => fx.indicate(Said("rang".to_owned())),
+            Event::Timer(_) => fx.indicate(Output("timer fired".to_owned())),
         }
     }
 
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         fx.send(NodeId(0), Data(99));
-        fx.indicate(Said("bye".to_owned()));
+        fx.indicate(Output("leaving".to_owned()));
     }
 }
 
@@ -129,7 +129,7 @@ const fn ms(n: u64) -> SimDuration {
     SimDuration::from_millis(n)
 }
 
-fn nodes(list: &[u32]) -> NodeBitSet {
+fn node_set(list: &[u32]) -> NodeBitSet {
     list.iter().copied().map(NodeId).collect()
 }
 
@@ -143,12 +143,12 @@ fn fault(trigger: Trigger, action: Action, duration: FaultDuration) -> Fault {
 }
 
 /// Returns a fault that crashes process 1.
-fn crash(trigger: Trigger, lasting: FaultDuration, disk_lost: bool) -> Fault {
+fn crash(trigger: Trigger, duration: FaultDuration, disk_lost: bool) -> Fault {
     let action = Action::Crash {
         node: NodeId(1),
         disk_lost,
     };
-    fault(trigger, action, lasting)
+    fault(trigger, action, duration)
 }
 
 /// Runs scripted nodes with requests at the given times, in milliseconds. Returns their output as `time node text`
@@ -156,28 +156,33 @@ fn crash(trigger: Trigger, lasting: FaultDuration, disk_lost: bool) -> Fault {
 fn run(
     mut setup: Setup,
     faults: Vec<Fault>,
-    told: &[(u64, u32, Move)],
+    requests: &[(u64, u32, Command)],
 ) -> (Vec<String>, SimOutcome) {
-    setup.counted_faults = setup.counted_faults.max(4);
+    setup.fault_count = setup.fault_count.max(4);
     setup.faults = faults;
-    let mut sim = Sim::new(setup, |_| Puppet { told: 0 });
+    let mut sim = Sim::new(setup, |_| ScriptedProcess { request_count: 0 });
     sim.record(Recorder::new(true, 10_000).with_faults(vec!["faults[0]: a fault".to_owned()]));
-    for (at, node, what) in told {
-        sim.request(ms(*at), NodeId(*node), *what);
+    for (at, node, command) in requests {
+        sim.request(ms(*at), NodeId(*node), *command);
     }
     let outcome = sim.run();
-    let trace = outcome.trace.as_ref().expect("it was recorded");
-    let said = trace
-        .records
+    let trace = outcome
+        .trace
+        .as_ref()
+        .expect("the run should have recorded a trace");
+    let output = trace
+        .events
         .iter()
-        .filter(|record| record.what.kind() == "deliver");
-    let squeeze = |line: String| line.split_whitespace().collect::<Vec<_>>().join(" ");
-    let said = said
-        .map(|record| squeeze(text::line(trace, record).to_string()).replace("deliver ", ""))
+        .filter(|event| event.kind.name() == "deliver");
+    let collapse_whitespace = |line: String| line.split_whitespace().collect::<Vec<_>>().join(" ");
+    let output = output
+        .map(|event| {
+            collapse_whitespace(text::line(trace, event).to_string()).replace("deliver ", "")
+        })
         .collect();
-    (said, outcome)
+    (output, outcome)
 }
 
-fn to(node: u32) -> Group {
+fn unicast(node: u32) -> Group {
     Group::One(NodeId(node))
 }

@@ -1,6 +1,6 @@
-//! Mutation tests: a buggy layer above correct atomic commit is caught by exactly the properties that it violates.
+//! Mutation tests for atomic commit: each buggy layer violates exactly the expected properties.
 
-use protocols::atomic_commit::property::{ASKABLE, checker};
+use protocols::atomic_commit::property::{ASSERTABLE, checker};
 use protocols::atomic_commit::{AtomicCommit, TransactionOutcome, TwoPhase, TwoPhaseSettings};
 use protocols::consensus::{Decide, Propose};
 use protocols::link::AssumedLink;
@@ -21,7 +21,7 @@ enum Bug {
     /// Node 2 reports the same decision twice.
     DecidesTwice,
     /// Node 2 commits regardless of the other nodes.
-    Contradicts,
+    AlwaysCommits,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -34,7 +34,7 @@ impl Protocol for Mutant {
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let is_it = fx.me() == NodeId(2);
+        let is_buggy_node = fx.me() == NodeId(2);
         match event {
             Event::Boot(_) => (),
             Event::Request(_) if self.0 == Bug::IgnoresAbortVote => {
@@ -42,13 +42,15 @@ impl Protocol for Mutant {
             }
             Event::Request(proposal) => fx.request(proposal),
             Event::Indication(decision) => match self.0 {
-                Bug::WithholdsDecision if is_it => (),
+                Bug::WithholdsDecision if is_buggy_node => (),
                 Bug::AlwaysAborts => fx.indicate(Decide(TransactionOutcome::Abort)),
-                Bug::DecidesTwice if is_it => {
+                Bug::DecidesTwice if is_buggy_node => {
                     fx.indicate(decision.clone());
                     fx.indicate(decision);
                 }
-                Bug::Contradicts if is_it => fx.indicate(Decide(TransactionOutcome::Commit)),
+                Bug::AlwaysCommits if is_buggy_node => {
+                    fx.indicate(Decide(TransactionOutcome::Commit))
+                }
                 _ => fx.indicate(decision),
             },
             Event::Timer(never) => match never {},
@@ -56,8 +58,9 @@ impl Protocol for Mutant {
     }
 }
 
-/// Returns the names of the violated properties when all nodes vote to commit. If `veto` is set, node 1 votes to abort.
-fn caught(bug: Bug, veto: bool) -> Vec<&'static str> {
+/// Runs a transaction and returns the names of the violated properties. Every node votes to commit, except that node 1
+/// votes to abort if `veto` is set.
+fn violations_for_bug(bug: Bug, veto: bool) -> Vec<&'static str> {
     let settings = TwoPhaseSettings {
         coordinator: NodeId(0),
         timeout: SimDuration::from_secs(1),
@@ -75,28 +78,38 @@ fn caught(bug: Bug, veto: bool) -> Vec<&'static str> {
         };
         sim.request(SimDuration::from_millis(1), NodeId(node), Propose(proposal));
     }
-    for about in ASKABLE {
-        let property = checker(about.name, 4).expect("what can be asked is judged");
+    for info in ASSERTABLE {
+        let property =
+            checker(info.name, 4).expect("every checkable property should have a checker");
         sim.watch(property, SimDuration::from_secs(5));
     }
     let verdicts = sim.run().verdicts;
-    let violated = ASKABLE
+    let violated = ASSERTABLE
         .iter()
         .zip(verdicts)
         .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)));
-    violated.map(|(about, _)| about.name).collect()
+    violated.map(|(info, _)| info.name).collect()
 }
 
 #[test]
 fn each_mutant_is_caught_by_exactly_its_property() {
     for veto in [true, false] {
-        assert_eq!(caught(Bug::None, veto), [""; 0]);
+        assert_eq!(violations_for_bug(Bug::None, veto), [""; 0]);
     }
-    assert_eq!(caught(Bug::WithholdsDecision, false), ["termination"]);
-    assert_eq!(caught(Bug::AlwaysAborts, false), ["abort_validity"]);
-    assert_eq!(caught(Bug::IgnoresAbortVote, true), ["commit_validity"]);
-    assert_eq!(caught(Bug::DecidesTwice, false), ["integrity"]);
+    assert_eq!(
+        violations_for_bug(Bug::WithholdsDecision, false),
+        ["termination"]
+    );
+    assert_eq!(
+        violations_for_bug(Bug::AlwaysAborts, false),
+        ["abort_validity"]
+    );
+    assert_eq!(
+        violations_for_bug(Bug::IgnoresAbortVote, true),
+        ["commit_validity"]
+    );
+    assert_eq!(violations_for_bug(Bug::DecidesTwice, false), ["integrity"]);
     // There are only two outcomes, so a node that disagrees with the others also violates validity.
     let both = ["commit_validity", "uniform_agreement"];
-    assert_eq!(caught(Bug::Contradicts, true), both);
+    assert_eq!(violations_for_bug(Bug::AlwaysCommits, true), both);
 }

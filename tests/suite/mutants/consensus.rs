@@ -1,6 +1,6 @@
-//! Mutation tests: a buggy layer above correct consensus is caught by exactly the properties that it violates.
+//! Mutation tests for consensus: each buggy layer violates exactly the expected properties.
 
-use protocols::consensus::property::{askable, checker};
+use protocols::consensus::property::{assertable, checker};
 use protocols::consensus::{Consensus, Decide, Paxos, PaxosSettings, Propose, Uniform};
 use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
@@ -18,7 +18,7 @@ enum Bug {
     /// Node 2 decides the same value twice.
     DecidesTwice,
     /// Node 2 decides a value that was proposed but not chosen.
-    Contradicts,
+    DecidesOtherValue,
     /// Node 2 immediately decides its own value.
     DecidesImmediately,
 }
@@ -33,23 +33,23 @@ impl Protocol for Mutant {
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let is_it = fx.me() == NodeId(2);
+        let is_buggy_node = fx.me() == NodeId(2);
         match event {
             Event::Boot(_) => (),
             Event::Request(proposal) => {
-                if self.0 == Bug::DecidesImmediately && is_it {
+                if self.0 == Bug::DecidesImmediately && is_buggy_node {
                     fx.indicate(Decide(proposal.0));
                 }
                 fx.request(proposal);
             }
             Event::Indication(decision) => match self.0 {
-                Bug::WithholdsDecision if is_it => (),
+                Bug::WithholdsDecision if is_buggy_node => (),
                 Bug::DecidesUnproposedValue => fx.indicate(Decide(9)),
-                Bug::DecidesTwice if is_it => {
+                Bug::DecidesTwice if is_buggy_node => {
                     fx.indicate(decision.clone());
                     fx.indicate(decision);
                 }
-                Bug::Contradicts if is_it => fx.indicate(Decide(3 - decision.0)),
+                Bug::DecidesOtherValue if is_buggy_node => fx.indicate(Decide(3 - decision.0)),
                 _ => fx.indicate(decision),
             },
             Event::Timer(never) => match never {},
@@ -57,15 +57,15 @@ impl Protocol for Mutant {
     }
 }
 
-/// Returns the names of the violated properties when nodes 0 and 2 propose 1 and 2.
-fn caught(bug: Bug, crash: Option<Fault>) -> Vec<&'static str> {
+/// Returns the names of the violated properties when node 0 proposes 1 and node 2 proposes 2.
+fn violations_for_bug(bug: Bug, crash: Option<Fault>) -> Vec<&'static str> {
     let settings = PaxosSettings {
         timeout: SimDuration::from_millis(100),
         backoff: SimDuration::from_millis(10),
         bug: None,
     };
     let mut setup = Setup::new(5, 1);
-    setup.counted_faults = 1;
+    setup.fault_count = 1;
     setup.faults.extend(crash);
     let mut sim = Sim::new(setup, |_| {
         Mutant(bug)
@@ -76,26 +76,33 @@ fn caught(bug: Bug, crash: Option<Fault>) -> Vec<&'static str> {
         let proposal = Propose(value);
         sim.request(SimDuration::from_millis(1), NodeId(node), proposal);
     }
-    for about in askable::<Uniform>() {
-        let property = checker(about.name, 5).expect("what can be asked is judged");
+    for info in assertable::<Uniform>() {
+        let property =
+            checker(info.name, 5).expect("every checkable property should have a checker");
         sim.watch(property, SimDuration::from_secs(5));
     }
     let verdicts = sim.run().verdicts;
-    let violated = askable::<Uniform>()
+    let violated = assertable::<Uniform>()
         .zip(verdicts)
         .filter(|(_, verdict)| matches!(verdict.result, CheckResult::Violated(_)));
-    violated.map(|(about, _)| about.name).collect()
+    violated.map(|(info, _)| info.name).collect()
 }
 
 #[test]
 fn each_mutant_is_caught_by_exactly_its_property() {
-    assert_eq!(caught(Bug::None, None), [""; 0]);
-    assert_eq!(caught(Bug::WithholdsDecision, None), ["termination"]);
-    assert_eq!(caught(Bug::DecidesUnproposedValue, None), ["validity"]);
-    assert_eq!(caught(Bug::DecidesTwice, None), ["integrity"]);
+    assert_eq!(violations_for_bug(Bug::None, None), [""; 0]);
+    assert_eq!(
+        violations_for_bug(Bug::WithholdsDecision, None),
+        ["termination"]
+    );
+    assert_eq!(
+        violations_for_bug(Bug::DecidesUnproposedValue, None),
+        ["validity"]
+    );
+    assert_eq!(violations_for_bug(Bug::DecidesTwice, None), ["integrity"]);
     // Uniform agreement is stronger than agreement, so a violation of agreement violates both.
     let both = ["uniform_agreement", "agreement"];
-    assert_eq!(caught(Bug::Contradicts, None), both);
+    assert_eq!(violations_for_bug(Bug::DecidesOtherValue, None), both);
 }
 
 /// A node decides and crashes before any other node receives its value. The other nodes decide a different value.
@@ -103,7 +110,7 @@ fn each_mutant_is_caught_by_exactly_its_property() {
 fn only_uniform_agreement_covers_decisions_of_crashed_processes() {
     let crash = Fault::crash(0, NodeId(2), Trigger::AfterSends(NodeId(2), 0));
     assert_eq!(
-        caught(Bug::DecidesImmediately, Some(crash)),
+        violations_for_bug(Bug::DecidesImmediately, Some(crash)),
         ["uniform_agreement"]
     );
 }

@@ -1,12 +1,12 @@
 //! Producer batching: batch size and batching delay. Messages arrive as a Poisson process, `rate` per millisecond. A
-//! batch is sent when it has `most` messages, or 5 ms after its first message. The mean batch size is then the mean of
-//! min(most, 1 + Poisson(rate · 5)).
+//! batch is sent when it has `max_size` messages, or 5 ms after its first message. The mean batch size is then the mean
+//! of `min(max_size, 1 + Poisson(rate · 5))`.
 
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{RunOptions, run};
-use shipped::shipped;
+use shipped::builtin_registry;
 
-use super::{compare, mean, seed_sets};
+use super::{assert_within_tolerance, mean_and_error, seed_sets};
 
 /// Number of messages per run.
 const MESSAGES: u32 = 10_000;
@@ -21,11 +21,11 @@ const ROWS: [(u32, u32, f64, Option<f64>); 3] = [
 ];
 
 /// Returns the mean batch size and the mean batching delay in milliseconds.
-fn measured(rate: u32, most: u32, seed: u64) -> (f64, f64) {
+fn measure_batching(rate: u32, max_size: u32, seed: u64) -> (f64, f64) {
     let text = format!(
         r#"Scenario(name: "batches", seed: {seed}, nodes: 3, network: (latency: Fixed("0ns")), trace: Off,
             protocol: PartitionedLog(
-                partitions: 1, accepted: InMemory, batch: 1000, session: "1h", batching: (messages: {most}, linger: "5ms"),
+                partitions: 1, durability: InMemory, batch: 1000, session: "1h", batching: (messages: {max_size}, linger: "5ms"),
             ),
             workload: [(every: Exponential(mean: "{}us"), count: {MESSAGES}, node: 2, do: Publish)],
             expect: ["mean(accept_latency) > 0ms"], stop: (at: "1min", when: Never))"#,
@@ -33,37 +33,54 @@ fn measured(rate: u32, most: u32, seed: u64) -> (f64, f64) {
     );
     let mut sources = Sources::new();
     let file = sources.add("batches.ron", text);
-    let reading = read(&sources, file, &Overrides::default(), shipped().entries());
-    let problems = reading.diagnostics;
-    let scenario = reading.scenario.unwrap_or_else(|| panic!("{problems:?}"));
+    let parsed = read(
+        &sources,
+        file,
+        &Overrides::default(),
+        builtin_registry().entries(),
+    );
+    let diagnostics = parsed.diagnostics;
+    let scenario = parsed.scenario.unwrap_or_else(|| panic!("{diagnostics:?}"));
     let metrics = run(&scenario, RunOptions::default()).metrics;
-    let batches = metrics.of_kind("messages", "Batch").expect("it is counted");
-    let mut times = metrics.sampled();
-    let (_, waited) = times
+    let batch_count = metrics
+        .value_for_kind("messages", "Batch")
+        .expect("the run should count Batch messages");
+    let mut times = metrics.histograms();
+    let (_, latency) = times
         .find(|(name, _)| name == "accept_latency_ns")
-        .expect("it is measured");
-    let waited = waited.mean().expect("there are some").as_nanos();
-    let waited = u32::try_from(waited / 1000).expect("a few milliseconds");
+        .expect("the run should measure the accept latency");
+    let latency = latency
+        .mean()
+        .expect("the accept latency should have samples")
+        .as_nanos();
+    let latency =
+        u32::try_from(latency / 1000).expect("the latency in microseconds should fit in a u32");
     (
-        f64::from(MESSAGES) / batches.number(),
-        f64::from(waited) / 1000.0,
+        f64::from(MESSAGES) / batch_count.to_f64(),
+        f64::from(latency) / 1000.0,
     )
 }
 
-fn batches(runs: u64, errors: f64) {
-    for (rate, most, size, wait) in ROWS {
+fn check_batching(runs: u64, standard_errors: f64) {
+    for (rate, max_size, size, wait) in ROWS {
         for seeds in seed_sets(runs) {
-            let case = format!("rate {rate}, at most {most}, seeds {seeds:?}");
-            let (sizes, waits): (Vec<f64>, Vec<f64>) =
-                seeds.map(|seed| measured(rate, most, seed)).unzip();
-            let row = |what: &str, published: f64, values: &[f64]| {
-                let (measured, error) = mean(values);
-                let tolerance = 0.01 * published + errors * error;
-                compare(&format!("{what}, {case}"), published, measured, tolerance);
+            let case = format!("rate {rate}, at most {max_size}, seeds {seeds:?}");
+            let (sizes, waits): (Vec<f64>, Vec<f64>) = seeds
+                .map(|seed| measure_batching(rate, max_size, seed))
+                .unzip();
+            let check_row = |label: &str, published: f64, values: &[f64]| {
+                let (measured, error) = mean_and_error(values);
+                let tolerance = 0.01 * published + standard_errors * error;
+                assert_within_tolerance(
+                    &format!("{label}, {case}"),
+                    published,
+                    measured,
+                    tolerance,
+                );
             };
-            row("messages a batch", size, &sizes);
+            check_row("messages per batch", size, &sizes);
             if let Some(wait) = wait {
-                row("ms until a batch goes", wait, &waits);
+                check_row("batching delay in ms", wait, &waits);
             }
         }
     }
@@ -71,11 +88,11 @@ fn batches(runs: u64, errors: f64) {
 
 #[test]
 fn batch_size_and_delay_are_as_published() {
-    batches(3, 3.0);
+    check_batching(3, 3.0);
 }
 
 #[test]
-#[ignore = "release suite: half a million messages a row"]
+#[ignore = "release suite: half a million messages per row"]
 fn published_sizes_and_delays_of_batches() {
-    batches(50, 0.0);
+    check_batching(50, 0.0);
 }

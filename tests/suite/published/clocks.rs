@@ -24,50 +24,54 @@ use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, Run
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
 
-use super::show;
+use super::print_row;
 
 /// Prints a table row for an exact value or a bound.
-fn row(what: &str, published: impl ToString, measured: impl Display) {
+fn print_exact_row(label: &str, published: impl ToString, measured: impl Display) {
     let published = published.to_string();
     let tolerance = if published.starts_with(['<', '>']) {
         "bound"
     } else {
         "0"
     };
-    show(what, published, measured, tolerance);
+    print_row(label, published, measured, tolerance);
 }
 
 /// A recorder of the events at a port.
 #[derive(Clone, Debug)]
-struct Listener<P: Port>(Rc<RefCell<Notes<P>>>);
+struct PortRecorder<P: Port>(Rc<RefCell<PortEvents<P>>>);
 
 /// The recorded events and their nodes.
-type Notes<P> = Vec<(NodeId, Heard<P>)>;
+type PortEvents<P> = Vec<(NodeId, PortEvent<P>)>;
 
 #[derive(Clone, Debug)]
-enum Heard<P: Port> {
+enum PortEvent<P: Port> {
     Requested(P::Request),
     Indicated(P::Indication),
 }
 
-impl<P: Port> Listener<P> {
+impl<P: Port> PortRecorder<P> {
     fn new() -> Self {
-        Listener(Rc::default())
+        PortRecorder(Rc::default())
     }
 }
 
-impl<P: Port> std::hash::Hash for Listener<P> {
+impl<P: Port> std::hash::Hash for PortRecorder<P> {
     fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
 }
 
-impl<P: Port> Property<P> for Listener<P> {
-    fn observe(&mut self, _: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
-        let heard = match fact {
-            Observation::Requested(node, request) => (*node, Heard::Requested((*request).clone())),
-            Observation::Indicated(node, said) => (*node, Heard::Indicated((*said).clone())),
+impl<P: Port> Property<P> for PortRecorder<P> {
+    fn observe(&mut self, _: Moment, observation: &Observation<'_, P>) -> Result<(), Violation> {
+        let recorded = match observation {
+            Observation::Requested(node, request) => {
+                (*node, PortEvent::Requested((*request).clone()))
+            }
+            Observation::Indicated(node, indicated) => {
+                (*node, PortEvent::Indicated((*indicated).clone()))
+            }
             _ => return Ok(()),
         };
-        self.0.borrow_mut().push(heard);
+        self.0.borrow_mut().push(recorded);
         Ok(())
     }
 
@@ -76,117 +80,128 @@ impl<P: Port> Property<P> for Listener<P> {
     }
 }
 
-/// Returns a group whose network delays range from 0 to 50 ms.
+/// Returns a setup with network delays from 0 to 50 ms.
 fn setup(nodes: u32) -> Setup {
     let mut setup = Setup::new(nodes, u64::from(nodes));
     let delay = Delay::Uniform {
         min: SimDuration::ZERO,
         max: SimDuration::from_millis(50),
     };
-    setup.network.default_channel.latency = delay.sampler().expect("a law");
-    setup.counted_faults = 1;
+    setup.network.default_channel.latency = delay
+        .sampler()
+        .expect("the delay distribution should be valid");
+    setup.fault_count = 1;
     setup
 }
 
-/// Returns the times and nodes of requests: on average `each` per process, within half a second.
-fn asked(nodes: u32, each: u32) -> impl Iterator<Item = (SimDuration, NodeId, u32)> {
-    let mut random = ChaCha8Rng::seed_from_u64(u64::from(nodes));
-    (0..nodes * each).map(move |what| {
-        let at = SimDuration::from_nanos(random.random_range(0..500_000_000));
-        (at, NodeId(random.random_range(0..nodes)), what)
+/// Returns the time, node and payload of random requests within half a second, on average `per_node` for each node.
+fn random_requests(nodes: u32, per_node: u32) -> impl Iterator<Item = (SimDuration, NodeId, u32)> {
+    let mut rng = ChaCha8Rng::seed_from_u64(u64::from(nodes));
+    (0..nodes * per_node).map(move |payload| {
+        let at = SimDuration::from_nanos(rng.random_range(0..500_000_000));
+        (at, NodeId(rng.random_range(0..nodes)), payload)
     })
 }
 
 /// A timestamped event and the indexes of all events that happened before it.
 struct StampedEvent<T> {
-    at: T,
+    timestamp: T,
     past: BTreeSet<usize>,
 }
 
 /// Computes happens-before for the indications. Payloads are unique, and no two broadcasts of a process have the same
 /// timestamp.
-fn history<P: Payload, T: Timestamp>(said: &[(NodeId, Indication<P, T>)]) -> Vec<StampedEvent<T>> {
+fn causal_history<P: Payload, T: Timestamp>(
+    indicated: &[(NodeId, Indication<P, T>)],
+) -> Vec<StampedEvent<T>> {
     let mut last: BTreeMap<NodeId, usize> = BTreeMap::new();
-    let mut casts: BTreeMap<(NodeId, &T), usize> = BTreeMap::new();
-    let mut all: Vec<StampedEvent<T>> = Vec::new();
-    for (place, (node, said)) in said.iter().enumerate() {
-        let cause = match said {
-            Indication::Cast(timed) => {
-                casts.insert((*node, &timed.at), place);
+    let mut broadcasts: BTreeMap<(NodeId, &T), usize> = BTreeMap::new();
+    let mut events: Vec<StampedEvent<T>> = Vec::new();
+    for (index, (node, indicated)) in indicated.iter().enumerate() {
+        let cause = match indicated {
+            Indication::Broadcast(timed) => {
+                broadcasts.insert((*node, &timed.at), index);
                 None
             }
             Indication::Delivered {
                 message, sent_at, ..
-            } => Some(casts[&(message.origin, sent_at)]),
+            } => Some(broadcasts[&(message.origin, sent_at)]),
         };
-        let before = last.insert(*node, place);
+        let previous = last.insert(*node, index);
         let mut past = BTreeSet::new();
-        for earlier in [before, cause].into_iter().flatten() {
-            past.extend(&all[earlier].past);
+        for earlier in [previous, cause].into_iter().flatten() {
+            past.extend(&events[earlier].past);
             past.insert(earlier);
         }
-        let at = said.timestamp().clone();
-        all.push(StampedEvent { at, past });
+        let timestamp = indicated.timestamp().clone();
+        events.push(StampedEvent { timestamp, past });
     }
-    all
+    events
 }
 
 /// A comparison of timestamp order with happens-before, over all ordered pairs of distinct events.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Census {
+struct OrderComparison {
     ordered: u64,
     concurrent: u64,
     /// Number of causally ordered pairs that the timestamps do not order.
-    missed: u64,
+    missed_orderings: u64,
     /// Number of concurrent pairs that the timestamps order.
-    invented: u64,
+    false_orderings: u64,
 }
 
-fn census<T: Timestamp>(history: &[StampedEvent<T>]) -> Census {
-    let mut census = Census::default();
-    for (place, event) in history.iter().enumerate() {
-        for (earlier, old) in history[..place].iter().enumerate() {
-            let (forth, back) = (old.at.causal_cmp(&event.at), event.at.causal_cmp(&old.at));
-            assert_eq!(forth, back.map(std::cmp::Ordering::reverse), "of both ways");
+fn compare_orders<T: Timestamp>(events: &[StampedEvent<T>]) -> OrderComparison {
+    let mut comparison = OrderComparison::default();
+    for (index, event) in events.iter().enumerate() {
+        for (earlier, old) in events[..index].iter().enumerate() {
+            let (forward, backward) = (
+                old.timestamp.causal_cmp(&event.timestamp),
+                event.timestamp.causal_cmp(&old.timestamp),
+            );
+            assert_eq!(
+                forward,
+                backward.map(std::cmp::Ordering::reverse),
+                "the comparison should be antisymmetric"
+            );
             if event.past.contains(&earlier) {
-                census.ordered += 1;
-                census.missed += u64::from(forth != Some(std::cmp::Ordering::Less));
+                comparison.ordered += 1;
+                comparison.missed_orderings += u64::from(forward != Some(std::cmp::Ordering::Less));
             } else {
-                census.concurrent += 1;
-                census.invented += u64::from(forth.is_some());
+                comparison.concurrent += 1;
+                comparison.false_orderings += u64::from(forward.is_some());
             }
         }
     }
-    census
+    comparison
 }
 
-fn casts(nodes: u32, kind: ClockKind) -> Census {
+fn compare_clock_kind(nodes: u32, kind: ClockKind) -> OrderComparison {
     let mut sim = Sim::new(setup(nodes), |_| {
         Timestamping::<_, u32, BestEffort>::new(AnyClock::new(kind))
             .over(Basic::<_, Perfect>::new())
             .over(AssumedLink::new())
     });
-    for (at, node, what) in asked(nodes, 5) {
-        sim.request(at, node, Broadcast(what));
+    for (at, node, payload) in random_requests(nodes, 5) {
+        sim.request(at, node, Broadcast(payload));
     }
-    let listener = Listener::new();
-    let heard = Rc::clone(&listener.0);
-    sim.watch(Box::new(listener), SimDuration::ZERO);
+    let recorder = PortRecorder::new();
+    let recorded = Rc::clone(&recorder.0);
+    sim.watch(Box::new(recorder), SimDuration::ZERO);
     sim.run();
-    let said: Vec<_> = heard
+    let indicated: Vec<_> = recorded
         .take()
         .into_iter()
-        .filter_map(|(node, heard)| match heard {
-            Heard::Indicated(said) => Some((node, said)),
-            Heard::Requested(_) => None,
+        .filter_map(|(node, recorded)| match recorded {
+            PortEvent::Indicated(indicated) => Some((node, indicated)),
+            PortEvent::Requested(_) => None,
         })
         .collect();
     assert_eq!(
-        said.len(),
+        indicated.len(),
         (5 * nodes * (nodes + 1)) as usize,
-        "nothing is lost"
+        "every broadcast and delivery should be indicated"
     );
-    census(&history(&said))
+    compare_orders(&causal_history(&indicated))
 }
 
 /// Mattern 1989, Theorem 10: an event happened before another if and only if its vector timestamp is smaller. Lamport
@@ -194,9 +209,9 @@ fn casts(nodes: u32, kind: ClockKind) -> Census {
 #[test]
 fn published_vector_clocks_characterize_causality_and_lamport_clocks_do_not() {
     for nodes in [2, 3, 4, 5, 7, 10] {
-        let vector = casts(nodes, ClockKind::Vector);
-        let exceptions = vector.missed + vector.invented;
-        row(
+        let vector = compare_clock_kind(nodes, ClockKind::Vector);
+        let exceptions = vector.missed_orderings + vector.false_orderings;
+        print_exact_row(
             &format!("vector clocks, exceptions, n={nodes}"),
             0,
             exceptions,
@@ -204,41 +219,45 @@ fn published_vector_clocks_characterize_causality_and_lamport_clocks_do_not() {
         assert_eq!(exceptions, 0, "n={nodes}: {vector:?}");
         assert!(vector.ordered > 0 && vector.concurrent > 0, "{vector:?}");
         assert_eq!(
-            casts(nodes, ClockKind::Matrix),
+            compare_clock_kind(nodes, ClockKind::Matrix),
             vector,
-            "a matrix has the vectors in it"
+            "matrix clocks should order events as vector clocks do"
         );
 
-        let lamport = casts(nodes, ClockKind::Lamport);
-        row(
-            &format!("Lamport's clock condition broken, n={nodes}"),
+        let lamport = compare_clock_kind(nodes, ClockKind::Lamport);
+        print_exact_row(
+            &format!("Lamport clock condition violations, n={nodes}"),
             0,
-            lamport.missed,
+            lamport.missed_orderings,
         );
-        row(
-            &format!("concurrent pairs that look ordered, n={nodes}"),
+        print_exact_row(
+            &format!("concurrent pairs with ordered timestamps, n={nodes}"),
             "> 0",
-            format!("{}/{}", lamport.invented, lamport.concurrent),
+            format!("{}/{}", lamport.false_orderings, lamport.concurrent),
         );
-        assert_eq!(lamport.missed, 0, "n={nodes}: {lamport:?}");
-        assert!(lamport.invented > 0, "n={nodes}: {lamport:?}");
-        let same = (vector.ordered, vector.concurrent);
-        assert_eq!((lamport.ordered, lamport.concurrent), same, "the same run");
+        assert_eq!(lamport.missed_orderings, 0, "n={nodes}: {lamport:?}");
+        assert!(lamport.false_orderings > 0, "n={nodes}: {lamport:?}");
+        let expected = (vector.ordered, vector.concurrent);
+        assert_eq!(
+            (lamport.ordered, lamport.concurrent),
+            expected,
+            "both clocks should observe the same run"
+        );
     }
 }
 
 /// The physical clock tick in which the published bounds are expressed.
 const TICK: SimDuration = SimDuration::from_millis(1);
 
-/// A node that sends and receives with a hybrid logical clock. Its events are at least one tick apart, as the bound on
-/// the counter assumes. It reports its physical clock in ticks.
+/// A node that timestamps its sends and receives with a hybrid logical clock. Its events are at least one tick apart,
+/// because the published bound on the counter assumes that. Each indication carries the node's physical time in ticks.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Gossip {
+struct HlcNode {
     clock: HybridClock,
     inbox: VecDeque<(NodeId, HybridTime)>,
 }
 
-impl Protocol for Gossip {
+impl Protocol for HlcNode {
     type Offers = Clocked<i64, HybridTime, BestEffort>;
     type Needs = Net<HybridTime>;
     type Timer = char;
@@ -257,10 +276,10 @@ impl Protocol for Gossip {
     }
 }
 
-impl Gossip {
+impl HlcNode {
     fn on_tick(&mut self, fx: &mut impl Effects<Self>) {
         let (me, nodes) = (fx.me(), fx.nodes());
-        let tick_ns = i64::try_from(TICK.as_nanos()).expect("short");
+        let tick_ns = i64::try_from(TICK.as_nanos()).expect("the duration should fit in an i64");
         let pt = fx.now().as_nanos().div_euclid(tick_ns);
         let wall = || LocalTime::from_nanos(pt);
         if let Some((origin, sent_at)) = self.inbox.pop_front() {
@@ -276,7 +295,7 @@ impl Gossip {
             });
         } else {
             let timestamp = self.clock.tick(me, wall);
-            fx.indicate(Indication::Cast(Timed {
+            fx.indicate(Indication::Broadcast(Timed {
                 at: timestamp,
                 payload: pt,
             }));
@@ -287,40 +306,47 @@ impl Gossip {
 }
 
 /// Runs a group with skewed, drifting clocks for one second and returns the indications.
-fn gossip(nodes: u32, skew: SimDuration, ppm: i64) -> Vec<(NodeId, Indication<i64, HybridTime>)> {
+fn run_hlc_group(
+    nodes: u32,
+    skew: SimDuration,
+    ppm: i64,
+) -> Vec<(NodeId, Indication<i64, HybridTime>)> {
     let mut setup = setup(nodes);
-    setup.counted_faults = 2 * nodes;
+    setup.fault_count = 2 * nodes;
     setup.limits.max_time = SimDuration::from_secs(1);
-    let mut random = ChaCha8Rng::seed_from_u64(u64::from(nodes));
-    let within = i64::try_from(skew.as_nanos()).expect("short");
+    let mut rng = ChaCha8Rng::seed_from_u64(u64::from(nodes));
+    let max_skew_ns = i64::try_from(skew.as_nanos()).expect("the duration should fit in an i64");
     for node in (0..nodes).map(NodeId) {
-        let by = random.random_range(-within..=within);
+        let offset = rng.random_range(-max_skew_ns..=max_skew_ns);
         let ppm = if node.0 % 2 == 0 { ppm } else { -ppm };
         for action in [
-            Action::ClockSkew { node, by },
+            Action::ClockSkew { node, offset },
             Action::ClockDrift { node, ppm },
         ] {
             setup.faults.push(Fault {
-                number: u32::try_from(setup.faults.len()).expect("few"),
+                number: u32::try_from(setup.faults.len()).expect("the value should fit in a u32"),
                 trigger: Trigger::Start,
                 action,
                 duration: FaultDuration::Forever,
             });
         }
     }
-    let mut sim = Sim::new(setup, |_| Gossip {
+    let mut sim = Sim::new(setup, |_| HlcNode {
         clock: HybridClock::new(),
         inbox: VecDeque::new(),
     });
-    let listener = Listener::new();
-    let heard = Rc::clone(&listener.0);
-    sim.watch(Box::new(listener), SimDuration::ZERO);
+    let recorder = PortRecorder::new();
+    let recorded = Rc::clone(&recorder.0);
+    sim.watch(Box::new(recorder), SimDuration::ZERO);
     sim.run();
-    let said = heard.take().into_iter().map(|(node, heard)| match heard {
-        Heard::Indicated(said) => (node, said),
-        Heard::Requested(_) => panic!("nobody asks"),
-    });
-    said.collect()
+    let indicated = recorded
+        .take()
+        .into_iter()
+        .map(|(node, recorded)| match recorded {
+            PortEvent::Indicated(indicated) => (node, indicated),
+            PortEvent::Requested(_) => panic!("the workload has no requests"),
+        });
+    indicated.collect()
 }
 
 /// Kulkarni et al. 2014, Theorems 1 to 4: happens-before implies a smaller timestamp. The physical component is never
@@ -331,105 +357,127 @@ fn published_hybrid_clocks_stay_close_to_physical_ones() {
     // Twice the skew plus twice the drift over one second, in ticks, plus one because readings are truncated to ticks.
     let eps = 2 * 20 + 2 + 1;
     for nodes in [2, 3, 5, 8] {
-        let said = gossip(nodes, skew, ppm);
+        let indicated = run_hlc_group(nodes, skew, ppm);
         assert!(
-            said.len() > 500 * nodes as usize,
+            indicated.len() > 500 * nodes as usize,
             "n={nodes}: {} events",
-            said.len()
+            indicated.len()
         );
-        let first = &said[..said.len().min(1_500)];
-        let census = census(&history(first));
-        row(&format!("HLC order broken, n={nodes}"), 0, census.missed);
-        assert_eq!(census.missed, 0, "n={nodes}: {census:?}");
-        assert!(census.ordered > 0);
+        let first = &indicated[..indicated.len().min(1_500)];
+        let comparison = compare_orders(&causal_history(first));
+        print_exact_row(
+            &format!("HLC order violations, n={nodes}"),
+            0,
+            comparison.missed_orderings,
+        );
+        assert_eq!(comparison.missed_orderings, 0, "n={nodes}: {comparison:?}");
+        assert!(comparison.ordered > 0);
 
-        let ahead = |(_, said): &(NodeId, Indication<i64, HybridTime>)| {
-            let pt = match said {
-                Indication::Cast(timed) => timed.payload,
+        let clock_lead = |(_, indicated): &(NodeId, Indication<i64, HybridTime>)| {
+            let pt = match indicated {
+                Indication::Broadcast(timed) => timed.payload,
                 Indication::Delivered { message, .. } => message.payload,
             };
-            said.timestamp().time_ns - pt
+            indicated.timestamp().time_ns - pt
         };
-        let least = said.iter().map(ahead).min().expect("events");
-        let most = said.iter().map(ahead).max().expect("events");
-        let count = said
+        let min_lead = indicated
             .iter()
-            .map(|(_, said)| said.timestamp().count)
+            .map(clock_lead)
+            .min()
+            .expect("the run should have events");
+        let max_lead = indicated
+            .iter()
+            .map(clock_lead)
             .max()
-            .expect("events");
+            .expect("the run should have events");
+        let count = indicated
+            .iter()
+            .map(|(_, indicated)| indicated.timestamp().count)
+            .max()
+            .expect("the run should have events");
         let bound = i64::from(nodes) * (eps + 1);
-        row(&format!("HLC, least l - pt, n={nodes}"), ">= 0", least);
-        row(
-            &format!("HLC, most l - pt in ms, n={nodes}"),
+        print_exact_row(&format!("HLC, min l - pt, n={nodes}"), ">= 0", min_lead);
+        print_exact_row(
+            &format!("HLC, max l - pt in ms, n={nodes}"),
             format!("<= {eps}"),
-            most,
+            max_lead,
         );
-        row(
-            &format!("HLC, largest c, n={nodes}"),
+        print_exact_row(
+            &format!("HLC, max c, n={nodes}"),
             format!("<= {bound}"),
             count,
         );
         assert_eq!(
-            least, 0,
-            "n={nodes}: the fastest clock is nowhere ahead of itself"
+            min_lead, 0,
+            "n={nodes}: the node with the fastest clock should have l = pt"
         );
-        assert!(0 < most && most <= eps, "n={nodes}: {most}");
+        assert!(0 < max_lead && max_lead <= eps, "n={nodes}: {max_lead}");
         assert!(0 < count && i64::from(count) <= bound, "n={nodes}: {count}");
     }
 }
 
-type Content = BTreeSet<u32>;
+type ValueSet = BTreeSet<u32>;
 
-/// A comparison of the values in replicas that use version vectors with the causal history of each write.
-struct Writes {
+/// The causal history of each write, and the values that the replicas hold.
+struct WriteHistory {
     /// The causal history of each write.
-    past: BTreeMap<u32, Content>,
-    shown: BTreeMap<NodeId, Content>,
+    past: BTreeMap<u32, ValueSet>,
+    replica_values: BTreeMap<NodeId, ValueSet>,
     /// Maximum number of siblings.
-    siblings: usize,
+    max_siblings: usize,
     /// Number of sibling pairs in which one value causally precedes the other.
-    kept_though_older: u64,
+    stale_siblings: u64,
 }
 
-fn writes(nodes: u32) -> Writes {
+fn run_writes(nodes: u32) -> WriteHistory {
     let mut sim = Sim::new(setup(nodes), |_| {
-        LastWriterWins::<u32, Perfect>::new(RegisterStamping::Versions).over(AssumedLink::new())
+        LastWriterWins::<u32, Perfect>::new(RegisterStamping::VersionVector)
+            .over(AssumedLink::new())
     });
-    for (at, node, what) in asked(nodes, 8) {
-        sim.request(at, node, RegisterOperation::Write(what));
+    for (at, node, value) in random_requests(nodes, 8) {
+        sim.request(at, node, RegisterOperation::Write(value));
     }
-    let listener = Listener::<Register<u32>>::new();
-    let heard = Rc::clone(&listener.0);
-    sim.watch(Box::new(listener), SimDuration::ZERO);
+    let recorder = PortRecorder::<Register<u32>>::new();
+    let recorded = Rc::clone(&recorder.0);
+    sim.watch(Box::new(recorder), SimDuration::ZERO);
     sim.run();
-    let mut writes = Writes {
+    let mut write_history = WriteHistory {
         past: BTreeMap::new(),
-        shown: BTreeMap::new(),
-        siblings: 0,
-        kept_though_older: 0,
+        replica_values: BTreeMap::new(),
+        max_siblings: 0,
+        stale_siblings: 0,
     };
-    for (node, heard) in heard.take() {
-        match heard {
-            Heard::Requested(RegisterOperation::Write(value)) => {
-                let seen = writes.shown.entry(node).or_default().clone();
-                let older = seen.iter().flat_map(|value| writes.past[value].clone());
-                let past: Content = older.chain(seen.iter().copied()).collect();
-                writes.past.insert(value, past);
+    for (node, recorded) in recorded.take() {
+        match recorded {
+            PortEvent::Requested(RegisterOperation::Write(value)) => {
+                let visible = write_history
+                    .replica_values
+                    .entry(node)
+                    .or_default()
+                    .clone();
+                let older = visible
+                    .iter()
+                    .flat_map(|value| write_history.past[value].clone());
+                let past: ValueSet = older.chain(visible.iter().copied()).collect();
+                write_history.past.insert(value, past);
             }
-            Heard::Indicated(Reply::Changed(content)) => {
-                writes.siblings = writes.siblings.max(content.len());
+            PortEvent::Indicated(Reply::Changed(content)) => {
+                write_history.max_siblings = write_history.max_siblings.max(content.len());
                 for (one, two) in content
                     .iter()
                     .flat_map(|one| content.iter().map(move |two| (one, two)))
                 {
-                    writes.kept_though_older += u64::from(writes.past[one].contains(two));
+                    write_history.stale_siblings +=
+                        u64::from(write_history.past[one].contains(two));
                 }
-                writes.shown.insert(node, content.into_iter().collect());
+                write_history
+                    .replica_values
+                    .insert(node, content.into_iter().collect());
             }
             _ => (),
         }
     }
-    writes
+    write_history
 }
 
 /// Parker et al. 1983: a version is discarded if and only if a causally later version exists. Every replica therefore
@@ -437,30 +485,36 @@ fn writes(nodes: u32) -> Writes {
 #[test]
 fn published_version_vectors_discard_only_superseded_versions() {
     for nodes in [2, 3, 5, 8] {
-        let writes = writes(nodes);
-        let dominated: Content = writes.past.values().flatten().copied().collect();
-        let newest: Content = writes
+        let write_history = run_writes(nodes);
+        let dominated: ValueSet = write_history.past.values().flatten().copied().collect();
+        let newest: ValueSet = write_history
             .past
             .keys()
             .copied()
             .filter(|value| !dominated.contains(value))
             .collect();
-        let wrong: usize = (0..nodes)
+        let mismatches: usize = (0..nodes)
             .map(|node| {
-                writes.shown[&NodeId(node)]
+                write_history.replica_values[&NodeId(node)]
                     .symmetric_difference(&newest)
                     .count()
             })
             .sum();
-        row(
+        print_exact_row(
             &format!("versions lost or kept too long, n={nodes}"),
             0,
-            wrong,
+            mismatches,
         );
-        assert_eq!(wrong, 0, "n={nodes}");
-        assert_eq!(writes.kept_though_older, 0, "n={nodes}");
-        assert_eq!(writes.past.len(), 8 * nodes as usize);
-        assert!(writes.siblings > 1, "n={nodes}: nothing was concurrent");
-        assert!(!dominated.is_empty(), "n={nodes}: nothing was seen");
+        assert_eq!(mismatches, 0, "n={nodes}");
+        assert_eq!(write_history.stale_siblings, 0, "n={nodes}");
+        assert_eq!(write_history.past.len(), 8 * nodes as usize);
+        assert!(
+            write_history.max_siblings > 1,
+            "n={nodes}: expected some concurrent writes"
+        );
+        assert!(
+            !dominated.is_empty(),
+            "n={nodes}: expected some superseded writes"
+        );
     }
 }

@@ -1,6 +1,6 @@
 //! Published results for mutual exclusion: messages per critical section entry with quorums (Maekawa 1985).
 
-use protocols::exclusion::property::{ASKABLE, checker};
+use protocols::exclusion::property::{ASSERTABLE, checker};
 use protocols::exclusion::{AutoExit, Exclusion, ExclusionIndication, ExclusionRequest, Maekawa};
 use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
@@ -11,7 +11,7 @@ use sim_core::kernel::property::{
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Job, Repeat, Setup, Sim, SimOutcome};
 
-use super::show;
+use super::print_row;
 
 const fn ms(ms: u64) -> SimDuration {
     SimDuration::from_millis(ms)
@@ -19,12 +19,16 @@ const fn ms(ms: u64) -> SimDuration {
 
 /// A counter of critical section entries.
 #[derive(Clone, Debug, Default, Hash)]
-struct Entries(u64);
+struct EntryCounter(u64);
 
-impl Property<Exclusion> for Entries {
-    fn observe(&mut self, _: Moment, fact: &Observation<'_, Exclusion>) -> Result<(), Violation> {
+impl Property<Exclusion> for EntryCounter {
+    fn observe(
+        &mut self,
+        _: Moment,
+        observation: &Observation<'_, Exclusion>,
+    ) -> Result<(), Violation> {
         self.0 += u64::from(matches!(
-            fact,
+            observation,
             Observation::Indicated(_, ExclusionIndication::Entered)
         ));
         Ok(())
@@ -36,9 +40,9 @@ impl Property<Exclusion> for Entries {
     }
 }
 
-/// Runs a cluster until `until`, with `members` continually requesting the critical section. Asserts ME1 and ME2, and
-/// also returns the entry count.
-fn entered<P: Node<Offers = Exclusion>>(
+/// Runs a cluster in which `members` repeatedly request the critical section, and asserts ME1 and ME2. Returns the
+/// number of entries and the outcome.
+fn run_exclusion<P: Node<Offers = Exclusion>>(
     setup: Setup,
     members: Vec<NodeId>,
     (every, until): (SimDuration, SimDuration),
@@ -53,18 +57,23 @@ fn entered<P: Node<Offers = Exclusion>>(
         request: ExclusionRequest::Enter,
         nth_request: |request, _| *request,
     });
-    let promised = ASKABLE.iter().filter(|about| about.name != "request_order");
-    for about in promised {
-        let within = match about.kind {
+    let properties = ASSERTABLE
+        .iter()
+        .filter(|info| info.name != "request_order");
+    for info in properties {
+        let within = match info.kind {
             PropertyKind::Safety => SimDuration::ZERO,
             PropertyKind::Liveness => ms(10_000),
         };
-        sim.watch(checker(about.name).expect("it can be asked"), within);
+        sim.watch(
+            checker(info.name).expect("the exclusion property should have a checker"),
+            within,
+        );
     }
-    sim.watch(Box::new(Entries::default()), SimDuration::ZERO);
+    sim.watch(Box::new(EntryCounter::default()), SimDuration::ZERO);
     let outcome = sim.run();
     let [first, second, entries] = &outcome.verdicts[..] else {
-        panic!("three are watched");
+        panic!("expected three verdicts");
     };
     for verdict in [first, second] {
         assert!(
@@ -72,11 +81,11 @@ fn entered<P: Node<Offers = Exclusion>>(
             "{case}: {verdict:?}"
         );
     }
-    let CheckResult::Measured(measures) = &entries.result else {
+    let CheckResult::Measured(measurements) = &entries.result else {
         panic!("{entries:?}");
     };
-    let MeasuredValue::Count(entries) = measures[0].value else {
-        panic!("{measures:?}");
+    let MeasuredValue::Count(entries) = measurements[0].value else {
+        panic!("{measurements:?}");
     };
     (entries, outcome)
 }
@@ -89,46 +98,60 @@ fn maekawa() -> impl Node<Offers = Exclusion> {
 
 /// With quorums of K processes, an entry costs 3(K−1) messages without contention and at most 5(K−1) under full
 /// contention (Maekawa 1985, §5). No process starves, and mutual exclusion holds.
-fn quorums(runs: u64) {
+fn check_maekawa_cost(runs: u64) {
     for (nodes, quorum) in [(9_u32, 5_u64), (16, 7), (25, 9)] {
-        let (least, most) = (3 * (quorum - 1), 5 * (quorum - 1));
+        let (min_cost, max_cost) = (3 * (quorum - 1), 5 * (quorum - 1));
         let setup = |seed| {
             let mut setup = Setup::new(nodes, seed);
             let (min, max) = (ms(1), ms(10));
-            setup.network.default_channel.latency =
-                Delay::Uniform { min, max }.sampler().expect("a law");
+            setup.network.default_channel.latency = Delay::Uniform { min, max }
+                .sampler()
+                .expect("the delay distribution should be valid");
             setup.network.default_channel.fifo = true;
             setup
         };
         let (mut messages, mut entries) = (0, 0);
         for seed in 0..runs {
-            let alone = vec![NodeId(u32::try_from(seed).expect("small") % nodes)];
-            let (entered_alone, outcome) = entered(setup(seed), alone, (ms(50), ms(200)), maekawa);
-            assert_eq!(outcome.counters.messages, least * entered_alone);
-            let all = (0..nodes).map(NodeId).collect();
-            let (entered, outcome) = entered(setup(seed), all, (ms(1), ms(400)), maekawa);
+            let single_node = vec![NodeId(
+                u32::try_from(seed).expect("the value should fit in a u32") % nodes,
+            )];
+            let (entries_without_contention, outcome) =
+                run_exclusion(setup(seed), single_node, (ms(50), ms(200)), maekawa);
+            assert_eq!(
+                outcome.counters.messages,
+                min_cost * entries_without_contention
+            );
+            let all_nodes = (0..nodes).map(NodeId).collect();
+            let (entries_under_contention, outcome) =
+                run_exclusion(setup(seed), all_nodes, (ms(1), ms(400)), maekawa);
             let sent = outcome.counters.messages;
             assert!(
-                (least * entered..=most * entered).contains(&sent),
-                "n={nodes}, seed {seed}: {sent} messages for {entered} entries"
+                (min_cost * entries_under_contention..=max_cost * entries_under_contention)
+                    .contains(&sent),
+                "n={nodes}, seed {seed}: {sent} messages for {entries_under_contention} entries"
             );
             messages += sent;
-            entries += entered;
+            entries += entries_under_contention;
         }
-        #[expect(clippy::cast_precision_loss, reason = "counts far below 2^53")]
+        #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
         let mean = messages as f64 / entries as f64;
-        let case = format!("Maekawa, n={nodes}, saturated: messages an entry");
-        show(&case, format!("{least}..{most}"), format!("{mean:.2}"), "");
+        let case = format!("Maekawa, n={nodes}, saturated: messages per entry");
+        print_row(
+            &case,
+            format!("{min_cost}..{max_cost}"),
+            format!("{mean:.2}"),
+            "",
+        );
     }
 }
 
 #[test]
-fn quorums_cost_as_much_as_published() {
-    quorums(10);
+fn maekawa_cost_is_as_published() {
+    check_maekawa_cost(10);
 }
 
 #[test]
-#[ignore = "release suite: 200 runs a row"]
+#[ignore = "release suite: 200 runs per row"]
 fn published_cost_of_quorums() {
-    quorums(200);
+    check_maekawa_cost(200);
 }

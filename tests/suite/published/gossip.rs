@@ -8,14 +8,14 @@ use protocols::gossip::{
     LossOfInterest, Push, RoundModel, Rounds, RumorMongering, RumorSettings,
 };
 use protocols::link::AssumedLink;
-use protocols::multicast::property::{Dissemination, Latency};
+use protocols::multicast::property::{DeliveryLatency, Dissemination};
 use protocols::multicast::{Broadcast, Multicast, Probabilistic};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{CheckResult, MeasuredValue};
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Loss, Setup, Sim, SimOutcome};
 
-use super::{compare, mean, seed_sets};
+use super::{assert_within_tolerance, mean_and_error, seed_sets};
 
 const PERIOD: SimDuration = SimDuration::from_secs(1);
 
@@ -29,48 +29,48 @@ enum Suite {
 }
 
 impl Suite {
-    /// Returns the number of runs to execute, given the published number.
-    const fn of(self, runs: u64) -> u64 {
+    /// Returns how many runs to execute for an experiment that the paper ran `published_runs` times.
+    const fn run_count(self, published_runs: u64) -> u64 {
         match self {
-            Suite::Quick if runs > 20 => runs.div_ceil(50) + 14,
+            Suite::Quick if published_runs > 20 => published_runs.div_ceil(50) + 14,
             Suite::Quick => 3,
-            Suite::Release => runs,
+            Suite::Release => published_runs,
         }
     }
 }
 
 /// Runs the given seeds in parallel on all CPUs.
-fn runs<T: Send>(seeds: &Range<u64>, run: impl Fn(u64) -> T + Sync) -> Vec<T> {
+fn run_in_parallel<T: Send>(seeds: &Range<u64>, run: impl Fn(u64) -> T + Sync) -> Vec<T> {
     let workers = thread::available_parallelism().map_or(1, |count| count.get() as u64);
-    let mine = |first: u64| {
-        let stride = usize::try_from(workers).expect("few processors");
-        let own = seeds
+    let worker = |first: u64| {
+        let stride = usize::try_from(workers).expect("the CPU count should fit in a usize");
+        let worker_seeds = seeds
             .clone()
-            .skip(usize::try_from(first).expect("few"))
+            .skip(usize::try_from(first).expect("the index should fit in a usize"))
             .step_by(stride);
-        own.map(&run).collect::<Vec<T>>()
+        worker_seeds.map(&run).collect::<Vec<T>>()
     };
     thread::scope(|scope| {
-        let hands: Vec<_> = (0..workers)
-            .map(|first| scope.spawn(move || mine(first)))
+        let handles: Vec<_> = (0..workers)
+            .map(|first| scope.spawn(move || worker(first)))
             .collect();
-        let done = hands
+        let results = handles
             .into_iter()
-            .map(|hand| hand.join().expect("no run panics"));
-        done.flatten().collect()
+            .map(|handle| handle.join().expect("no run should panic"));
+        results.flatten().collect()
     })
 }
 
-/// Asserts that the mean is within the tolerance of the published value. The quick suite allows three additional
+/// Asserts that the mean is within `tolerance` of the published value. The quick suite widens the tolerance by three
 /// standard errors.
-fn accept(suite: Suite, what: &str, published: f64, values: &[f64], tolerance: f64) {
-    let (mean, error) = mean(values);
-    let more = if suite == Suite::Release {
+fn assert_mean_matches(suite: Suite, label: &str, published: f64, values: &[f64], tolerance: f64) {
+    let (mean, error) = mean_and_error(values);
+    let extra_tolerance = if suite == Suite::Release {
         0.0
     } else {
         3.0 * error
     };
-    compare(what, published, mean, tolerance + more);
+    assert_within_tolerance(label, published, mean, tolerance + extra_tolerance);
 }
 
 /// The result of one epidemic.
@@ -83,15 +83,17 @@ struct Epidemic {
 
 #[expect(
     clippy::cast_precision_loss,
-    reason = "counts of a simulation, below 2^53"
+    reason = "simulation counts are below 2^53"
 )]
 fn epidemic(outcome: &SimOutcome, nodes: u32) -> Epidemic {
-    let CheckResult::Measured(measures) = &outcome.verdicts[0].result else {
-        panic!("it measures")
+    let CheckResult::Measured(measurements) = &outcome.verdicts[0].result else {
+        panic!("the checker should return measurements")
     };
-    let of = |name| {
-        let measure = measures.iter().find(|measure| measure.name == name);
-        match measure.map(|measure| &measure.value) {
+    let extract = |name| {
+        let measurement = measurements
+            .iter()
+            .find(|measurement| measurement.name == name);
+        match measurement.map(|measurement| &measurement.value) {
             Some(MeasuredValue::Count(count)) => *count as f64,
             Some(
                 MeasuredValue::Ratio {
@@ -108,14 +110,14 @@ fn epidemic(outcome: &SimOutcome, nodes: u32) -> Epidemic {
         }
     };
     Epidemic {
-        residue: of("residue"),
-        traffic: outcome.counters.kinds.get("Data").net as f64 / f64::from(nodes),
-        rounds: of("rounds"),
+        residue: extract("residue"),
+        traffic: outcome.counters.kinds.get("Data").to_others as f64 / f64::from(nodes),
+        rounds: extract("rounds"),
     }
 }
 
 /// Runs one broadcast with the given network delay and round limit.
-fn spread<P>(
+fn run_broadcast<P>(
     seed: u64,
     nodes: u32,
     delay: SimDuration,
@@ -126,7 +128,11 @@ where
     P: Node<Offers = Multicast<u8, Probabilistic>>,
 {
     let mut sim = Sim::new(cluster(seed, nodes, delay, rounds), node);
-    sim.request(SimDuration::ZERO, caster(seed, nodes), Broadcast(7));
+    sim.request(
+        SimDuration::ZERO,
+        sender_for_seed(seed, nodes),
+        Broadcast(7),
+    );
     sim.watch(
         Box::new(Dissemination::new(nodes, Some(PERIOD))),
         SimDuration::MAX,
@@ -137,7 +143,9 @@ where
 /// Returns a cluster with the given network delay and round limit.
 fn cluster(seed: u64, nodes: u32, delay: SimDuration, rounds: u64) -> Setup {
     let mut setup = Setup::new(nodes, seed);
-    setup.network.default_channel.latency = Delay::Fixed(delay).sampler().expect("a law");
+    setup.network.default_channel.latency = Delay::Fixed(delay)
+        .sampler()
+        .expect("the delay distribution should be valid");
     setup.limits.max_time = PERIOD
         .saturating_mul(rounds)
         .saturating_add(SimDuration::from_millis(900));
@@ -145,56 +153,64 @@ fn cluster(seed: u64, nodes: u32, delay: SimDuration, rounds: u64) -> Setup {
 }
 
 /// Returns the sender, which varies with the seed.
-fn caster(seed: u64, nodes: u32) -> NodeId {
-    NodeId(u32::try_from(seed % u64::from(nodes)).expect("below the number of nodes"))
+fn sender_for_seed(seed: u64, nodes: u32) -> NodeId {
+    NodeId(u32::try_from(seed % u64::from(nodes)).expect("the node ID should fit in a u32"))
 }
 
-const SITES: u32 = 1_000;
+const NODE_COUNT: u32 = 1_000;
 
-fn monger(seed: u64, settings: RumorSettings, decisions: RoundModel, rounds: u64) -> Epidemic {
-    // Contacts at random times within a round are microseconds apart, so messages must be equally fast.
-    let delay = match decisions {
+fn run_rumor_mongering(
+    seed: u64,
+    settings: RumorSettings,
+    round_model: RoundModel,
+    rounds: u64,
+) -> Epidemic {
+    // Contacts at random times within a round are microseconds apart, so the network delay must be shorter than that.
+    let delay = match round_model {
         RoundModel::Snapshot => SimDuration::from_millis(1),
         RoundModel::Immediate | RoundModel::Asynchronous => SimDuration::from_nanos(1),
     };
     let node = |_| {
-        RumorMongering::new(settings, Rounds::every(PERIOD, decisions)).over(AssumedLink::new())
+        RumorMongering::new(settings, Rounds::new(PERIOD, round_model)).over(AssumedLink::new())
     };
-    epidemic(&spread(seed, SITES, delay, rounds, node), SITES)
+    epidemic(
+        &run_broadcast(seed, NODE_COUNT, delay, rounds, node),
+        NODE_COUNT,
+    )
 }
 
-fn column(epidemics: &[Epidemic], of: impl Fn(&Epidemic) -> f64) -> Vec<f64> {
-    epidemics.iter().map(of).collect()
+fn column(epidemics: &[Epidemic], extract: impl Fn(&Epidemic) -> f64) -> Vec<f64> {
+    epidemics.iter().map(extract).collect()
 }
 
 const PUSH: RumorSettings = RumorSettings {
     contact: ContactMode::Push,
     feedback: FeedbackMode::Feedback,
-    loss_of_interest: LossOfInterest::Reset,
+    loss_of_interest: LossOfInterest::ResettingCounter,
     k: 1,
 };
 
 /// A function that extracts a metric from an epidemic.
-type Read = fn(&Epidemic) -> f64;
+type MetricExtractor = fn(&Epidemic) -> f64;
 
 /// A table row: k, followed by residue, traffic and time of the last delivery, each with its tolerance.
 type Row = (u32, [(f64, f64); 3]);
 
-fn table(suite: Suite, title: &str, table: &[Row], settings: RumorSettings) {
-    for &(k, published) in table {
-        for seeds in seed_sets(suite.of(1_000)) {
+fn check_table(suite: Suite, title: &str, rows: &[Row], settings: RumorSettings) {
+    for &(k, published) in rows {
+        for seeds in seed_sets(suite.run_count(1_000)) {
             let settings = RumorSettings { k, ..settings };
-            let all = runs(&seeds, |seed| {
-                monger(seed, settings, RoundModel::Snapshot, 1_000)
+            let results = run_in_parallel(&seeds, |seed| {
+                run_rumor_mongering(seed, settings, RoundModel::Snapshot, 1_000)
             });
-            let columns: [(&str, Read); 3] = [
-                ("residue", |one| one.residue),
-                ("traffic", |one| one.traffic),
-                ("t_last", |one| one.rounds),
+            let columns: [(&str, MetricExtractor); 3] = [
+                ("residue", |result| result.residue),
+                ("traffic", |result| result.traffic),
+                ("t_last", |result| result.rounds),
             ];
-            for ((name, of), (value, tolerance)) in columns.into_iter().zip(published) {
-                let what = format!("{title}, k={k}: {name}");
-                accept(suite, &what, value, &column(&all, of), tolerance);
+            for ((name, extract), (value, tolerance)) in columns.into_iter().zip(published) {
+                let label = format!("{title}, k={k}: {name}");
+                assert_mean_matches(suite, &label, value, &column(&results, extract), tolerance);
             }
         }
     }
@@ -208,10 +224,10 @@ fn push_with_feedback_and_counter(suite: Suite) {
         (2, [(0.037, 0.001), (3.3, 0.05), (16.9, 0.3)]),
         (3, [(0.011, 0.0007), (4.5, 0.05), (17.4, 0.3)]),
     ];
-    table(suite, "push, feedback, counter", &rows, PUSH);
+    check_table(suite, "push, feedback, counter", &rows, PUSH);
 }
 
-/// Demers et al. 1987, table 2: push, blind, coin.
+/// Demers et al. 1987, Table 2: push, blind, coin.
 fn push_blind_with_coin(suite: Suite) {
     let rows = [
         (1, [(0.96, 0.01), (0.04, 0.01), (38.0, 4.0)]),
@@ -223,33 +239,34 @@ fn push_blind_with_coin(suite: Suite) {
         loss_of_interest: LossOfInterest::Coin,
         ..PUSH
     };
-    table(suite, "push, blind, coin", &rows, settings);
+    check_table(suite, "push, blind, coin", &rows, settings);
 }
 
-/// Demers et al. 1987, Table 3, to the extent that its rules are documented. Pull leaves a far smaller residue than
-/// push, and the residue shrinks the longer a rumor stays hot.
-fn pulling_leaves_fewer_out(suite: Suite) {
-    for seeds in seed_sets(suite.of(1_000)) {
+/// Demers et al. 1987, Table 3. The paper does not fully specify its rules, so only two trends are checked: pull leaves
+/// a far smaller residue than push, and the residue shrinks as k grows.
+fn pull_has_smaller_residue(suite: Suite) {
+    for seeds in seed_sets(suite.run_count(1_000)) {
         let residue = |contact, k| {
             let settings = RumorSettings { contact, k, ..PUSH };
-            let all = runs(&seeds, |seed| {
-                monger(seed, settings, RoundModel::Snapshot, 60)
+            let results = run_in_parallel(&seeds, |seed| {
+                run_rumor_mongering(seed, settings, RoundModel::Snapshot, 60)
             });
-            mean(&column(&all, |one| one.residue)).0
+            mean_and_error(&column(&results, |result| result.residue)).0
         };
-        let pulled = [1, 2, 3].map(|k| {
-            let (pushed, pulled) = (residue(ContactMode::Push, k), residue(ContactMode::Pull, k));
-            compare(
+        let pull_residue = [1, 2, 3].map(|k| {
+            let (push_residue, pull_residue) =
+                (residue(ContactMode::Push, k), residue(ContactMode::Pull, k));
+            assert_within_tolerance(
                 &format!("pull, feedback, counter, k={k}: residue"),
                 0.0,
-                pulled,
-                pushed / 4.0,
+                pull_residue,
+                push_residue / 4.0,
             );
-            pulled
+            pull_residue
         });
         assert!(
-            pulled[1] <= pulled[0] / 2.0 && pulled[2] <= pulled[1],
-            "{pulled:?}"
+            pull_residue[1] <= pull_residue[0] / 2.0 && pull_residue[2] <= pull_residue[1],
+            "{pull_residue:?}"
         );
     }
 }
@@ -262,71 +279,87 @@ fn residue_formula(suite: Suite) {
         (2, 0.05952, 0.0002, 2.821),
         (3, 0.01983, 0.0001, 3.921),
     ];
-    for (loss_of_interest, k, residue, digit, traffic) in
-        [LossOfInterest::Coin, LossOfInterest::Accumulate]
+    for (loss_of_interest, k, residue, last_digit, traffic) in
+        [LossOfInterest::Coin, LossOfInterest::Counter]
             .into_iter()
             .flat_map(|loss_of_interest| {
-                rows.map(|(k, s, digit, m)| (loss_of_interest, k, s, digit, m))
+                rows.map(|(k, s, last_digit, m)| (loss_of_interest, k, s, last_digit, m))
             })
     {
-        for seeds in seed_sets(suite.of(500)) {
+        for seeds in seed_sets(suite.run_count(500)) {
             let settings = RumorSettings {
                 loss_of_interest,
                 k,
                 ..PUSH
             };
-            let all = runs(&seeds, |seed| {
-                monger(seed, settings, RoundModel::Immediate, 1_000)
+            let results = run_in_parallel(&seeds, |seed| {
+                run_rumor_mongering(seed, settings, RoundModel::Immediate, 1_000)
             });
-            let what = format!("formula, {loss_of_interest:?}, k={k}: ");
-            for (name, value, digit, values) in [
-                ("residue", residue, digit, column(&all, |one| one.residue)),
-                ("traffic", traffic, 0.001, column(&all, |one| one.traffic)),
+            let label = format!("formula, {loss_of_interest:?}, k={k}: ");
+            for (name, value, last_digit, values) in [
+                (
+                    "residue",
+                    residue,
+                    last_digit,
+                    column(&results, |result| result.residue),
+                ),
+                (
+                    "traffic",
+                    traffic,
+                    0.001,
+                    column(&results, |result| result.traffic),
+                ),
             ] {
-                let (mean, error) = mean(&values);
-                compare(&format!("{what}{name}"), value, mean, 3.0 * error + digit);
+                let (mean, error) = mean_and_error(&values);
+                assert_within_tolerance(
+                    &format!("{label}{name}"),
+                    value,
+                    mean,
+                    3.0 * error + last_digit,
+                );
             }
         }
     }
 }
 
 /// Runs anti-entropy until all nodes are informed. Returns the number of rounds and the copies sent per node.
-fn until_all_know(seed: u64, nodes: u32, contact: ContactMode, rounds: u64) -> (f64, f64) {
+fn run_anti_entropy(seed: u64, nodes: u32, contact: ContactMode, rounds: u64) -> (f64, f64) {
     let settings = AntiEntropySettings {
         contact,
         exchange: ExchangeMode::State,
         max_idle_rounds: None,
     };
-    let all = |rounds| {
+    let run_for_rounds = |rounds| {
         let node = |_| {
-            let rounds = Rounds::every(PERIOD, RoundModel::Snapshot);
+            let rounds = Rounds::new(PERIOD, RoundModel::Snapshot);
             AntiEntropy::new(settings, rounds).over(AssumedLink::new())
         };
-        let outcome = spread(seed, nodes, SimDuration::from_millis(1), rounds, node);
+        let outcome = run_broadcast(seed, nodes, SimDuration::from_millis(1), rounds, node);
         epidemic(&outcome, nodes)
     };
-    let found = all(rounds);
+    let result = run_for_rounds(rounds);
     assert!(
-        found.residue == 0.0,
-        "{contact:?}, {nodes} nodes: {rounds} rounds are enough"
+        result.residue == 0.0,
+        "{contact:?}, {nodes} nodes: {rounds} rounds should inform every node"
     );
-    // No node can detect that all nodes are informed, so the run is truncated at that point.
+    // The nodes cannot detect that all of them are informed, so they keep sending. To measure the traffic, run again
+    // and stop after the round in which the last node is informed.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "a small whole number"
+        reason = "the number of rounds is a small integer"
     )]
-    let needed = found.rounds as u64;
-    (found.rounds, all(needed).traffic)
+    let rounds_needed = result.rounds as u64;
+    (result.rounds, run_for_rounds(rounds_needed).traffic)
 }
 
 /// Pittel 1987 and Doerr, Künnemann 2014 for push; Karp et al. 2000 and Doerr, Kostrygin 2017 for pull and push-pull.
-fn rounds_until_all_know(suite: Suite) {
+fn rounds_to_inform_all_nodes(suite: Suite) {
     let sizes: &[u32] = match suite {
         Suite::Quick => &[64, 256, 1_000],
         Suite::Release => &[64, 256, 1_000, 4_096, 16_384],
     };
-    for seeds in seed_sets(suite.of(200)) {
+    for seeds in seed_sets(suite.run_count(200)) {
         let mut offsets: [Vec<f64>; 3] = Default::default();
         let mut copies: [Vec<f64>; 3] = Default::default();
         for &nodes in sizes {
@@ -335,26 +368,27 @@ fn rounds_until_all_know(suite: Suite) {
             let formulas = [log2 + ln, log2 + ln.log2(), n.ln() / 3f64.ln() + ln.log2()];
             let contacts = [ContactMode::Push, ContactMode::Pull, ContactMode::PushPull];
             let mut means = [0.0; 3];
-            for (place, contact) in contacts.into_iter().enumerate() {
-                let found = runs(&seeds, |seed| until_all_know(seed, nodes, contact, 60));
-                let (rounds, sent): (Vec<f64>, Vec<f64>) = found.into_iter().unzip();
-                let (measured, error) = mean(&rounds);
-                means[place] = measured;
-                offsets[place].push(measured - formulas[place]);
-                copies[place].push(mean(&sent).0);
+            for (index, contact) in contacts.into_iter().enumerate() {
+                let results =
+                    run_in_parallel(&seeds, |seed| run_anti_entropy(seed, nodes, contact, 60));
+                let (rounds, sent): (Vec<f64>, Vec<f64>) = results.into_iter().unzip();
+                let (measured, error) = mean_and_error(&rounds);
+                means[index] = measured;
+                offsets[index].push(measured - formulas[index]);
+                copies[index].push(mean_and_error(&sent).0);
                 if contact == ContactMode::Push {
                     let (low, high) = (log2.floor() + ln - 1.116, log2.ceil() + ln + 2.765);
-                    let what = format!("{contact:?}, {nodes} nodes: rounds");
-                    let more = if suite == Suite::Release {
+                    let label = format!("{contact:?}, {nodes} nodes: rounds");
+                    let extra_tolerance = if suite == Suite::Release {
                         0.0
                     } else {
                         3.0 * error
                     };
-                    compare(
-                        &what,
+                    assert_within_tolerance(
+                        &label,
                         f64::midpoint(low, high),
                         measured,
-                        (high - low) / 2.0 + more,
+                        (high - low) / 2.0 + extra_tolerance,
                     );
                 }
             }
@@ -379,8 +413,8 @@ fn rounds_until_all_know(suite: Suite) {
             } else {
                 2.0 * width
             };
-            compare(
-                &format!("{name}: width of the band, all n"),
+            assert_within_tolerance(
+                &format!("{name}: range of offsets from the formula"),
                 0.0,
                 high - low,
                 width,
@@ -388,35 +422,42 @@ fn rounds_until_all_know(suite: Suite) {
         }
         // Copies per node: about log n for push, and log log n for push-pull.
         let growth = |copies: &[f64]| copies[copies.len() - 1] - copies[0];
-        let [push, _, both] = copies.each_ref().map(|copies| growth(copies));
-        compare("push-pull: growth of copies a node", 0.0, both, push / 2.0);
+        let [push, _, push_pull] = copies.each_ref().map(|copies| growth(copies));
+        assert_within_tolerance(
+            "push-pull: growth of copies per node",
+            0.0,
+            push_pull,
+            push / 2.0,
+        );
     }
 }
 
-/// Checks the time to inform all nodes without synchronous rounds, in periods. With k informed nodes, the next push to
-/// an uninformed node takes (n-1)/(k(n-k)) periods on average. The total is 2(n-1)/n H(n-1), or half of that for
-/// push-pull.
-fn time_until_all_know(suite: Suite) {
+/// Checks the time to inform all nodes, in periods, when rounds are not synchronized. With k informed nodes, the next
+/// push to an uninformed node takes (n-1)/(k(n-k)) periods on average. The total is 2(n-1)/n H(n-1) for push, where H
+/// is the harmonic number. Push-pull takes half as long.
+fn time_to_inform_all_nodes(suite: Suite) {
     let sizes: &[u32] = match suite {
         Suite::Quick => &[64, 256, 1_000],
         Suite::Release => &[64, 256, 1_000, 4_096],
     };
-    for (&nodes, (contact, share)) in sizes.iter().flat_map(|nodes| {
+    for (&nodes, (contact, factor)) in sizes.iter().flat_map(|nodes| {
         [(ContactMode::Push, 1.0), (ContactMode::PushPull, 0.5)].map(|row| (nodes, row))
     }) {
         let harmonic = (1..nodes).map(|k| 1.0 / f64::from(k)).sum::<f64>();
-        let published = share * 2.0 * f64::from(nodes - 1) / f64::from(nodes) * harmonic;
-        for seeds in seed_sets(suite.of(200)) {
-            let times = runs(&seeds, |seed| asynchronous(seed, nodes, contact));
-            let (mean, error) = mean(&times);
-            let what = format!("{contact:?}, {nodes} nodes, asynchronous: time");
-            compare(&what, published, mean, 3.0 * error + 0.01);
+        let published = factor * 2.0 * f64::from(nodes - 1) / f64::from(nodes) * harmonic;
+        for seeds in seed_sets(suite.run_count(200)) {
+            let times = run_in_parallel(&seeds, |seed| {
+                asynchronous_spread_time(seed, nodes, contact)
+            });
+            let (mean, error) = mean_and_error(&times);
+            let label = format!("{contact:?}, {nodes} nodes, asynchronous: time");
+            assert_within_tolerance(&label, published, mean, 3.0 * error + 0.01);
         }
     }
 }
 
 /// Returns the time of the last delivery, in periods, when nodes make contacts at independent times.
-fn asynchronous(seed: u64, nodes: u32, contact: ContactMode) -> f64 {
+fn asynchronous_spread_time(seed: u64, nodes: u32, contact: ContactMode) -> f64 {
     let settings = AntiEntropySettings {
         contact,
         exchange: ExchangeMode::State,
@@ -425,21 +466,29 @@ fn asynchronous(seed: u64, nodes: u32, contact: ContactMode) -> f64 {
     // The latency is negligible compared with the time between contacts.
     let setup = cluster(seed, nodes, SimDuration::from_nanos(1), 40);
     let mut sim = Sim::new(setup, |_| {
-        let rounds = Rounds::every(PERIOD, RoundModel::Asynchronous);
+        let rounds = Rounds::new(PERIOD, RoundModel::Asynchronous);
         AntiEntropy::new(settings, rounds).over(AssumedLink::new())
     });
-    sim.request(SimDuration::ZERO, caster(seed, nodes), Broadcast(7_u8));
-    sim.watch(Box::new(Latency::new(nodes)), SimDuration::MAX);
+    sim.request(
+        SimDuration::ZERO,
+        sender_for_seed(seed, nodes),
+        Broadcast(7_u8),
+    );
+    sim.watch(Box::new(DeliveryLatency::new(nodes)), SimDuration::MAX);
     let outcome = sim.run();
-    let CheckResult::Measured(measures) = &outcome.verdicts[0].result else {
-        panic!("it measures")
+    let CheckResult::Measured(measurements) = &outcome.verdicts[0].result else {
+        panic!("the checker should return measurements")
     };
-    let MeasuredValue::Durations(times) = &measures[0].value else {
-        panic!("it measures times")
+    let MeasuredValue::Durations(times) = &measurements[0].value else {
+        panic!("the first measurement should contain durations")
     };
-    assert_eq!(times.count(), u64::from(nodes - 1), "all know in the end");
-    let last = times.max().expect("somebody else hears");
-    #[expect(clippy::cast_precision_loss, reason = "a time of a minute at most")]
+    assert_eq!(
+        times.count(),
+        u64::from(nodes - 1),
+        "every other node should deliver"
+    );
+    let last = times.max().expect("at least one other node should deliver");
+    #[expect(clippy::cast_precision_loss, reason = "times are at most a minute")]
     let periods = last.as_nanos() as f64 / PERIOD.as_nanos() as f64;
     periods
 }
@@ -448,7 +497,7 @@ fn asynchronous(seed: u64, nodes: u32, contact: ContactMode) -> f64 {
 fn one_round_of_anti_entropy(suite: Suite) {
     const NODES: u32 = 100_000;
     let p = 0.1_f64;
-    let known = Data {
+    let update = Data {
         id: MsgId {
             origin: NodeId(NODES - 1),
             seq: 0,
@@ -461,32 +510,33 @@ fn one_round_of_anti_entropy(suite: Suite) {
         (ContactMode::PushPull, p * p * (p - 1.0).exp()),
     ];
     for (contact, published) in rows {
-        for seeds in seed_sets(suite.of(20)) {
-            let left = runs(&seeds, |seed| {
+        for seeds in seed_sets(suite.run_count(20)) {
+            let residues = run_in_parallel(&seeds, |seed| {
                 let settings = AntiEntropySettings {
                     contact,
                     exchange: ExchangeMode::State,
                     max_idle_rounds: None,
                 };
                 let node = |id: NodeId| {
-                    let rounds = Rounds::every(PERIOD, RoundModel::Snapshot);
+                    let rounds = Rounds::new(PERIOD, RoundModel::Snapshot);
                     let node = AntiEntropy::new(settings, rounds);
                     let susceptible = id.0 < NODES / 10;
                     let node = if susceptible {
                         node
                     } else {
-                        node.with_initial_update(known.clone())
+                        node.with_initial_update(update.clone())
                     };
                     node.over(AssumedLink::new())
                 };
                 let mut setup = Setup::new(NODES, seed);
                 setup.limits.max_time = SimDuration::from_millis(1_900);
                 let delivered = Sim::new(setup, node).run().counters.indications;
-                (f64::from(NODES / 10) - f64::from(u32::try_from(delivered).expect("few")))
+                (f64::from(NODES / 10)
+                    - f64::from(u32::try_from(delivered).expect("the value should fit in a u32")))
                     / f64::from(NODES)
             });
-            let (mean, error) = mean(&left);
-            compare(
+            let (mean, error) = mean_and_error(&residues);
+            assert_within_tolerance(
                 &format!("anti-entropy, {contact:?}, one round"),
                 published,
                 mean,
@@ -496,33 +546,50 @@ fn one_round_of_anti_entropy(suite: Suite) {
     }
 }
 
-/// Returns the number of nodes out of 1,000 that one push gossip reaches, and the number of messages.
-fn reached(seed: u64, fanout: Fanout, loss: &str) -> (u32, u64) {
-    let mut setup = Setup::new(SITES, seed);
-    setup.network.default_channel.loss =
-        Loss::Bernoulli(Probability::parse(loss).expect("a probability"));
+/// Runs one push gossip among 1,000 nodes. Returns the number of nodes reached and the number of messages.
+fn run_push_gossip(seed: u64, fanout: Fanout, loss: &str) -> (u32, u64) {
+    let mut setup = Setup::new(NODE_COUNT, seed);
+    setup.network.default_channel.loss = Loss::Bernoulli(
+        Probability::parse(loss).expect("the loss rate should be a valid probability"),
+    );
     let mut sim = Sim::new(setup, |_| Push::<u8>::new(fanout).over(AssumedLink::new()));
-    sim.request(SimDuration::ZERO, caster(seed, SITES), Broadcast(7));
+    sim.request(
+        SimDuration::ZERO,
+        sender_for_seed(seed, NODE_COUNT),
+        Broadcast(7),
+    );
     let counters = sim.run().counters;
-    let reached = u32::try_from(counters.indications).expect("at most a thousand");
-    (reached, counters.messages)
+    let reached_nodes =
+        u32::try_from(counters.indications).expect("the number of deliveries should fit in a u32");
+    (reached_nodes, counters.messages)
 }
 
 /// Checks the fraction of runs that reach every node.
-fn atomic(suite: Suite, what: &str, published: f64, fanout: Fanout, loss: &str) {
-    for seeds in seed_sets(suite.of(3_000)) {
-        let all = runs(&seeds, |seed| {
-            f64::from(reached(seed, fanout, loss).0 == SITES)
+fn check_atomic_delivery_rate(
+    suite: Suite,
+    label: &str,
+    published: f64,
+    fanout: Fanout,
+    loss: &str,
+) {
+    for seeds in seed_sets(suite.run_count(3_000)) {
+        let results = run_in_parallel(&seeds, |seed| {
+            f64::from(run_push_gossip(seed, fanout, loss).0 == NODE_COUNT)
         });
-        #[expect(clippy::cast_precision_loss, reason = "a number of runs")]
-        let sigma = (published * (1.0 - published) / all.len() as f64).sqrt();
-        compare(what, published, mean(&all).0, 0.012 + 3.0 * sigma);
+        #[expect(clippy::cast_precision_loss, reason = "run counts are far below 2^53")]
+        let sigma = (published * (1.0 - published) / results.len() as f64).sqrt();
+        assert_within_tolerance(
+            label,
+            published,
+            mean_and_error(&results).0,
+            0.012 + 3.0 * sigma,
+        );
     }
 }
 
 /// Kermarrec, Massoulié and Ganesh 2003: the Erdős–Rényi threshold holds for a random fanout with mean ln n + c, for a
 /// fixed fanout, and under message loss.
-fn atomicity_has_a_threshold(suite: Suite) {
+fn atomic_delivery_threshold(suite: Suite) {
     let random = [
         (-1, 0.0660),
         (0, 0.3679),
@@ -532,14 +599,14 @@ fn atomicity_has_a_threshold(suite: Suite) {
         (4, 0.9819),
     ];
     for (c, published) in random {
-        let mean = f64::from(SITES).ln() + f64::from(c);
+        let mean = f64::from(NODE_COUNT).ln() + f64::from(c);
         #[expect(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
-            reason = "a small number"
+            reason = "the mean fanout is small and positive"
         )]
         let fanout = Fanout::Mean((mean * 1e6).round() as u32);
-        atomic(
+        check_atomic_delivery_rate(
             suite,
             &format!("atomic, mean ln n {c:+}"),
             published,
@@ -556,7 +623,7 @@ fn atomicity_has_a_threshold(suite: Suite) {
         (11, 0.9844),
     ];
     for (fanout, published) in fixed {
-        atomic(
+        check_atomic_delivery_rate(
             suite,
             &format!("atomic, fanout {fanout}"),
             published,
@@ -565,7 +632,7 @@ fn atomicity_has_a_threshold(suite: Suite) {
         );
     }
     for (loss, published) in [("0.1", 0.8884), ("0.2", 0.7229), ("0.3", 0.4111)] {
-        atomic(
+        check_atomic_delivery_rate(
             suite,
             &format!("atomic, fanout 10, loss {loss}"),
             published,
@@ -576,7 +643,7 @@ fn atomicity_has_a_threshold(suite: Suite) {
 }
 
 /// The fraction of nodes reached satisfies pi = 1 - e^(-f pi), at a cost of f messages per reached node.
-fn share_that_is_reached(suite: Suite) {
+fn fraction_reached(suite: Suite) {
     for (fanout, published) in [
         (2, 0.7968),
         (3, 0.9405),
@@ -584,17 +651,21 @@ fn share_that_is_reached(suite: Suite) {
         (5, 0.9930),
         (6, 0.9975),
     ] {
-        for seeds in seed_sets(suite.of(300)) {
-            let shares = runs(&seeds, |seed| {
-                let (reached, messages) = reached(seed, Fanout::Fixed(fanout), "0");
-                assert_eq!(messages, u64::from(reached * fanout), "f for each");
-                f64::from(reached) / f64::from(SITES)
+        for seeds in seed_sets(suite.run_count(300)) {
+            let fractions = run_in_parallel(&seeds, |seed| {
+                let (reached_nodes, messages) = run_push_gossip(seed, Fanout::Fixed(fanout), "0");
+                assert_eq!(
+                    messages,
+                    u64::from(reached_nodes * fanout),
+                    "each reached node should send `fanout` messages"
+                );
+                f64::from(reached_nodes) / f64::from(NODE_COUNT)
             });
-            accept(
+            assert_mean_matches(
                 suite,
                 &format!("reached, fanout {fanout}"),
                 published,
-                &shares,
+                &fractions,
                 0.003,
             );
         }
@@ -610,7 +681,7 @@ macro_rules! published {
         }
 
         #[test]
-        #[ignore = "release suite: all the runs that are published"]
+        #[ignore = "release suite: uses the published number of runs"]
         fn $whole() {
             $check(Suite::Release);
         }
@@ -620,11 +691,11 @@ macro_rules! published {
 published! {
     published_push_feedback_counter, published_push_feedback_counter_in_all_runs: push_with_feedback_and_counter;
     published_push_blind_coin, published_push_blind_coin_in_all_runs: push_blind_with_coin;
-    published_pull_feedback_counter, published_pull_feedback_counter_in_all_runs: pulling_leaves_fewer_out;
+    published_pull_feedback_counter, published_pull_feedback_counter_in_all_runs: pull_has_smaller_residue;
     published_residue_formula, published_residue_formula_in_all_runs: residue_formula;
-    published_rounds, published_rounds_in_all_runs: rounds_until_all_know;
-    published_asynchronous_time, published_asynchronous_time_in_all_runs: time_until_all_know;
+    published_rounds, published_rounds_in_all_runs: rounds_to_inform_all_nodes;
+    published_asynchronous_time, published_asynchronous_time_in_all_runs: time_to_inform_all_nodes;
     published_anti_entropy_round, published_anti_entropy_round_in_all_runs: one_round_of_anti_entropy;
-    published_fanout_threshold, published_fanout_threshold_in_all_runs: atomicity_has_a_threshold;
-    published_share_reached, published_share_reached_in_all_runs: share_that_is_reached;
+    published_fanout_threshold, published_fanout_threshold_in_all_runs: atomic_delivery_threshold;
+    published_share_reached, published_share_reached_in_all_runs: fraction_reached;
 }

@@ -1,10 +1,10 @@
 //! Reproduces published results. The tests print table rows with the quantity, published value, measured value and
 //! tolerance.
 //!
-//! Acceptance rule: the mean over R independent runs must be within the tolerance of the published value. The default
+//! Acceptance rule: the mean over independent runs must be within the tolerance of the published value. The default
 //! tolerance is three standard errors plus one unit in the last published digit. The tests use two sets of seeds,
-//! neither hand-picked. With fewer runs, the tolerance grows by three standard errors. The release suite executes all
-//! runs:
+//! neither of which is hand-picked. The default suite executes fewer runs and widens the tolerance by another three
+//! standard errors. The release suite executes all runs:
 //!
 //! ```text
 //! cargo test --release -p stormglass-tests --test suite -- --ignored published --nocapture --test-threads=1
@@ -30,37 +30,41 @@ fn seed_sets(runs: u64) -> [Range<u64>; 2] {
 }
 
 /// Returns the mean and the standard error.
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "a number of runs, far below 2^53"
-)]
-fn mean(values: &[f64]) -> (f64, f64) {
+#[expect(clippy::cast_precision_loss, reason = "run counts are far below 2^53")]
+fn mean_and_error(values: &[f64]) -> (f64, f64) {
     let runs = values.len() as f64;
-    let mean = values.iter().sum::<f64>() / runs;
-    let squares = values.iter().map(|value| (value - mean) * (value - mean));
+    let average = values.iter().sum::<f64>() / runs;
+    let squares = values
+        .iter()
+        .map(|value| (value - average) * (value - average));
     let sd = (squares.sum::<f64>() / (runs - 1.0)).sqrt();
-    (mean, sd / runs.sqrt())
+    (average, sd / runs.sqrt())
 }
 
 /// Prints a table row without checking it.
 #[expect(
     clippy::print_stdout,
-    reason = "whoever asks for the numbers reads them here"
+    reason = "the table is printed for use with --nocapture"
 )]
-fn show(what: &str, published: impl Display, measured: impl Display, tolerance: impl Display) {
-    println!("{what:<44} {published:>12} {measured:>12} {tolerance:>10}");
+fn print_row(
+    label: &str,
+    published: impl Display,
+    measured: impl Display,
+    tolerance: impl Display,
+) {
+    println!("{label:<44} {published:>12} {measured:>12} {tolerance:>10}");
 }
 
 /// Prints a table row and asserts that the measured value is within the tolerance.
-fn compare(what: &str, published: f64, measured: f64, tolerance: f64) {
-    show(
-        what,
+fn assert_within_tolerance(label: &str, published: f64, measured: f64, tolerance: f64) {
+    print_row(
+        label,
         format!("{published:.6}"),
         format!("{measured:.6}"),
         format!("{tolerance:.6}"),
     );
     assert!(
         (measured - published).abs() <= tolerance,
-        "{what}: {measured:.6}, published {published:.6} ± {tolerance:.6}"
+        "{label}: {measured:.6}, published {published:.6} ± {tolerance:.6}"
     );
 }

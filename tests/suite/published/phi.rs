@@ -1,19 +1,23 @@
-//! Published results for the φ accrual failure detector (Hayashibara et al. 2004). One heartbeat in 10^Φ causes a false
-//! suspicion if the model is exact, and more do if its parameters are estimated.
+//! Published results for the φ accrual failure detector (Hayashibara et al. 2004). If the model is exact, one heartbeat
+//! in 10^Φ causes a false suspicion. The rate is higher if the model's parameters are estimated.
 
 use protocols::detector::{AccrualSettings, InterArrivalModel, PhiAccrual, TimeoutPolicy};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::{Delay, DrawKey, Purpose};
 
-use super::{compare, show};
+use super::{assert_within_tolerance, print_row};
 
 const SEEDS: [u64; 2] = [1, 1_000_001];
 const MEAN: SimDuration = SimDuration::from_millis(1_000);
 const SD: SimDuration = SimDuration::from_millis(100);
 
 /// Samples `count` heartbeat inter-arrival times from the model.
-fn gaps(model: InterArrivalModel, seed: u64, count: u64) -> impl Iterator<Item = SimDuration> {
-    let law = match model {
+fn sample_intervals(
+    model: InterArrivalModel,
+    seed: u64,
+    count: u64,
+) -> impl Iterator<Item = SimDuration> {
+    let distribution = match model {
         InterArrivalModel::Normal => Delay::Normal {
             mean: MEAN,
             sd: SD,
@@ -26,17 +30,19 @@ fn gaps(model: InterArrivalModel, seed: u64, count: u64) -> impl Iterator<Item =
             max: None,
         },
     };
-    let sampler = law.sampler().expect("a law of delay");
+    let sampler = distribution
+        .sampler()
+        .expect("the delay distribution should be valid");
     let key = DrawKey::new(seed, Purpose::Workload);
-    (0..count).map(move |gap| sampler.sample(key.at(0, gap), 0))
+    (0..count).map(move |index| sampler.sample(key.at(0, index), 0))
 }
 
-#[expect(clippy::cast_precision_loss, reason = "counts far below 2^53")]
-fn share(part: usize, whole: u64) -> f64 {
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+fn fraction(part: usize, whole: u64) -> f64 {
     part as f64 / whole as f64
 }
 
-/// Checks the time since the last heartbeat at which φ reaches Φ, to within 0.1 ms.
+/// Checks how long after the last heartbeat φ reaches the threshold Φ, to within 0.1 ms.
 #[test]
 fn published_timeouts_of_phi() {
     let published = [
@@ -47,9 +53,12 @@ fn published_timeouts_of_phi() {
         (8, 1_561.2),
     ];
     for (phi, published) in published {
-        #[expect(clippy::cast_precision_loss, reason = "nanoseconds of a second or two")]
+        #[expect(
+            clippy::cast_precision_loss,
+            reason = "the timeout is below two seconds"
+        )]
         let ms = InterArrivalModel::Normal.timeout(phi, MEAN, SD).as_nanos() as f64 / 1e6;
-        compare(&format!("silence at phi {phi}, ms"), published, ms, 0.1);
+        assert_within_tolerance(&format!("timeout at phi {phi}, ms"), published, ms, 0.1);
         let exponential = InterArrivalModel::Exponential.timeout(phi, MEAN, SD);
         let exact = SimDuration::from_micros(u64::from(phi) * 2_302_585);
         assert_eq!(exponential, exact, "phi {phi}");
@@ -57,19 +66,19 @@ fn published_timeouts_of_phi() {
 }
 
 /// With exact parameters, one inter-arrival time in 10^Φ exceeds the threshold.
-fn wrong_suspicions(count: u64) {
+fn check_false_suspicion_rate(count: u64) {
     for model in [InterArrivalModel::Normal, InterArrivalModel::Exponential] {
         for (phi, published) in [(1, 0.1), (2, 0.01), (3, 0.001)] {
-            let silence = model.timeout(phi, MEAN, SD);
+            let timeout = model.timeout(phi, MEAN, SD);
             for seed in SEEDS {
-                let wrong = gaps(model, seed, count)
-                    .filter(|gap| *gap > silence)
+                let false_suspicions = sample_intervals(model, seed, count)
+                    .filter(|interval| *interval > timeout)
                     .count();
-                let measured = share(wrong, count);
-                #[expect(clippy::cast_precision_loss, reason = "a count far below 2^53")]
+                let measured = fraction(false_suspicions, count);
+                #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
                 let tolerance = 3.0 * (published * (1.0 - published) / count as f64).sqrt();
-                let what = format!("{model:?}, phi {phi}, seed {seed}");
-                compare(&what, published, measured, tolerance);
+                let label = format!("{model:?}, phi {phi}, seed {seed}");
+                assert_within_tolerance(&label, published, measured, tolerance);
             }
         }
     }
@@ -77,17 +86,17 @@ fn wrong_suspicions(count: u64) {
 
 #[test]
 fn phi_false_suspicion_rate_is_as_published() {
-    wrong_suspicions(100_000);
+    check_false_suspicion_rate(100_000);
 }
 
 #[test]
-#[ignore = "release suite: a million gaps for each threshold"]
+#[ignore = "release suite: a million intervals per threshold"]
 fn published_false_suspicions_of_phi() {
-    wrong_suspicions(1_000_000);
+    check_false_suspicion_rate(1_000_000);
 }
 
-/// Measures how often an inter-arrival time exceeds the threshold estimated from the preceding ones.
-fn with_estimates(seed: u64, count: u64, phi: u32, window_size: u32) -> f64 {
+/// Returns the false suspicion rate when the threshold is estimated from the preceding inter-arrival times.
+fn rate_with_estimated_parameters(seed: u64, count: u64, phi: u32, window_size: u32) -> f64 {
     let mut accrual = PhiAccrual::new(AccrualSettings {
         model: InterArrivalModel::Normal,
         phi,
@@ -96,23 +105,25 @@ fn with_estimates(seed: u64, count: u64, phi: u32, window_size: u32) -> f64 {
         initial_timeout: SimDuration::MAX,
         acceptable_pause: SimDuration::ZERO,
     });
-    let mut wrong = 0;
-    for gap in gaps(InterArrivalModel::Normal, seed, count) {
-        wrong += usize::from(gap > accrual.timeout());
-        accrual.record_interval(gap);
+    let mut false_suspicions = 0;
+    for interval in sample_intervals(InterArrivalModel::Normal, seed, count) {
+        false_suspicions += usize::from(interval > accrual.timeout());
+        accrual.record_interval(interval);
     }
-    share(wrong, count)
+    fraction(false_suspicions, count)
 }
 
-/// Estimation raises the false suspicion rate more with a shorter window and a higher threshold.
-fn estimates_are_worse(count: u64) {
+/// Checks that estimating the parameters raises the false suspicion rate. The increase is larger for a shorter window
+/// and for a higher threshold.
+fn check_estimation_raises_rate(count: u64) {
     for seed in SEEDS {
         let mut factors = Vec::new();
         for (phi, published) in [(1, 0.1), (2, 0.01), (3, 0.001)] {
-            let rates = [1_000, 30, 10].map(|window| with_estimates(seed, count, phi, window));
+            let rates = [1_000, 30, 10]
+                .map(|window| rate_with_estimated_parameters(seed, count, phi, window));
             for (window, rate) in [1_000, 30, 10].into_iter().zip(rates) {
-                let what = format!("phi {phi}, estimated from {window} gaps");
-                show(&what, published, format!("{rate:.6}"), "worse");
+                let label = format!("phi {phi}, estimated from {window} intervals");
+                print_row(&label, published, format!("{rate:.6}"), "worse");
             }
             assert!(
                 rates.is_sorted_by(|a, b| a < b),
@@ -128,7 +139,7 @@ fn estimates_are_worse(count: u64) {
 }
 
 #[test]
-#[ignore = "release suite: eighteen times 300,000 gaps"]
-fn published_estimates_of_phi_are_worse() {
-    estimates_are_worse(300_000);
+#[ignore = "release suite: 18 runs of 300,000 intervals"]
+fn published_estimation_raises_false_suspicion_rate() {
+    check_estimation_raises_rate(300_000);
 }

@@ -11,18 +11,20 @@ use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Setup, Sim};
 
-use super::{compare, seed_sets};
+use super::{assert_within_tolerance, seed_sets};
 
 fn setup(nodes: u32, seed: u64) -> Setup {
     let mut setup = Setup::new(nodes, seed);
     let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(10));
     let latency = Delay::Uniform { min, max };
-    setup.network.default_channel.latency = latency.sampler().expect("a law");
+    setup.network.default_channel.latency = latency
+        .sampler()
+        .expect("the delay distribution should be valid");
     setup
 }
 
-/// Returns whether a read long after a completed write is stale. Each operation contacts only its quorum, so the value
-/// stays on exactly `write` nodes.
+/// Writes a value, reads it long after the write has completed, and returns whether the read is stale. Each operation
+/// contacts only its quorum, so exactly `write` nodes store the value.
 fn is_stale(seed: u64, nodes: u32, read: u32, write: u32) -> bool {
     let settings = QuorumSettings {
         read_quorum: Some(read),
@@ -35,22 +37,20 @@ fn is_stale(seed: u64, nodes: u32, read: u32, write: u32) -> bool {
     let mut sim = Sim::new(setup(nodes, seed), program);
     sim.request(SimDuration::ZERO, NodeId(0), RegisterOperation::Write('a'));
     // Every node is the reader equally often.
-    let reader = u32::try_from(seed % u64::from(nodes)).expect("it is small");
+    let reader = u32::try_from(seed % u64::from(nodes)).expect("the node ID should fit in a u32");
     sim.request(
         SimDuration::from_secs(1),
         NodeId(reader),
         RegisterOperation::Read,
     );
-    let regular = of_registers("regularity", nodes).expect("a property of registers");
-    sim.watch(regular, SimDuration::ZERO);
+    let regularity =
+        of_registers("regularity", nodes).expect("the register property should have a checker");
+    sim.watch(regularity, SimDuration::ZERO);
     matches!(sim.run().verdicts[0].result, CheckResult::Violated(_))
 }
 
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "a number of runs, far below 2^53"
-)]
-fn stale_reads(runs: u64) {
+#[expect(clippy::cast_precision_loss, reason = "run counts are far below 2^53")]
+fn check_stale_read_rate(runs: u64) {
     for (nodes, read, write, published) in [
         (3, 1, 1, 2.0 / 3.0),
         (3, 1, 2, 1.0 / 3.0),
@@ -63,26 +63,26 @@ fn stale_reads(runs: u64) {
             let stale = seeds.filter(|seed| is_stale(*seed, nodes, read, write));
             let measured = stale.count() as f64 / runs as f64;
             let tolerance = 3.0 * (published * (1.0 - published) / runs as f64).sqrt();
-            compare(&case, published, measured, tolerance);
+            assert_within_tolerance(&case, published, measured, tolerance);
         }
     }
 }
 
 #[test]
 fn stale_read_rate_is_as_published() {
-    stale_reads(600);
+    check_stale_read_rate(600);
 }
 
 #[test]
-#[ignore = "release suite: twenty thousand reads a row"]
+#[ignore = "release suite: 20,000 reads per row"]
 fn published_stale_reads_of_partial_quorums() {
-    stale_reads(20_000);
+    check_stale_read_rate(20_000);
 }
 
 /// Runs consensus with a proposal from every node and returns the number of messages.
-fn toss(seed: u64, nodes: u32, proposal: impl Fn(u32) -> Bit) -> u64 {
+fn run_ben_or(seed: u64, nodes: u32, proposal: impl Fn(u32) -> Bit) -> u64 {
     let settings = BenOrSettings {
-        faulty: None,
+        max_faulty: None,
         bug: None,
     };
     let program = |_| BenOr::<Perfect>::new(settings).over(AssumedLink::new());
@@ -90,13 +90,14 @@ fn toss(seed: u64, nodes: u32, proposal: impl Fn(u32) -> Bit) -> u64 {
     for node in 0..nodes {
         sim.request(SimDuration::ZERO, NodeId(node), Propose(proposal(node)));
     }
-    let promises = ["termination", "agreement", "validity", "integrity"];
-    for name in promises {
-        let checker = of_consensus(name, nodes).expect("a property of consensus");
+    let properties = ["termination", "agreement", "validity", "integrity"];
+    for name in properties {
+        let checker =
+            of_consensus(name, nodes).expect("the consensus property should have a checker");
         sim.watch(checker, SimDuration::MAX);
     }
     let outcome = sim.run();
-    for (name, verdict) in promises.iter().zip(&outcome.verdicts) {
+    for (name, verdict) in properties.iter().zip(&outcome.verdicts) {
         let held = matches!(verdict.result, CheckResult::Held(_));
         assert!(held, "{name}, n={nodes}, seed {seed}: {:?}", verdict.result);
     }
@@ -104,18 +105,18 @@ fn toss(seed: u64, nodes: u32, proposal: impl Fn(u32) -> Bit) -> u64 {
 }
 
 /// Checks agreement, validity and termination in every run, and that unanimous proposals need only one round.
-fn coins(runs: u64) {
+fn check_ben_or_guarantees(runs: u64) {
     for nodes in [3, 5, 7, 9] {
         for seeds in seed_sets(runs) {
             for seed in seeds {
-                toss(seed, nodes, |node| match node % 2 {
+                run_ben_or(seed, nodes, |node| match node % 2 {
                     0 => Bit::Zero,
                     _ => Bit::One,
                 });
-                let round = 2 * u64::from(nodes * (nodes - 1));
+                let messages_per_round = 2 * u64::from(nodes * (nodes - 1));
                 assert_eq!(
-                    toss(seed, nodes, |_| Bit::One),
-                    round,
+                    run_ben_or(seed, nodes, |_| Bit::One),
+                    messages_per_round,
                     "n={nodes}, seed {seed}"
                 );
             }
@@ -125,11 +126,11 @@ fn coins(runs: u64) {
 
 #[test]
 fn ben_or_terminates_in_every_run() {
-    coins(100);
+    check_ben_or_guarantees(100);
 }
 
 #[test]
-#[ignore = "release suite: three thousand runs a row"]
+#[ignore = "release suite: 3,000 runs per row"]
 fn published_guarantees_of_ben_or() {
-    coins(3_000);
+    check_ben_or_guarantees(3_000);
 }

@@ -14,14 +14,14 @@ use sim_core::sim::{
     Action, DiskFault, Fault, FaultDuration, NetworkPartition, Setup, Sim, Trigger,
 };
 
-use super::{compare, mean, seed_sets, show};
+use super::{assert_within_tolerance, mean_and_error, print_row, seed_sets};
 
 const fn ms(ms: u64) -> SimDuration {
     SimDuration::from_millis(ms)
 }
 
 /// Returns the settings for Raft as described in the paper, without later extensions.
-const fn plain(min: SimDuration, max: SimDuration) -> Settings {
+const fn basic_settings(min: SimDuration, max: SimDuration) -> Settings {
     Settings {
         members: None,
         election_timeout_min: min,
@@ -43,45 +43,47 @@ fn uniform(min_us: u64, max_us: u64) -> Sampler {
         SimDuration::from_micros(min_us),
         SimDuration::from_micros(max_us),
     );
-    Delay::Uniform { min, max }.sampler().expect("a law")
+    Delay::Uniform { min, max }
+        .sampler()
+        .expect("the delay distribution should be valid")
 }
 
 #[expect(
     clippy::cast_precision_loss,
-    reason = "times and counts far below 2^53"
+    reason = "times and counts are far below 2^53"
 )]
-fn in_ms(ns: u64) -> f64 {
+fn ns_to_ms(ns: u64) -> f64 {
     ns as f64 / 1e6
 }
 
-#[expect(clippy::cast_precision_loss, reason = "counts far below 2^53")]
-const fn real(count: u64) -> f64 {
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+const fn to_f64(count: u64) -> f64 {
     count as f64
 }
 
-/// The time and term at which a node first learned of a leader after a given instant.
+/// An observer that records the time and term of the first leader announcement after `start_time`.
 #[derive(Clone, Debug)]
-struct Heard {
-    after: SimTime,
-    /// Whether only reports from followers count.
-    from_others: bool,
+struct LeaderObserver {
+    start_time: SimTime,
+    /// If true, only announcements by followers count. If false, only the leader's own announcement counts.
+    followers_only: bool,
     first: Rc<Cell<Option<(SimTime, u64)>>>,
 }
 
-impl std::hash::Hash for Heard {
+impl std::hash::Hash for LeaderObserver {
     fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
 }
 
-impl Property<ReplicatedLog<char>> for Heard {
+impl Property<ReplicatedLog<char>> for LeaderObserver {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, ReplicatedLog<char>>,
+        observation: &Observation<'_, ReplicatedLog<char>>,
     ) -> Result<(), Violation> {
-        if let Observation::Indicated(node, LogIndication::Leader { term, leader }) = fact
+        if let Observation::Indicated(node, LogIndication::Leader { term, leader }) = observation
             && let Some(leader) = leader
-            && moment.at > self.after
-            && (leader != node) == self.from_others
+            && moment.at > self.start_time
+            && (leader != node) == self.followers_only
         {
             self.first
                 .set(self.first.get().or(Some((moment.at, *term))));
@@ -94,13 +96,13 @@ impl Property<ReplicatedLog<char>> for Heard {
     }
 }
 
-/// Runs a cluster until a leader is elected or the time limit expires. The leader's later behavior is not checked. Node
-/// 0 receives an append request at each of the given times.
-fn heard(
+/// Runs a cluster until a leader is elected or the time limit expires. Returns the time and term of the election. Node
+/// 0 receives an append request at each time in `commands`.
+fn run_until_leader(
     setup: Setup,
     settings: Settings,
-    after: SimDuration,
-    from_others: bool,
+    start_time: SimDuration,
+    followers_only: bool,
     commands: &[SimDuration],
 ) -> Option<(SimTime, u64)> {
     let mut sim = Sim::new(setup, |_| Raft::<char, FairLoss>::new(settings));
@@ -108,12 +110,12 @@ fn heard(
         sim.request(*at, NodeId(0), LogRequest::Append('x'));
     }
     let first = Rc::new(Cell::new(None));
-    let heard = Heard {
-        after: SimTime::ZERO.after(after),
-        from_others,
+    let observer = LeaderObserver {
+        start_time: SimTime::ZERO.after(start_time),
+        followers_only,
         first: Rc::clone(&first),
     };
-    sim.watch(Box::new(heard), SimDuration::ZERO);
+    sim.watch(Box::new(observer), SimDuration::ZERO);
     let mut event = 0;
     while first.get().is_none() && sim.run_to(event) {
         event = sim.position().event + 1;
@@ -121,24 +123,30 @@ fn heard(
     first.get()
 }
 
-/// Returns a cluster of `nodes` nodes in which only the first `up` start.
-fn with_down(nodes: u32, up: u32, seed: u64, latency: Sampler, until: SimDuration) -> Setup {
+/// Returns a cluster of `nodes` nodes. The first `up` nodes run, and the others crash at the start.
+fn setup_with_live_nodes(
+    nodes: u32,
+    up: u32,
+    seed: u64,
+    latency: Sampler,
+    until: SimDuration,
+) -> Setup {
     let mut setup = Setup::new(nodes, seed);
     setup.network.default_channel.latency = latency;
     setup.limits.max_time = until;
     setup.limits.stop_when_quiescent = false;
-    setup.counted_faults = 1;
+    setup.fault_count = 1;
     let down = (up..nodes).map(NodeId);
     let crashes = down.map(|node| Fault::crash(0, node, Trigger::Start));
     setup.faults.extend(crashes);
     setup
 }
 
-/// Returns the probability of at least `least` successes in `n` trials.
-fn binomial_tail(n: u32, p: f64, least: u32) -> f64 {
+/// Returns the probability of at least `minimum` successes in `n` trials.
+fn binomial_tail(n: u32, p: f64, minimum: u32) -> f64 {
     let (mut term, mut sum) = ((0..n).fold(1.0, |all, _| all * (1.0 - p)), 0.0);
     for k in 0..=n {
-        if k >= least {
+        if k >= minimum {
             sum += term;
         }
         term *= f64::from(n - k) / f64::from(k + 1) * p / (1.0 - p);
@@ -148,7 +156,7 @@ fn binomial_tail(n: u32, p: f64, least: u32) -> f64 {
 
 /// A split vote occurs when so many nodes become candidates within one network latency that none wins a majority of the
 /// full cluster.
-fn split_votes(runs: u64) {
+fn check_split_vote_rate(runs: u64) {
     const RANGE_MS: u64 = 100;
     for (n, latency_percent, up) in [
         (5_u32, 1_u64, 4_u32),
@@ -159,16 +167,18 @@ fn split_votes(runs: u64) {
         (9, 20, 5),
     ] {
         let latency = SimDuration::from_micros(RANGE_MS * 10 * latency_percent);
-        let p = real(latency_percent) / 100.0;
+        let p = to_f64(latency_percent) / 100.0;
         let published = binomial_tail(up, p, up - n / 2);
         for seeds in seed_sets(runs) {
             let case = format!("split votes, n={n}, {up} up, latency {p}, seeds {seeds:?}");
             let is_split = |seed: &u64| {
-                let latency = Delay::Fixed(latency).sampler().expect("a law");
-                let setup = with_down(n, up, *seed, latency, ms(3 * RANGE_MS));
-                let elected = heard(
+                let latency = Delay::Fixed(latency)
+                    .sampler()
+                    .expect("the delay distribution should be valid");
+                let setup = setup_with_live_nodes(n, up, *seed, latency, ms(3 * RANGE_MS));
+                let elected = run_until_leader(
                     setup,
-                    plain(ms(RANGE_MS), ms(2 * RANGE_MS)),
+                    basic_settings(ms(RANGE_MS), ms(2 * RANGE_MS)),
                     SimDuration::ZERO,
                     false,
                     &[],
@@ -176,44 +186,46 @@ fn split_votes(runs: u64) {
                 elected.is_none_or(|(_, term)| term > 1)
             };
             let split = seeds.filter(is_split).count() as u64;
-            let tolerance = 3.0 * (published * (1.0 - published) / real(runs)).sqrt() + 0.004;
-            compare(&case, published, real(split) / real(runs), tolerance);
+            let tolerance = 3.0 * (published * (1.0 - published) / to_f64(runs)).sqrt() + 0.004;
+            assert_within_tolerance(&case, published, to_f64(split) / to_f64(runs), tolerance);
         }
     }
 }
 
 #[test]
 fn split_vote_rate_is_as_published() {
-    split_votes(500);
+    check_split_vote_rate(500);
 }
 
 #[test]
-#[ignore = "release suite: ten thousand elections a row"]
+#[ignore = "release suite: 10,000 elections per row"]
 fn published_split_votes_of_raft() {
-    split_votes(10_000);
+    check_split_vote_rate(10_000);
 }
 
-/// Checks the earliest election timeout among `up` nodes, as a fraction of the timeout range. It is the minimum of `up`
-/// uniform samples.
-fn first_timeouts(runs: u64) {
+/// Checks the earliest election timeout among the live nodes, as a fraction of the timeout range. With `up` live nodes,
+/// that timeout is the minimum of `up` uniform samples.
+fn check_first_timeout(runs: u64) {
     const RANGE_MS: u64 = 100;
     for up in 3..=5_u32 {
         for seeds in seed_sets(runs) {
             let case = format!("first timeout of {up}, seeds {seeds:?}");
             let latency = SimDuration::from_micros(1);
             let wait = |seed| {
-                let law = Delay::Fixed(latency).sampler().expect("a law");
-                let setup = with_down(5, up, seed, law, ms(3 * RANGE_MS));
-                let settings = plain(ms(RANGE_MS), ms(2 * RANGE_MS));
-                let (at, _) = heard(setup, settings, SimDuration::ZERO, false, &[])
-                    .expect("somebody is elected");
+                let sampler = Delay::Fixed(latency)
+                    .sampler()
+                    .expect("the delay distribution should be valid");
+                let setup = setup_with_live_nodes(5, up, seed, sampler, ms(3 * RANGE_MS));
+                let settings = basic_settings(ms(RANGE_MS), ms(2 * RANGE_MS));
+                let (at, _) = run_until_leader(setup, settings, SimDuration::ZERO, false, &[])
+                    .expect("a leader should be elected");
                 // Subtract the round trip for requesting votes.
-                let since = at.as_nanos() - 2 * latency.as_nanos();
-                in_ms(since) / real(RANGE_MS) - 1.0
+                let timeout_ns = at.as_nanos() - 2 * latency.as_nanos();
+                ns_to_ms(timeout_ns) / to_f64(RANGE_MS) - 1.0
             };
             let waits: Vec<f64> = seeds.map(wait).collect();
-            let (measured, error) = mean(&waits);
-            compare(
+            let (measured, error) = mean_and_error(&waits);
+            assert_within_tolerance(
                 &case,
                 1.0 / f64::from(up + 1),
                 measured,
@@ -222,9 +234,10 @@ fn first_timeouts(runs: u64) {
             for x in [0.1, 0.25, 0.5] {
                 let below = waits.iter().filter(|wait| **wait <= x).count() as u64;
                 let published = 1.0 - (0..up).fold(1.0, |all, _| all * (1.0 - x));
-                let tolerance = 3.0 * (published * (1.0 - published) / real(runs)).sqrt() + 0.0001;
+                let tolerance =
+                    3.0 * (published * (1.0 - published) / to_f64(runs)).sqrt() + 0.0001;
                 let case = format!("{case}, at most {x}");
-                compare(&case, published, real(below) / real(runs), tolerance);
+                assert_within_tolerance(&case, published, to_f64(below) / to_f64(runs), tolerance);
             }
         }
     }
@@ -232,21 +245,21 @@ fn first_timeouts(runs: u64) {
 
 #[test]
 fn first_timeout_is_the_minimum_over_live_nodes() {
-    first_timeouts(500);
+    check_first_timeout(500);
 }
 
 #[test]
-#[ignore = "release suite: ten thousand elections a row"]
+#[ignore = "release suite: 10,000 elections per row"]
 fn published_first_timeouts_of_raft() {
-    first_timeouts(10_000);
+    check_first_timeout(10_000);
 }
 
 /// Checks the time without a leader against the estimate in Ongaro 2014, §9.2. The unit is the timeout range, and
 /// timeouts are 1 to 2 units. The last heartbeat was at most 0.5 units ago, and 0.25 on average.
-fn time_without_leader(runs: u64) {
+fn check_time_without_leader(runs: u64) {
     const RANGE_MS: u64 = 100;
     for (n, latency_percent, up) in [(5_u32, 10_u64, 4_u32), (9, 10, 8), (5, 20, 4), (5, 10, 3)] {
-        let l = real(latency_percent) / 100.0;
+        let l = to_f64(latency_percent) / 100.0;
         let split = binomial_tail(up, l, up - n / 2);
         let election = 1.0 + 1.0 / f64::from(up + 1) + l;
         let published = election / (1.0 - split) + l - 0.25;
@@ -256,98 +269,104 @@ fn time_without_leader(runs: u64) {
             let elect = |seed| {
                 let latency =
                     Delay::Fixed(SimDuration::from_micros(RANGE_MS * 10 * latency_percent));
-                let latency = latency.sampler().expect("a law");
-                let setup = with_down(n, up, seed, latency, ms(25 * RANGE_MS));
-                let settings = plain(ms(RANGE_MS), ms(2 * RANGE_MS));
-                let (at, _) = heard(setup, settings, SimDuration::ZERO, false, &[])
-                    .expect("somebody is elected");
-                in_ms(at.as_nanos()) / real(RANGE_MS) - 0.25
+                let latency = latency
+                    .sampler()
+                    .expect("the delay distribution should be valid");
+                let setup = setup_with_live_nodes(n, up, seed, latency, ms(25 * RANGE_MS));
+                let settings = basic_settings(ms(RANGE_MS), ms(2 * RANGE_MS));
+                let (at, _) = run_until_leader(setup, settings, SimDuration::ZERO, false, &[])
+                    .expect("a leader should be elected");
+                ns_to_ms(at.as_nanos()) / to_f64(RANGE_MS) - 0.25
             };
-            let (measured, error) = mean(&seeds.map(elect).collect::<Vec<f64>>());
+            let (measured, error) = mean_and_error(&seeds.map(elect).collect::<Vec<f64>>());
             let tolerance = 0.03 * published + 3.0 * error;
-            compare(&case, published, measured, tolerance);
+            assert_within_tolerance(&case, published, measured, tolerance);
         }
     }
 }
 
 #[test]
 fn time_without_leader_is_as_published() {
-    time_without_leader(200);
+    check_time_without_leader(200);
 }
 
 #[test]
-#[ignore = "release suite: ten thousand elections a row"]
+#[ignore = "release suite: 10,000 elections per row"]
 fn published_time_without_a_leader() {
-    time_without_leader(10_000);
+    check_time_without_leader(10_000);
 }
 
-/// Checks the thesis's wide area network: 30 to 40 ms one-way latency, timeouts of 300 to 600 ms, and zero to two of
-/// five servers down.
-fn wide_area(runs: u64) {
+/// Checks election times on the wide area network of the thesis: 30 to 40 ms one-way latency, timeouts of 300 to 600
+/// ms, and zero to two of five servers down.
+fn check_wide_area_elections(runs: u64) {
     for seeds in seed_sets(runs) {
-        let mut before = [0.0; 3];
+        let mut previous = [0.0; 3];
         for down in 0..3 {
             let elect = |seed| {
-                let setup = with_down(5, 5 - down, seed, uniform(30_000, 40_000), ms(20_000));
-                let elected = heard(
+                let setup =
+                    setup_with_live_nodes(5, 5 - down, seed, uniform(30_000, 40_000), ms(20_000));
+                let elected = run_until_leader(
                     setup,
-                    plain(ms(300), ms(600)),
+                    basic_settings(ms(300), ms(600)),
                     SimDuration::ZERO,
                     false,
                     &[],
                 );
-                in_ms(elected.expect("somebody is elected").0.as_nanos())
+                ns_to_ms(elected.expect("a leader should be elected").0.as_nanos())
             };
             let mut times: Vec<f64> = seeds.clone().map(elect).collect();
             times.sort_by(f64::total_cmp);
-            let (mean, _) = mean(&times);
-            let least = 300.0 + 300.0 / f64::from(6 - down) + 60.0;
+            let (mean, _) = mean_and_error(&times);
+            let minimum = 300.0 + 300.0 / f64::from(6 - down) + 60.0;
             let case = format!("WAN, {down} down: ms to a leader, seeds {seeds:?}");
-            show(&case, format!("> {least:.0}"), format!("{mean:.0}"), "");
-            assert!(times[0] >= 360.0 && mean >= least, "{case}: {mean}");
-            let now = [
+            print_row(&case, format!("> {minimum:.0}"), format!("{mean:.0}"), "");
+            assert!(times[0] >= 360.0 && mean >= minimum, "{case}: {mean}");
+            let current = [
                 mean,
                 times[times.len() * 9 / 10],
                 times[times.len() * 99 / 100],
             ];
             assert!(
-                now.iter().zip(before).all(|(now, before)| *now > before),
-                "{case}: {now:?} after {before:?}"
+                current
+                    .iter()
+                    .zip(previous)
+                    .all(|(current, previous)| *current > previous),
+                "{case}: {current:?} after {previous:?}"
             );
-            before = now;
+            previous = current;
         }
     }
 }
 
 #[test]
 fn election_time_grows_with_failed_servers() {
-    wide_area(300);
+    check_wide_area_elections(300);
 }
 
 #[test]
-#[ignore = "release suite: two thousand elections a row"]
+#[ignore = "release suite: 2,000 elections per row"]
 fn published_elections_in_a_wide_area_network() {
-    wide_area(2_000);
+    check_wide_area_elections(2_000);
 }
 
-/// Crashes the leader, node 0, between two heartbeats. Returns the time until the other nodes learn of a new leader,
-/// and whether that took more than one election. Returns `None` if node 0 lost leadership earlier, which a disk write
-/// can cause when timeouts are short.
+/// Crashes the leader, node 0, between two heartbeats. Returns the time until a follower learns of a new leader, and
+/// whether more than one election was needed. Returns `None` if node 0 lost leadership before the crash. That can
+/// happen when timeouts are so short that a slow disk write triggers an election.
 fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)> {
     const STEADY: SimDuration = ms(2_000);
     let settings = Settings {
         window: 1,
-        ..plain(min, max)
+        ..basic_settings(min, max)
     };
     let mut setup = Setup::new(5, seed);
     setup.network.default_channel.latency = uniform(2_100, 3_900);
     setup.limits.max_time = ms(100_000);
     setup.limits.stop_when_quiescent = false;
-    setup.counted_faults = 3;
+    setup.fault_count = 3;
     // Spread the crash times uniformly over the heartbeat interval, by seed.
-    let part = seed.wrapping_mul(0x9e37_79b9) % 1_000;
+    let offset_permille = seed.wrapping_mul(0x9e37_79b9) % 1_000;
     let crash = SimDuration::from_nanos(
-        STEADY.as_nanos() + settings.heartbeat_interval.as_nanos() * part / 1_000,
+        STEADY.as_nanos() + settings.heartbeat_interval.as_nanos() * offset_permille / 1_000,
     );
     setup
         .faults
@@ -373,8 +392,8 @@ fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)
             });
         }
     }
-    // The leader receives nothing more from nodes 3 and 4, so they get the first of two commands and then only
-    // heartbeats.
+    // Messages from nodes 3 and 4 no longer reach the leader. Without their acknowledgments, the leader sends them
+    // only the first of the two commands, followed by heartbeats.
     let partition = NetworkPartition::OneWay(
         [3, 4].map(NodeId).into_iter().collect(),
         [NodeId(0)].into_iter().collect(),
@@ -389,21 +408,22 @@ fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)
         duration: FaultDuration::Forever,
     });
     let commands = [ms(1_750), ms(1_850)];
-    let (at, term) =
-        heard(setup, settings, ms(1_700), true, &commands).expect("somebody is elected");
+    let (at, term) = run_until_leader(setup, settings, ms(1_700), true, &commands)
+        .expect("a leader should be elected");
     let crash = SimTime::ZERO.after(crash);
-    (at > crash).then(|| (in_ms(at.since(crash).as_nanos()), term > 2))
+    (at > crash).then(|| (ns_to_ms(at.since(crash).as_nanos()), term > 2))
 }
 
-/// Figure 16: without randomized timeouts, split votes repeat. With them, shorter timeouts reduce downtime until they
-/// approach the network latency. Two of the four followers lack a command, so they cannot be elected.
-fn leader_crashes(runs: u64) {
+/// Figure 16: without randomized timeouts, split votes repeat. With randomization, shorter timeouts reduce the
+/// downtime, as long as they are well above the network latency. Two of the four followers lack a command, so they
+/// cannot be elected.
+fn check_leader_crash_downtime(runs: u64) {
     for seeds in seed_sets(runs) {
-        leader_crashes_of(seeds.start, runs);
+        check_downtime_for_seeds(seeds.start, runs);
     }
 }
 
-fn leader_crashes_of(first: u64, runs: u64) {
+fn check_downtime_for_seeds(first: u64, runs: u64) {
     let row = |min: u64, max: u64| {
         let runs = if min == max { runs.min(100) } else { runs };
         let all: Vec<_> = (first..first + runs)
@@ -412,43 +432,52 @@ fn leader_crashes_of(first: u64, runs: u64) {
         let runs = all.len() as u64;
         let times: Vec<f64> = all.iter().map(|(time, _)| *time).collect();
         let split = all.iter().filter(|(_, split)| *split).count() as u64;
-        let (mean, least) = (
-            mean(&times).0,
+        let (mean, minimum) = (
+            mean_and_error(&times).0,
             times.iter().copied().fold(f64::MAX, f64::min),
         );
         let case = format!("timeouts of {min} to {max} ms: ms without a leader");
-        show(&case, "", format!("{mean:.0}"), format!("{split} split"));
-        (mean, real(split) / real(runs), least)
+        print_row(&case, "", format!("{mean:.0}"), format!("{split} split"));
+        (mean, to_f64(split) / to_f64(runs), minimum)
     };
-    let spread = [150, 151, 155, 175, 200, 300].map(|max| row(150, max));
-    // Half of the uncontested first elections fail, because the first candidate may lack a command.
-    let error = 3.0 * (0.25 / real(runs)).sqrt();
+    let by_timeout_range = [150, 151, 155, 175, 200, 300].map(|max| row(150, max));
+    // Even without a split vote, half of the first elections fail, because two of the four possible candidates lack a
+    // command.
+    let error = 3.0 * (0.25 / to_f64(runs)).sqrt();
     assert!(
-        spread.windows(2).all(|two| two[0].1 >= two[1].1 - error),
-        "{spread:?}"
+        by_timeout_range
+            .windows(2)
+            .all(|pair| pair[0].1 >= pair[1].1 - error),
+        "{by_timeout_range:?}"
     );
-    assert!((spread[5].1 - 0.5).abs() < error, "{spread:?}");
-    let slowest = &spread[..3];
     assert!(
-        slowest.windows(2).all(|two| two[0].0 > two[1].0),
-        "{spread:?}"
+        (by_timeout_range[5].1 - 0.5).abs() < error,
+        "{by_timeout_range:?}"
     );
-    let others = spread[3..].iter().map(|row| row.0).fold(0.0, f64::max);
-    assert!(slowest[2].0 > others, "{spread:?}");
+    let slowest = &by_timeout_range[..3];
     assert!(
-        (75.0..100.0).contains(&spread[5].2),
-        "half the least timeout: {spread:?}"
+        slowest.windows(2).all(|pair| pair[0].0 > pair[1].0),
+        "{by_timeout_range:?}"
     );
-    let doubling =
+    let others = by_timeout_range[3..]
+        .iter()
+        .map(|row| row.0)
+        .fold(0.0, f64::max);
+    assert!(slowest[2].0 > others, "{by_timeout_range:?}");
+    assert!(
+        (75.0..100.0).contains(&by_timeout_range[5].2),
+        "the shortest downtime should be about half the minimum timeout: {by_timeout_range:?}"
+    );
+    let by_min_timeout =
         [(150, 300), (100, 200), (50, 100), (25, 50), (12, 24)].map(|(min, max)| row(min, max).0);
     assert!(
-        doubling.windows(2).all(|two| two[0] > two[1]),
-        "{doubling:?}"
+        by_min_timeout.windows(2).all(|pair| pair[0] > pair[1]),
+        "{by_min_timeout:?}"
     );
 }
 
 #[test]
-#[ignore = "release suite: a thousand crashes a row"]
-fn published_downtime_after_a_crash_of_the_leader() {
-    leader_crashes(1_000);
+#[ignore = "release suite: 1,000 crashes per row"]
+fn published_downtime_after_leader_crash() {
+    check_leader_crash_downtime(1_000);
 }

@@ -11,111 +11,115 @@ use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, Run
 use sim_core::kernel::random::{Delay, DrawKey, Purpose};
 use sim_core::sim::{Action, Fault, FaultDuration, Job, Loss, Repeat, Setup, Sim, Trigger};
 
-use super::{compare, mean, seed_sets};
+use super::{assert_within_tolerance, mean_and_error, seed_sets};
 
 /// Asserts that the mean is within three standard errors, plus one unit in the last digit, of the published value.
-fn accept(case: &str, values: &[f64], published: f64, last_digit: f64) {
-    let (mean, error) = mean(values);
-    compare(case, published, mean, 3.0 * error + last_digit);
+fn assert_mean_matches(case: &str, values: &[f64], published: f64, last_digit: f64) {
+    let (mean, error) = mean_and_error(values);
+    assert_within_tolerance(case, published, mean, 3.0 * error + last_digit);
 }
 
-/// The time of B's only write. It is late enough that A has been writing for longer than the clock skew.
-const WHEN: SimDuration = SimDuration::from_secs(2);
+/// The time of node B's only write. By then, node A has been writing for longer than the clock skew.
+const WRITE_TIME: SimDuration = SimDuration::from_secs(2);
 
 /// Returns whether B's write is silently dropped. A's writes form a Poisson process, B's clock lags, and the latency is
 /// one microsecond.
-fn loses_an_update(
-    seed: u64,
-    per_second: u64,
-    behind: SimDuration,
-    stamping: TimestampKind,
-) -> bool {
+fn loses_an_update(seed: u64, per_second: u64, lag: SimDuration, stamping: TimestampKind) -> bool {
     let (a, b) = (NodeId(0), NodeId(1));
     let mut setup = Setup::new(2, seed);
     setup.network.default_channel.latency = Delay::Fixed(SimDuration::from_micros(1))
         .sampler()
-        .expect("a law");
-    setup.counted_faults = 1;
+        .expect("the delay distribution should be valid");
+    setup.fault_count = 1;
     setup.faults.push(Fault {
         number: 0,
         trigger: Trigger::Start,
         action: Action::ClockSkew {
             node: b,
-            by: -i64::try_from(behind.as_nanos()).expect("a short time"),
+            offset: -i64::try_from(lag.as_nanos()).expect("the lag should fit in an i64"),
         },
         duration: FaultDuration::Forever,
     });
     let mut sim = Sim::new(setup, |_| LastWriterWins::<u32, FairLoss>::new(stamping));
-    let distance = Delay::Exponential {
+    let interarrival = Delay::Exponential {
         mean: SimDuration::from_nanos(1_000_000_000 / per_second),
         min: SimDuration::ZERO,
         max: None,
     };
-    let distance = distance.sampler().expect("a law");
+    let interarrival = interarrival
+        .sampler()
+        .expect("the delay distribution should be valid");
     let draws = DrawKey::new(seed, Purpose::Workload);
     let mut at = SimDuration::ZERO;
     for value in 1.. {
-        at = at.saturating_add(distance.sample(draws.at(u64::from(a.0), u64::from(value)), 0));
-        if at >= WHEN {
+        at = at.saturating_add(interarrival.sample(draws.at(u64::from(a.0), u64::from(value)), 0));
+        if at >= WRITE_TIME {
             break;
         }
         sim.request(at, a, RegisterOperation::Write(value));
     }
-    sim.request(WHEN, b, RegisterOperation::Write(0));
-    let lost = checker("no_lost_update", 2).expect("a property of registers");
+    sim.request(WRITE_TIME, b, RegisterOperation::Write(0));
+    let lost = checker("no_lost_update", 2).expect("the register property should have a checker");
     sim.watch(lost, SimDuration::ZERO);
     let outcome = sim.run();
-    let marked = outcome.marks.contains_key("write_took_no_effect");
-    let judged = matches!(outcome.verdicts[0].result, CheckResult::Violated(_));
+    let has_mark = outcome.marks.contains_key("stale_write_ignored");
+    let is_violated = matches!(outcome.verdicts[0].result, CheckResult::Violated(_));
     assert_eq!(
-        marked, judged,
-        "seed {seed}: the mark and the property agree"
+        has_mark, is_violated,
+        "seed {seed}: the mark and the checker should agree"
     );
-    judged
+    is_violated
 }
 
-/// A write is lost if the other node wrote within the preceding skew interval.
+/// A write is lost if the other node's last write is more recent than the clock skew.
 #[test]
 fn lost_update_rate_under_clock_skew_is_as_published() {
-    let half = SimDuration::from_millis(500);
+    let half_second = SimDuration::from_millis(500);
     for (per_second, published) in [(1, 0.3935), (2, 0.6321), (10, 0.9933)] {
         for seeds in seed_sets(1_000) {
-            let case = format!("{per_second} a second, seeds {seeds:?}");
+            let case = format!("{per_second} writes per second, seeds {seeds:?}");
             let lost: Vec<f64> = seeds
                 .clone()
-                .map(|seed| f64::from(loses_an_update(seed, per_second, half, TimestampKind::Wall)))
+                .map(|seed| {
+                    f64::from(loses_an_update(
+                        seed,
+                        per_second,
+                        half_second,
+                        TimestampKind::Wall,
+                    ))
+                })
                 .collect();
-            accept(&case, &lost, published, 0.0001);
-            for stamping in [TimestampKind::Versions, TimestampKind::Hybrid] {
-                let none = seeds
+            assert_mean_matches(&case, &lost, published, 0.0001);
+            for stamping in [TimestampKind::VersionVector, TimestampKind::Hybrid] {
+                let loses_nothing = seeds
                     .clone()
                     .take(200)
-                    .all(|seed| !loses_an_update(seed, per_second, half, stamping));
-                assert!(none, "{case}: {stamping:?} loses nothing");
+                    .all(|seed| !loses_an_update(seed, per_second, half_second, stamping));
+                assert!(loses_nothing, "{case}: {stamping:?} should lose no update");
             }
         }
     }
 }
 
-/// The lengths of bursts of consecutive lost messages.
+/// An observer that records the length of each burst of lost messages.
 #[derive(Clone, Debug, Default)]
-struct Gaps {
+struct BurstRecorder {
     /// The last message that arrived.
     last: Option<u64>,
     lengths: Rc<RefCell<Vec<u64>>>,
 }
 
-impl std::hash::Hash for Gaps {
+impl std::hash::Hash for BurstRecorder {
     fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
 }
 
-impl Property<Link<u64, FairLoss>> for Gaps {
+impl Property<Link<u64, FairLoss>> for BurstRecorder {
     fn observe(
         &mut self,
         _: Moment,
-        fact: &Observation<'_, Link<u64, FairLoss>>,
+        observation: &Observation<'_, Link<u64, FairLoss>>,
     ) -> Result<(), Violation> {
-        if let Observation::Indicated(_, arrival) = fact {
+        if let Observation::Indicated(_, arrival) = observation {
             let gap = arrival.msg - self.last.map_or(0, |last| last + 1);
             if gap > 0 {
                 self.lengths.borrow_mut().push(gap);
@@ -133,10 +137,10 @@ impl Property<Link<u64, FairLoss>> for Gaps {
 /// Returns the loss rate and the mean burst length over the given number of messages.
 #[expect(
     clippy::cast_precision_loss,
-    reason = "numbers of messages, far below 2^53"
+    reason = "message counts are far below 2^53"
 )]
-fn bursts(seed: u64, messages: u64) -> (f64, f64) {
-    let p = |text| Probability::parse(text).expect("a probability");
+fn measure_bursts(seed: u64, messages: u64) -> (f64, f64) {
+    let p = |text| Probability::parse(text).expect("the probability should be valid");
     let mut setup = Setup::new(2, seed);
     setup.network.default_channel.loss = Loss::GilbertElliott {
         to_bad: p("0.01"),
@@ -159,9 +163,9 @@ fn bursts(seed: u64, messages: u64) -> (f64, f64) {
         },
         nth_request: |first, msg| Transmit { msg, ..*first },
     });
-    let gaps = Gaps::default();
-    let lengths = Rc::clone(&gaps.lengths);
-    sim.watch(Box::new(gaps), SimDuration::ZERO);
+    let recorder = BurstRecorder::default();
+    let lengths = Rc::clone(&recorder.lengths);
+    sim.watch(Box::new(recorder), SimDuration::ZERO);
     let outcome = sim.run();
     assert_eq!(outcome.counters.messages, messages);
     let lost = outcome.counters.lost as f64 / messages as f64;
@@ -172,25 +176,25 @@ fn bursts(seed: u64, messages: u64) -> (f64, f64) {
     )
 }
 
-fn bursts_are_as_published(runs: u64, messages: u64) {
+fn check_burst_loss(runs: u64, messages: u64) {
     for seeds in seed_sets(runs) {
         let case = format!("seeds {seeds:?}");
         let (lost, lengths): (Vec<f64>, Vec<f64>) =
-            seeds.map(|seed| bursts(seed, messages)).unzip();
-        accept(&format!("loss, {case}"), &lost, 0.0323, 0.0001);
-        accept(&format!("burst, {case}"), &lengths, 3.33, 0.01);
+            seeds.map(|seed| measure_bursts(seed, messages)).unzip();
+        assert_mean_matches(&format!("loss, {case}"), &lost, 0.0323, 0.0001);
+        assert_mean_matches(&format!("burst, {case}"), &lengths, 3.33, 0.01);
     }
 }
 
-/// The stationary loss rate is a/(a+b), and the mean burst length is 1/b. Uses fewer runs and a correspondingly wider
-/// tolerance.
+/// The stationary loss rate is a/(a+b) and the mean burst length is 1/b, where a is `to_bad` and b is `to_good`. This
+/// test uses fewer runs than the release suite, and a correspondingly wider tolerance.
 #[test]
 fn burst_loss_is_as_published() {
-    bursts_are_as_published(50, 10_000);
+    check_burst_loss(50, 10_000);
 }
 
 #[test]
-#[ignore = "release suite: a thousand runs a set"]
+#[ignore = "release suite: 1,000 runs per seed set"]
 fn burst_loss_is_as_published_in_a_thousand_runs() {
-    bursts_are_as_published(1_000, 10_000);
+    check_burst_loss(1_000, 10_000);
 }

@@ -11,23 +11,23 @@ use super::multicast;
 
 pub type ClockIndication = Indication<Text, AnyTime>;
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
-    let events = h.untrusted_indications::<ClockIndication>();
-    let is_exact = match about.name {
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
+    let events = h.all_indications::<ClockIndication>();
+    let is_exact = match info.name {
         "consistent_with_causality" => false,
         "characterizes_causality" => true,
         _ => {
             let deliveries = select(&h.indications::<ClockIndication>(), |event| match event {
                 Indication::Delivered { message, .. } => Some(message.clone()),
-                Indication::Cast(_) => None,
+                Indication::Broadcast(_) => None,
             });
-            return multicast::check_deliveries(h, about, &deliveries);
+            return multicast::check_deliveries(h, info, &deliveries);
         }
     };
-    let is_cast_of =
+    let is_broadcast_of =
         |a: &Event<ClockIndication>, b: &Event<ClockIndication>| match (&a.value, &b.value) {
             (
-                Indication::Cast(timed),
+                Indication::Broadcast(timed),
                 Indication::Delivered {
                     message, sent_at, ..
                 },
@@ -38,7 +38,7 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     let mut past = vec![vec![false; events.len()]; events.len()];
     for b in 0..events.len() {
         let previous = (0..b).rfind(|a| events[*a].node == events[b].node);
-        let sent_at = (0..b).find(|a| is_cast_of(&events[*a], &events[b]));
+        let sent_at = (0..b).find(|a| is_broadcast_of(&events[*a], &events[b]));
         for direct in previous.into_iter().chain(sent_at) {
             past[b] = (0..events.len())
                 .map(|a| a == direct || past[direct][a] || past[b][a])
@@ -48,13 +48,13 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     let is_trusted = |e: &usize| !h.is_byzantine(events[*e].node, events[*e].index);
     Some(all((0..events.len()).filter(is_trusted), |b| {
         always((0..b).filter(is_trusted), |a| {
-            let claim = events[a]
+            let timestamp_order = events[a]
                 .value
                 .timestamp()
                 .causal_cmp(events[b].value.timestamp());
             match past[b][a] {
-                true => claim == Some(Ordering::Less),
-                false => !is_exact || claim.is_none(),
+                true => timestamp_order == Some(Ordering::Less),
+                false => !is_exact || timestamp_order.is_none(),
             }
         })
     }))

@@ -8,26 +8,26 @@ use sim_core::kernel::property::PropertyInfo;
 
 use super::history::{Verdict::*, *};
 
-pub fn check<V: Payload>(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+pub fn check<V: Payload>(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let (proposals, decisions) = (h.requests::<Propose<V>>(), h.indications::<Decide<V>>());
-    Some(match about.name {
+    Some(match info.name {
         "termination" => {
-            let lasting = points(&proposals, |p| {
+            let surviving_proposals = points(&proposals, |p| {
                 h.is_correct(p.node, END) && h.same_incarnation(p.point, END)
             });
-            all(&lasting, |p| {
+            all(&surviving_proposals, |p| {
                 all(h.nodes(), |node| {
-                    decides(h, node, *p, &points(&decisions, |_| true))
+                    check_eventually_decides(h, node, *p, &points(&decisions, |_| true))
                 })
             })
         }
         "validity" => always(&decisions, |d| {
-            before(&proposals, d.index)
+            events_before(&proposals, d.index)
                 .iter()
                 .any(|p| p.value.0 == d.value.0)
         }),
         "integrity" => always(&decisions, |d| {
-            let mut earlier = before(&decisions, d.index)
+            let mut earlier = events_before(&decisions, d.index)
                 .iter()
                 .filter(|e| e.node == d.node);
             earlier.all(|e| {
@@ -38,7 +38,7 @@ pub fn check<V: Payload>(h: &History, about: &PropertyInfo) -> Option<Verdict> {
         }),
         "agreement" | "uniform_agreement" => {
             always(&decisions, |d| {
-                let mut conflicts = before(&decisions, d.index)
+                let mut conflicts = events_before(&decisions, d.index)
                     .iter()
                     .filter(|e| e.node != d.node && e.value != d.value);
                 // The set of correct nodes changes only at faults, so no other prefixes need to be checked.
@@ -48,14 +48,14 @@ pub fn check<V: Payload>(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                     .map(|(index, _)| index + 1)
                     .filter(|index| *index > d.index)
                     .chain([d.index]);
-                let counts = |node, index| match about.name {
+                let is_checked = |node, index| match info.name {
                     "agreement" => h.is_correct(node, index),
                     _ => !h.is_byzantine(node, index),
                 };
                 !conflicts.any(|e| {
                     prefixes
                         .clone()
-                        .any(|index| counts(d.node, index) && counts(e.node, index))
+                        .any(|index| is_checked(d.node, index) && is_checked(e.node, index))
                 })
             })
         }
@@ -63,16 +63,20 @@ pub fn check<V: Payload>(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     })
 }
 
-pub fn check_commit(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+pub fn check_commit(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let (proposals, decisions) = (
         h.requests::<Propose<TransactionOutcome>>(),
         h.indications::<Decide<TransactionOutcome>>(),
     );
     // Only the first proposal of a node counts.
-    let vote = |node, index| before(&proposals, index).iter().find(|p| p.node == node);
+    let vote = |node, index| {
+        events_before(&proposals, index)
+            .iter()
+            .find(|p| p.node == node)
+    };
     let has_voted = |node, outcome, index| vote(node, index).is_some_and(|p| p.value.0 == outcome);
-    let decided = |outcome| points(&decisions, |d| d.value.0 == outcome);
-    Some(match about.name {
+    let decisions_for = |outcome| points(&decisions, |d| d.value.0 == outcome);
+    Some(match info.name {
         "termination" => {
             let correct = h
                 .nodes()
@@ -82,28 +86,33 @@ pub fn check_commit(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                 correct.map(|node| Some(vote(node, END)?.point)).collect();
             match votes.and_then(|votes| votes.into_iter().max()) {
                 Some(last) => all(h.nodes(), |node| {
-                    decides(h, node, last, &points(&decisions, |_| true))
+                    check_eventually_decides(h, node, last, &points(&decisions, |_| true))
                 }),
                 None => Holds,
             }
         }
-        "abort_validity" => always(decided(TransactionOutcome::Abort), |d| {
+        "abort_validity" => always(decisions_for(TransactionOutcome::Abort), |d| {
             h.nodes().into_iter().any(|node| {
                 has_voted(node, TransactionOutcome::Abort, d.index)
                     || h.was_down(node, d.index)
                     || !h.is_correct(node, d.index)
             })
         }),
-        "commit_validity" => always(decided(TransactionOutcome::Commit), |d| {
+        "commit_validity" => always(decisions_for(TransactionOutcome::Commit), |d| {
             h.nodes()
                 .into_iter()
                 .all(|node| has_voted(node, TransactionOutcome::Commit, d.index))
         }),
-        _ => return check::<TransactionOutcome>(h, about),
+        _ => return check::<TransactionOutcome>(h, info),
     })
 }
 
-fn decides(h: &History, node: NodeId, since: Point, decisions: &[Point]) -> Verdict {
+fn check_eventually_decides(
+    h: &History,
+    node: NodeId,
+    since: Point,
+    decisions: &[Point],
+) -> Verdict {
     match h.is_correct_since(node, since.index) {
         true => h.eventually(since.at, decisions.iter().find(|d| d.node == node).copied()),
         false => Holds,

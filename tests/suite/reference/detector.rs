@@ -8,7 +8,7 @@ use sim_core::kernel::time::SimTime;
 
 use super::history::{Verdict::*, *};
 
-/// The interval in which the node of `from` suspects `suspect`.
+/// An interval during which the node `from.node` suspects the node `suspect`.
 struct Suspicion {
     suspect: NodeId,
     from: Point,
@@ -16,21 +16,21 @@ struct Suspicion {
     until: Option<Point>,
 }
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
-    let opinions = h.indications::<DetectorEvent>();
-    let suspicions = select(&opinions, |opinion| match opinion {
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
+    let indications = h.indications::<DetectorEvent>();
+    let suspicions = select(&indications, |indication| match indication {
         Suspect(node) => Some(*node),
         Restore(_) => None,
     });
     let suspicions: Vec<Suspicion> = suspicions
         .iter()
         .map(|s| {
-            let restore = first(&opinions, |e| {
+            let restore = first_point(&indications, |e| {
                 e.index > s.index && e.node == s.node && e.value == Restore(s.value)
             });
             let until = restore
                 .into_iter()
-                .chain(h.next(EncodedObservation::Crashed, s.node, s.index))
+                .chain(h.next_fault(EncodedObservation::Crashed, s.node, s.index))
                 .min();
             Suspicion {
                 suspect: s.value,
@@ -39,14 +39,15 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             }
         })
         .collect();
-    Some(match about.name {
+    Some(match info.name {
         "strong_accuracy" => always(&suspicions, |s| {
             let (node, index) = (s.suspect, s.from.index);
-            h.has_crashed(node, index) || h.is_away(node, index) || h.is_byzantine(node, index)
+            h.has_crashed(node, index) || h.is_absent(node, index) || h.is_byzantine(node, index)
         }),
         "strong_completeness" => all(h.nodes(), |crashed| {
-            let crash = h.last(EncodedObservation::Crashed, crashed, END);
-            let Some(crash) = crash.filter(|_| h.is_down(crashed, END) && !h.is_away(crashed, END))
+            let crash = h.last_fault(EncodedObservation::Crashed, crashed, END);
+            let Some(crash) =
+                crash.filter(|_| h.is_down(crashed, END) && !h.is_absent(crashed, END))
             else {
                 return Holds;
             };
@@ -62,17 +63,17 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                 },
             )
         }),
-        "eventual_strong_accuracy" => all(&suspicions, |s| eventually_accurate(h, s)),
+        "eventual_strong_accuracy" => all(&suspicions, |s| check_eventual_accuracy(h, s)),
         _ => return None,
     })
 }
 
-fn eventually_accurate(h: &History, s: &Suspicion) -> Verdict {
+fn check_eventual_accuracy(h: &History, s: &Suspicion) -> Verdict {
     if !h.is_correct(s.from.node, END) || !h.is_correct(s.suspect, END) {
         return Holds;
     }
     // The suspicion is justified as long as the suspect is down.
-    let recovery = h.last(
+    let recovery = h.last_fault(
         EncodedObservation::Recovered,
         s.suspect,
         s.until.map_or(END, |until| until.index),
@@ -88,9 +89,9 @@ fn eventually_accurate(h: &History, s: &Suspicion) -> Verdict {
         .into_iter()
         .filter(|(start, _)| *start <= false_from.at)
         .map(|(_, end)| end);
-    let stable = repairs
+    let stable_since = repairs
         .chain(recovery.map(|recovery| recovery.at))
         .max()
         .unwrap_or(SimTime::ZERO);
-    h.eventually(stable, s.until)
+    h.eventually(stable_since, s.until)
 }

@@ -5,42 +5,44 @@ use sim_core::kernel::property::PropertyInfo;
 
 use super::history::{Verdict::*, *};
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let requests = points(&h.requests::<exclusion::ExclusionRequest>(), |r| {
         r.value == exclusion::ExclusionRequest::Enter
     });
     let changes = select(
         &h.indications::<exclusion::ExclusionIndication>(),
-        |notice| Some(*notice == exclusion::ExclusionIndication::Entered),
+        |indication| Some(*indication == exclusion::ExclusionIndication::Entered),
     );
-    check_grants(h, about, &requests, &[], &changes)
+    check_grants(h, info, &requests, &[], &changes)
 }
 
-pub fn check_lease(h: &History, about: &PropertyInfo) -> Option<Verdict> {
-    let requests = |demand| points(&h.requests::<lease::Request>(), |r| r.value == demand);
-    let changes = select(&h.indications::<lease::Indication>(), |notice| {
-        Some(*notice == lease::Indication::Acquired)
+pub fn check_lease(h: &History, info: &PropertyInfo) -> Option<Verdict> {
+    let requests = |request| points(&h.requests::<lease::Request>(), |r| r.value == request);
+    let changes = select(&h.indications::<lease::Indication>(), |indication| {
+        Some(*indication == lease::Indication::Acquired)
     });
     check_grants(
         h,
-        about,
+        info,
         &requests(lease::Request::Acquire),
         &requests(lease::Request::Release),
         &changes,
     )
 }
 
-/// Checks a mutual exclusion or lease property. An event in `changes` is true when a node enters or acquires, and false
-/// when it leaves.
+/// Checks a mutual exclusion or lease property. In `changes`, `true` means that the node entered the critical section
+/// or acquired the lease, and `false` means that it left or gave up the lease.
 fn check_grants(
     h: &History,
-    about: &PropertyInfo,
+    info: &PropertyInfo,
     requests: &[Point],
     withdrawals: &[Point],
     changes: &[Event<bool>],
 ) -> Option<Verdict> {
-    let is_inside = |node, index| {
-        let last = before(changes, index).iter().rfind(|c| c.node == node);
+    let is_holder = |node, index| {
+        let last = events_before(changes, index)
+            .iter()
+            .rfind(|c| c.node == node);
         last.is_some_and(|c| {
             c.value && h.same_incarnation(c.point, index) && !h.is_byzantine(node, index)
         })
@@ -52,21 +54,21 @@ fn check_grants(
             .find(|p| p.node == r.node && p.index > r.index)
             .copied()
     };
-    let effective = || requests.iter().filter(|r| !is_inside(r.node, r.index));
-    Some(match about.name {
+    let effective_requests = || requests.iter().filter(|r| !is_holder(r.node, r.index));
+    Some(match info.name {
         "mutual_exclusion" => always(&grants, |g| {
             h.nodes()
                 .into_iter()
-                .all(|node| node == g.node || !is_inside(node, g.index))
+                .all(|node| node == g.node || !is_holder(node, g.index))
         }),
-        "eventual_grant" => all(effective(), |r| {
+        "eventual_grant" => all(effective_requests(), |r| {
             match (next(&grants, r), next(withdrawals, r)) {
                 (grant, Some(withdrawal)) if grant.is_none_or(|grant| withdrawal < grant) => Holds,
                 (grant, _) => h.eventually_answered(*r, grant),
             }
         }),
         "request_order" => always(&grants, |g| {
-            let waiting: Vec<&Point> = effective()
+            let waiting: Vec<&Point> = effective_requests()
                 .filter(|r| {
                     r.index < g.index
                         && next(&grants, r).is_none_or(|grant| grant >= *g)
@@ -74,8 +76,8 @@ fn check_grants(
                         && !h.is_byzantine(r.node, g.index)
                 })
                 .collect();
-            let own = waiting.iter().find(|r| r.node == g.node);
-            own.is_none_or(|own| waiting.iter().all(|r| r.at >= own.at))
+            let own_request = waiting.iter().find(|r| r.node == g.node);
+            own_request.is_none_or(|own_request| waiting.iter().all(|r| r.at >= own_request.at))
         }),
         _ => return None,
     })

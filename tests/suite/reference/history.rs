@@ -10,7 +10,7 @@ use sim_core::kernel::property::RunEnd;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::kernel::wire;
 
-/// The result of a check. A conjunction has the greatest verdict of its parts.
+/// The result of a check. Variants are ordered by severity, and combining verdicts yields the most severe one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
     Holds,
@@ -20,7 +20,7 @@ pub enum Verdict {
     Excluded,
 }
 
-/// Returns the conjunction of `check` over all items.
+/// Applies `check` to every item and returns the most severe verdict.
 pub fn all<T>(items: impl IntoIterator<Item = T>, mut check: impl FnMut(T) -> Verdict) -> Verdict {
     let mut verdict = Verdict::Holds;
     for item in items {
@@ -29,15 +29,15 @@ pub fn all<T>(items: impl IntoIterator<Item = T>, mut check: impl FnMut(T) -> Ve
     verdict
 }
 
-/// Returns the verdict of a safety property that requires `holds` of all items.
-pub fn always<T>(items: impl IntoIterator<Item = T>, holds: impl FnMut(T) -> bool) -> Verdict {
-    match items.into_iter().all(holds) {
+/// Returns `Holds` if all items satisfy `predicate`, and `Violated` otherwise.
+pub fn always<T>(items: impl IntoIterator<Item = T>, predicate: impl FnMut(T) -> bool) -> Verdict {
+    match items.into_iter().all(predicate) {
         true => Verdict::Holds,
         false => Verdict::Violated,
     }
 }
 
-/// The position, time and node of an observation in a history.
+/// The index, time and node of an observation in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Point {
     pub index: usize,
@@ -45,7 +45,7 @@ pub struct Point {
     pub node: NodeId,
 }
 
-/// The position after all observations.
+/// An index that is greater than the index of every observation.
 pub const END: usize = usize::MAX;
 
 /// A request or an indication.
@@ -89,25 +89,26 @@ pub fn points<T>(events: &[Event<T>], condition: impl Fn(&Event<T>) -> bool) -> 
 }
 
 /// Returns the point of the first event that satisfies a condition.
-pub fn first<T>(events: &[Event<T>], condition: impl Fn(&Event<T>) -> bool) -> Option<Point> {
+pub fn first_point<T>(events: &[Event<T>], condition: impl Fn(&Event<T>) -> bool) -> Option<Point> {
     events
         .iter()
         .find(|event| condition(event))
         .map(|event| event.point)
 }
 
-/// Returns the events that precede a position.
-pub fn before<T>(events: &[Event<T>], index: usize) -> &[Event<T>] {
+/// Returns the events that occur before `index` in the history.
+pub fn events_before<T>(events: &[Event<T>], index: usize) -> &[Event<T>] {
     &events[..events.partition_point(|event| event.index < index)]
 }
 
-/// Returns the response to `request`, matching each of `requests` in order with the first later unmatched response.
-pub fn response(request: Point, requests: &[Point], responses: &[Point]) -> Option<Point> {
-    let mut free = responses.iter();
+/// Returns the response to `request`. Each of `requests`, in order, is matched with the first unmatched response that
+/// follows it.
+pub fn matching_response(request: Point, requests: &[Point], responses: &[Point]) -> Option<Point> {
+    let mut unmatched = responses.iter();
     for earlier in requests {
-        let taken = free.find(|response| response.index > earlier.index);
+        let matched = unmatched.find(|response_point| response_point.index > earlier.index);
         if *earlier == request {
-            return taken.copied();
+            return matched.copied();
         }
     }
     None
@@ -115,8 +116,8 @@ pub fn response(request: Point, requests: &[Point], responses: &[Point]) -> Opti
 
 /// All observations of a run, and its end.
 pub struct History<'h> {
-    facts: &'h [RecordedObservation],
-    /// The observations other than requests and indications, with their positions.
+    observations: &'h [RecordedObservation],
+    /// The observations other than requests and indications, with their indexes.
     pub faults: Vec<(usize, &'h RecordedObservation)>,
     pub overlay: &'h Overlay,
     /// The end of the run. Its `disruptions` field is ignored, because [`History::disruptions`] derives them from the
@@ -127,24 +128,24 @@ pub struct History<'h> {
 
 impl<'h> History<'h> {
     pub fn new(
-        facts: &'h [RecordedObservation],
+        observations: &'h [RecordedObservation],
         overlay: &'h Overlay,
         end: &'h RunEnd,
         within: SimDuration,
     ) -> Self {
-        let is_fault = |seen: &RecordedObservation| {
+        let is_fault = |recorded: &RecordedObservation| {
             !matches!(
-                seen.fact,
+                recorded.observation,
                 EncodedObservation::Requested(..) | EncodedObservation::Indicated(..)
             )
         };
-        let faults = facts
+        let faults = observations
             .iter()
             .enumerate()
-            .filter(|(_, seen)| is_fault(seen))
+            .filter(|(_, recorded)| is_fault(recorded))
             .collect();
         History {
-            facts,
+            observations,
             faults,
             overlay,
             end,
@@ -157,141 +158,148 @@ impl<'h> History<'h> {
     }
 
     pub fn requests<T: DeserializeOwned>(&self) -> Vec<Event<T>> {
-        decode(self.encoded(true))
+        decode(self.encoded_events(true))
     }
 
-    /// Returns the indications of nodes that were not Byzantine at the time. The others cannot be trusted.
+    /// Returns the indications of nodes that were not Byzantine at the time. A Byzantine node's indications cannot be
+    /// trusted.
     pub fn indications<T: DeserializeOwned>(&self) -> Vec<Event<T>> {
-        let mut encoded = self.encoded(false);
+        let mut encoded = self.encoded_events(false);
         encoded.retain(|event| !self.is_byzantine(event.node, event.index));
         decode(encoded)
     }
 
     /// Returns the indications of all nodes, including Byzantine ones.
-    pub fn untrusted_indications<T: DeserializeOwned>(&self) -> Vec<Event<T>> {
-        decode(self.encoded(false))
+    pub fn all_indications<T: DeserializeOwned>(&self) -> Vec<Event<T>> {
+        decode(self.encoded_events(false))
     }
 
-    fn encoded(&self, requests: bool) -> Vec<Event<&[u8]>> {
-        let events = self.facts.iter().enumerate().filter_map(|(index, seen)| {
-            let ((EncodedObservation::Requested(node, bytes), true)
-            | (EncodedObservation::Indicated(node, bytes), false)) = (&seen.fact, requests)
-            else {
-                return None;
-            };
-            let point = Point {
-                index,
-                at: seen.moment.at,
-                node: *node,
-            };
-            Some(Event {
-                point,
-                value: bytes.as_slice(),
-            })
-        });
+    fn encoded_events(&self, requests: bool) -> Vec<Event<&[u8]>> {
+        let events = self
+            .observations
+            .iter()
+            .enumerate()
+            .filter_map(|(index, recorded)| {
+                let ((EncodedObservation::Requested(node, bytes), true)
+                | (EncodedObservation::Indicated(node, bytes), false)) =
+                    (&recorded.observation, requests)
+                else {
+                    return None;
+                };
+                let point = Point {
+                    index,
+                    at: recorded.moment.at,
+                    node: *node,
+                };
+                Some(Event {
+                    point,
+                    value: bytes.as_slice(),
+                })
+            });
         events.collect()
     }
 
-    /// Returns the last fault of a kind at `node` before a position.
-    pub fn last(
+    /// Returns the last fault of the given `kind` that `node` had before `end_index`.
+    pub fn last_fault(
         &self,
         kind: fn(NodeId) -> EncodedObservation,
         node: NodeId,
-        before: usize,
+        end_index: usize,
     ) -> Option<Point> {
         let mut faults = self.faults.iter().rev();
-        let (index, seen) =
-            faults.find(|(index, seen)| *index < before && seen.fact == kind(node))?;
+        let (index, recorded) = faults
+            .find(|(index, recorded)| *index < end_index && recorded.observation == kind(node))?;
         Some(Point {
             index: *index,
-            at: seen.moment.at,
+            at: recorded.moment.at,
             node,
         })
     }
 
-    /// Returns the first fault of a kind at `node` after a position.
-    pub fn next(
+    /// Returns the first fault of the given `kind` that `node` had after the index `after`.
+    pub fn next_fault(
         &self,
         kind: fn(NodeId) -> EncodedObservation,
         node: NodeId,
         after: usize,
     ) -> Option<Point> {
         let mut faults = self.faults.iter();
-        let (index, seen) =
-            faults.find(|(index, seen)| *index > after && seen.fact == kind(node))?;
+        let (index, recorded) = faults
+            .find(|(index, recorded)| *index > after && recorded.observation == kind(node))?;
         Some(Point {
             index: *index,
-            at: seen.moment.at,
+            at: recorded.moment.at,
             node,
         })
     }
 
     pub fn is_down(&self, node: NodeId, index: usize) -> bool {
-        self.last(EncodedObservation::Crashed, node, index)
-            > self.last(EncodedObservation::Recovered, node, index)
+        self.last_fault(EncodedObservation::Crashed, node, index)
+            > self.last_fault(EncodedObservation::Recovered, node, index)
     }
 
-    /// Returns whether the node has left, or has not joined yet.
-    pub fn is_away(&self, node: NodeId, index: usize) -> bool {
-        self.last(EncodedObservation::Away, node, index)
-            > self.last(EncodedObservation::Recovered, node, index)
+    /// Returns whether the node has left or has not joined yet.
+    pub fn is_absent(&self, node: NodeId, index: usize) -> bool {
+        self.last_fault(EncodedObservation::Absent, node, index)
+            > self.last_fault(EncodedObservation::Recovered, node, index)
     }
 
     pub fn is_byzantine(&self, node: NodeId, index: usize) -> bool {
-        self.last(EncodedObservation::Failed, node, index).is_some()
+        self.last_fault(EncodedObservation::Byzantine, node, index)
+            .is_some()
     }
 
     pub fn has_omitted(&self, node: NodeId, index: usize) -> bool {
-        self.last(EncodedObservation::Omitted, node, index)
+        self.last_fault(EncodedObservation::Omitted, node, index)
             .is_some()
     }
 
-    /// Returns whether the node has crashed or been away at any time before a position.
+    /// Returns whether the node has crashed or been absent at any time before `index`.
     pub fn was_down(&self, node: NodeId, index: usize) -> bool {
-        self.last(EncodedObservation::Crashed, node, index)
+        self.last_fault(EncodedObservation::Crashed, node, index)
             .is_some()
     }
 
-    /// Returns whether the node has crashed at any time before a position. Leaving does not count as a crash.
+    /// Returns whether the node has crashed at any time before `index`. Leaving does not count as a crash.
     pub fn has_crashed(&self, node: NodeId, index: usize) -> bool {
         let mut faults = self.faults.iter();
-        faults.any(|(at, seen)| {
+        faults.any(|(at, recorded)| {
             *at < index
-                && seen.fact == EncodedObservation::Crashed(node)
-                && !self.is_away(node, *at)
+                && recorded.observation == EncodedObservation::Crashed(node)
+                && !self.is_absent(node, *at)
         })
     }
 
-    /// Returns `since`, or the time of the node's last recovery if that is later.
+    /// Returns the later of `since` and the time of the node's last recovery.
     pub fn since_recovery(&self, node: NodeId, since: SimTime) -> SimTime {
-        self.last(EncodedObservation::Recovered, node, END)
+        self.last_fault(EncodedObservation::Recovered, node, END)
             .map_or(since, |recovery| since.max(recovery.at))
     }
 
-    /// Returns whether the node is correct in the prefix that ends at a position.
+    /// Returns whether the node is correct, considering only the observations before `index`.
     pub fn is_correct(&self, node: NodeId, index: usize) -> bool {
         !self.is_down(node, index)
             && !self.is_byzantine(node, index)
             && !self.has_omitted(node, index)
     }
 
-    /// Returns whether the node is correct, and has been a member from a position on.
+    /// Returns whether the node is correct at the end of the history and has been a member since `index`.
     pub fn is_correct_since(&self, node: NodeId, index: usize) -> bool {
-        let left = self.last(EncodedObservation::Away, node, END);
+        let departure = self.last_fault(EncodedObservation::Absent, node, END);
         self.is_correct(node, END)
-            && !self.is_away(node, index)
-            && left.is_none_or(|left| left.index < index)
+            && !self.is_absent(node, index)
+            && departure.is_none_or(|departure| departure.index < index)
     }
 
-    /// Returns whether the node of `point` does not crash between that point and a position, in either order.
+    /// Returns `true` if `point.node` has no crash between `point` and `index`. `index` may be before or after `point`.
     pub fn same_incarnation(&self, point: Point, index: usize) -> bool {
-        self.last(EncodedObservation::Crashed, point.node, point.index)
-            == self.last(EncodedObservation::Crashed, point.node, index)
+        self.last_fault(EncodedObservation::Crashed, point.node, point.index)
+            == self.last_fault(EncodedObservation::Crashed, point.node, index)
     }
 
-    /// Returns whether the node of `point` recovered in the same instant, and so may be replaying its log.
+    /// Returns whether `point.node` recovered at the time `point.at`. If so, the node may be replaying its log.
     pub fn is_recovering(&self, point: Point) -> bool {
-        self.last(EncodedObservation::Recovered, point.node, point.index)
+        self.last_fault(EncodedObservation::Recovered, point.node, point.index)
             .is_some_and(|recovery| recovery.at == point.at)
     }
 
@@ -314,10 +322,13 @@ impl<'h> History<'h> {
 
     /// Returns the start and the end of each temporary fault.
     pub fn disruptions(&self) -> Vec<(SimTime, SimTime)> {
-        let periods = self.faults.iter().filter_map(|(_, seen)| match seen.fact {
-            EncodedObservation::Disrupted(until) => Some((seen.moment.at, until)),
-            _ => None,
-        });
+        let periods = self
+            .faults
+            .iter()
+            .filter_map(|(_, recorded)| match recorded.observation {
+                EncodedObservation::Disrupted(until) => Some((recorded.moment.at, until)),
+                _ => None,
+            });
         periods.collect()
     }
 
@@ -336,39 +347,41 @@ impl<'h> History<'h> {
         starts
             .filter(is_undisrupted)
             .min()
-            .expect("the time after the last fault is undisrupted")
+            .expect("the time after the last fault should be undisrupted")
             .after(self.within)
     }
 
-    /// Returns whether the history contains everything that happens up to and including a time.
+    /// Returns whether the history contains everything that happens up to and including `time`.
     pub fn covers(&self, time: SimTime) -> bool {
         self.end.at > time || self.end.complete && self.end.at == time
     }
 
-    /// Returns the verdict on an obligation that arose at `since` and was discharged at `done`, if at all.
-    pub fn eventually(&self, since: SimTime, done: Option<Point>) -> Verdict {
+    /// Returns the verdict on an obligation that arose at `since`. `met_at` is the point at which the obligation was
+    /// met, or `None` if it was never met.
+    pub fn eventually(&self, since: SimTime, met_at: Option<Point>) -> Verdict {
         let deadline = self.deadline(since);
-        match done {
-            Some(done) if done.at <= deadline => Verdict::Holds,
+        match met_at {
+            Some(met_at) if met_at.at <= deadline => Verdict::Holds,
             None if self.end.idle_since.is_none() && !self.covers(deadline) => Verdict::Pending,
             _ => Verdict::Violated,
         }
     }
 
-    /// Returns the verdict on a request whose obligation is canceled when its node crashes or stops being correct.
-    pub fn eventually_answered(&self, request: Point, response: Option<Point>) -> Verdict {
-        let until = response.map_or(END, |response| response.index);
+    /// Returns the verdict on a request. The obligation to respond is canceled if the node crashes or stops being
+    /// correct.
+    pub fn eventually_answered(&self, request: Point, response_point: Option<Point>) -> Verdict {
+        let until = response_point.map_or(END, |response_point| response_point.index);
         match self.is_correct(request.node, until) && self.same_incarnation(request, until) {
-            true => self.eventually(request.at, response),
+            true => self.eventually(request.at, response_point),
             false => Verdict::Holds,
         }
     }
 
-    /// Returns the verdict on an obligation that is waived unless it `applies`. A late discharge is a violation in any case,
-    /// because the run could have ended there.
-    pub fn eventually_if(&self, applies: bool, since: SimTime, done: Option<Point>) -> Verdict {
-        match applies || done.is_some() {
-            true => self.eventually(since, done),
+    /// Returns the verdict on an obligation that is waived if `applies` is false. A late response is a violation even
+    /// if the obligation is waived, because a run that ended just after the deadline would have reported it.
+    pub fn eventually_if(&self, applies: bool, since: SimTime, met_at: Option<Point>) -> Verdict {
+        match applies || met_at.is_some() {
+            true => self.eventually(since, met_at),
             false => Verdict::Holds,
         }
     }
@@ -378,23 +391,23 @@ impl<'h> History<'h> {
         &self,
         node: NodeId,
         since: SimTime,
-        done: Option<Point>,
+        met_at: Option<Point>,
     ) -> Verdict {
-        match self.is_byzantine(node, done.map_or(END, |done| done.index)) {
+        match self.is_byzantine(node, met_at.map_or(END, |met_at| met_at.index)) {
             true => Verdict::Holds,
-            false => self.eventually(since, done),
+            false => self.eventually(since, met_at),
         }
     }
 
     /// Checks `quiescent`: the system becomes idle by the deadline that follows the last request or fault.
-    pub fn quiescent(&self) -> Verdict {
+    pub fn check_quiescence(&self) -> Verdict {
         let mut inputs = self
-            .facts
+            .observations
             .iter()
-            .filter(|seen| !matches!(seen.fact, EncodedObservation::Indicated(..)));
+            .filter(|recorded| !matches!(recorded.observation, EncodedObservation::Indicated(..)));
         let since = inputs
             .next_back()
-            .map_or(SimTime::ZERO, |seen| seen.moment.at);
+            .map_or(SimTime::ZERO, |recorded| recorded.moment.at);
         let idle = self.end.idle_since.map(|at| Point {
             index: END,
             at,
@@ -406,6 +419,6 @@ impl<'h> History<'h> {
 
 fn decode<T: DeserializeOwned>(events: Vec<Event<&[u8]>>) -> Vec<Event<T>> {
     select(&events, |bytes| {
-        Some(wire::decode(bytes).expect("the history belongs to this port"))
+        Some(wire::decode(bytes).expect("the history should belong to this port"))
     })
 }

@@ -7,7 +7,7 @@ const MAX_CONCURRENT: usize = 7;
 
 /// Checks whether some order of the operations respects real time and the sequential specification.
 ///
-/// Each operation is given as the positions of its invocation and its response. An operation that ends at [`END`] is
+/// Each operation is a pair of history indexes: its invocation and its response. An operation that ends at [`END`] is
 /// pending and may be omitted. `apply` returns the state after an operation, or `None` if the operation's response is
 /// wrong in that state.
 pub fn check<S: PartialEq>(
@@ -30,26 +30,33 @@ pub fn check<S: PartialEq>(
     // All valid orders of the current length, each represented by its remaining operations and its final state.
     let mut orders = vec![((0..operations.len()).collect::<Vec<_>>(), initial)];
     while !orders.is_empty() {
-        let mut longer = Vec::new();
-        for (rest, state) in &orders {
-            let first_response = rest.iter().map(|op| operations[*op].1).min().unwrap_or(END);
+        let mut extended_orders = Vec::new();
+        for (remaining, state) in &orders {
+            let first_response = remaining
+                .iter()
+                .map(|op| operations[*op].1)
+                .min()
+                .unwrap_or(END);
             if first_response == END {
                 return Verdict::Holds;
             }
-            for next in rest.iter().filter(|op| operations[**op].0 < first_response) {
+            for next in remaining
+                .iter()
+                .filter(|op| operations[**op].0 < first_response)
+            {
                 let Some(state) = apply(state, *next) else {
                     continue;
                 };
                 let order = (
-                    rest.iter().copied().filter(|op| op != next).collect(),
+                    remaining.iter().copied().filter(|op| op != next).collect(),
                     state,
                 );
-                if !longer.contains(&order) {
-                    longer.push(order);
+                if !extended_orders.contains(&order) {
+                    extended_orders.push(order);
                 }
             }
         }
-        orders = longer;
+        orders = extended_orders;
     }
     Verdict::Violated
 }

@@ -8,8 +8,8 @@ use sim_core::kernel::text::Text;
 
 use super::history::{Verdict::*, *};
 
-/// The number of sends that stands for "infinitely often" in `fair_loss`.
-const OFTEN: usize = 100;
+/// The number of sends that approximates "infinitely often" in `fair_loss`.
+const FAIR_LOSS_SENDS: usize = 100;
 
 #[derive(Clone, PartialEq)]
 struct Message {
@@ -20,7 +20,7 @@ struct Message {
 
 type Messages = [Event<Message>];
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let (mut sends, mut deliveries) = (Vec::new(), Vec::new());
     for Event { point, value } in h.requests::<Transmit<Text>>() {
         for to in h.nodes() {
@@ -29,8 +29,8 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                 Group::One(node) => to == node,
                 Group::All => true,
                 Group::Others => to != point.node,
-                Group::Neighbours => is_neighbor,
-                Group::NeighboursBut(node) => is_neighbor && to != node,
+                Group::Neighbors => is_neighbor,
+                Group::NeighborsExcept(node) => is_neighbor && to != node,
             };
             if is_addressed {
                 let value = Message {
@@ -50,16 +50,18 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
         };
         deliveries.push(Event { point, value });
     }
-    let copies = |events: &Messages, of: &Event<Message>| points(events, |e| e.value == of.value);
-    let between_correct = sends.iter().filter(|s| {
+    let copies = |events: &Messages, original: &Event<Message>| {
+        points(events, |e| e.value == original.value)
+    };
+    let correct_sends = sends.iter().filter(|s| {
         h.is_correct_since(s.value.from, s.index) && h.is_correct_since(s.value.to, s.index)
     });
     let is_last = |s: &&Event<Message>| copies(&sends, s).last() == Some(&s.point);
-    Some(match about.name {
+    Some(match info.name {
         "fair_loss" => {
-            let repairs = h.faults.iter().filter(|(_, seen)| {
+            let repairs = h.faults.iter().filter(|(_, recorded)| {
                 matches!(
-                    seen.fact,
+                    recorded.observation,
                     EncodedObservation::Healed | EncodedObservation::Recovered(_)
                 )
             });
@@ -69,9 +71,11 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                     .into_iter()
                     .filter(|p| Some(p.index) > repair)
             };
-            all(between_correct.filter(is_last), |s| {
-                match since_repair(&sends, s).nth(OFTEN - 1) {
-                    Some(often) => h.eventually(often.at, since_repair(&deliveries, s).next()),
+            all(correct_sends.filter(is_last), |s| {
+                match since_repair(&sends, s).nth(FAIR_LOSS_SENDS - 1) {
+                    Some(threshold_send) => {
+                        h.eventually(threshold_send.at, since_repair(&deliveries, s).next())
+                    }
                     None => Holds,
                 }
             })
@@ -88,8 +92,8 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                 Pending
             }
         }),
-        "stubborn_delivery" => all(between_correct.clone(), |s| {
-            if between_correct
+        "stubborn_delivery" => all(correct_sends.clone(), |s| {
+            if correct_sends
                 .clone()
                 .any(|other| other.value == s.value && other.index < s.index)
             {
@@ -106,8 +110,8 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                 }
             })
         }),
-        "reliable_delivery" => all(between_correct, |s| {
-            if about.number == "LPL1" && h.has_crashed(s.node, END) {
+        "reliable_delivery" => all(correct_sends, |s| {
+            if info.number == "LPL1" && h.has_crashed(s.node, END) {
                 return Holds;
             }
             let mut sent = copies(&sends, s);
@@ -115,26 +119,26 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                 h.is_correct_since(s.value.from, p.index) && h.is_correct_since(s.value.to, p.index)
             });
             let delivered = h.without_replays(&copies(&deliveries, s));
-            h.eventually(s.at, response(s.point, &sent, &delivered))
+            h.eventually(s.at, matching_response(s.point, &sent, &delivered))
         }),
         "no_duplication" => always(&deliveries, |d| {
-            let so_far = copies(before(&deliveries, d.index + 1), d);
-            let counted = so_far
+            let copies_so_far = copies(events_before(&deliveries, d.index + 1), d);
+            let counted = copies_so_far
                 .iter()
-                .filter(|p| **p == so_far[0] || !h.is_recovering(**p));
+                .filter(|p| **p == copies_so_far[0] || !h.is_recovering(**p));
             h.is_byzantine(d.value.from, d.index)
-                || counted.count() <= copies(before(&sends, d.index), d).len().max(1)
+                || counted.count() <= copies(events_before(&sends, d.index), d).len().max(1)
         }),
         "no_creation" | "authenticity" => always(&deliveries, |d| {
-            let is_exempt = about.name == "authenticity" && h.is_byzantine(d.value.from, d.index);
-            is_exempt || !copies(before(&sends, d.index), d).is_empty()
+            let is_exempt = info.name == "authenticity" && h.is_byzantine(d.value.from, d.index);
+            is_exempt || !copies(events_before(&sends, d.index), d).is_empty()
         }),
-        "fifo_delivery" => fifo_delivery(h, &sends, &deliveries),
+        "fifo_delivery" => check_fifo_delivery(h, &sends, &deliveries),
         _ => return None,
     })
 }
 
-fn fifo_delivery(h: &History, sends: &Messages, deliveries: &Messages) -> Verdict {
+fn check_fifo_delivery(h: &History, sends: &Messages, deliveries: &Messages) -> Verdict {
     // The indexes in `sends` of the messages delivered so far.
     let mut delivered: Vec<usize> = Vec::new();
     let checked = deliveries

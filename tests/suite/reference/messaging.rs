@@ -30,30 +30,31 @@ fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<MessageEvent>> {
     })
 }
 
-/// Returns whether a history meets the preconditions. A producer publishes a message once, before any other event for
-/// that message, and announces a change before it is committed or processed. A rejected message is not accepted later.
+/// Returns whether a history meets the preconditions of the reference checks. A producer publishes each message once,
+/// before any other event for that message. It announces a change before the change is committed or processed. A
+/// rejected message is never accepted later.
 pub fn is_well_formed(h: &History) -> bool {
-    let events = flatten(&h.untrusted_indications());
+    let events = flatten(&h.all_indications());
     events.iter().all(|e| {
-        let earlier = before(&events, e.index);
-        let has = |progress| earlier.iter().any(|other| other.value == progress);
+        let earlier = events_before(&events, e.index);
+        let has_occurred = |progress| earlier.iter().any(|other| other.value == progress);
         let is_own = |id: MessageId| id.producer.node == e.node && id.producer.queue == 0;
         match e.value {
             Announced(id) => {
 let is_processed = earlier.iter().any(|x| matches!(x.value, Processed { id: of, .. } | Read { id: of, .. } if of.in_queue(0) == id));
 is_own(id) && !is_processed
 }
-Committed(id) => has(Announced(id)),
-            Published(id) => is_own(id) && !has(Published(id)),Requested(id) => is_own(id) && !has(Replied(id)) && !has(Refused(id)),
-            Accepted(id) => is_own(id) && has(Published(id)) && !has(Refused(id)),
-Refused(id) => is_own(id) && has(Published(id)),
-Processed { id, .. } | Read { id, .. } | Ended { id, .. } | Routed { id, .. } => has(Published(id.in_queue(0))),
+Committed(id) => has_occurred(Announced(id)),
+            Published(id) => is_own(id) && !has_occurred(Published(id)),Requested(id) => is_own(id) && !has_occurred(Replied(id)) && !has_occurred(Rejected(id)),
+            Accepted(id) => is_own(id) && has_occurred(Published(id)) && !has_occurred(Rejected(id)),
+Rejected(id) => is_own(id) && has_occurred(Published(id)),
+Processed { id, .. } | Read { id, .. } | Removed { id, .. } | Routed { id, .. } => has_occurred(Published(id.in_queue(0))),
             _ => true,
         }
     })
 }
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let events = flatten(&h.indications());
     let effects = select(&events, |event| match event {
         Processed {
@@ -79,22 +80,24 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
         }),
         _ => None,
     });
-    let reported = |progress: MessageEvent| first(&events, |e| e.value == progress);
+    let first_report = |progress: MessageEvent| first_point(&events, |e| e.value == progress);
     let is_first = |x: &&Event<Effect>| {
-        before(&effects, x.index)
+        events_before(&effects, x.index)
             .iter()
             .all(|y| y.value.id != x.value.id)
     };
-    let firsts = || effects.iter().filter(is_first).collect::<Vec<_>>();
+    let first_effects = || effects.iter().filter(is_first).collect::<Vec<_>>();
     let processed_changes = || {
         effects
             .iter()
             .map(|x| (x.point, x.value.id.in_queue(0)))
-            .filter(|(_, id)| reported(Announced(*id)).is_some())
+            .filter(|(_, id)| first_report(Announced(*id)).is_some())
     };
-    Some(match about.name {
+    Some(match info.name {
         "no_lost_message" => all(&events, |e| match e.value {
-            Accepted(id) => h.eventually_unless_byzantine(e.node, e.at, settled(&events, id, 0)),
+            Accepted(id) => {
+                h.eventually_unless_byzantine(e.node, e.at, settlement_point(&events, id, 0))
+            }
             _ => Holds,
         }),
         "no_duplicate_effect" => {
@@ -105,7 +108,7 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             let may_repeat = |x: Point| {
                 h.is_recovering(x)
                     || is_replaced(&events, x)
-                    || before(&events, x.index)
+                    || events_before(&events, x.index)
                         .iter()
                         .any(|e| (e.node, e.at) == (x.node, x.at) && matches!(e.value, TookOver(_)))
             };
@@ -114,23 +117,24 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                     .iter()
                     .filter(|x| !is_first(x) && !may_repeat(x.point)),
                 |x| {
-                    let (id, earlier) = (x.value.id, before(&events, x.index));
-                    let count = before(&effects, x.index + 1)
+                    let (id, earlier) = (x.value.id, events_before(&events, x.index));
+                    let count = events_before(&effects, x.index + 1)
                         .iter()
                         .filter(|y| y.value.id == id && (is_first(y) || !may_repeat(y.point)))
                         .count();
-                    let published = reported(Published(id.in_queue(0)));
+                    let published = first_report(Published(id.in_queue(0)));
                     let is_replay = |e: &&Event<MessageEvent>| matches!(e.value, Replayed(replay) if replay.applies_to(id.producer.group()));
                     let started = earlier
                         .iter()
                         .filter(is_replay)
                         .filter(|e| Some(e.point) > published)
                         .count();
-                    // A broker may crash after it has started a replay and before it reports that.
-                    let unreported = before(&requests, x.index).iter().filter(|r| {
+                    // A broker may start a replay and then crash before reporting it, so unreported replay requests
+                    // count too.
+                    let unreported = events_before(&requests, x.index).iter().filter(|r| {
                         let identical = points(&requests, |other| other.value == r.value);
                         r.value.applies_to(id.producer.group())
-                            && response(
+                            && matching_response(
                                 r.point,
                                 &identical,
                                 &points(earlier, |e| e.value == Replayed(r.value)),
@@ -144,9 +148,9 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
         "key_order" => {
             let stream = |x: &Effect| (x.id.producer.node, x.id.producer.queue, x.key.clone());
             let position = |x: &Effect| (x.id.producer.incarnation, x.id.seq);
-            let firsts = firsts();
-            always(&firsts, |x| {
-                firsts.iter().all(|y| {
+            let first_effects = first_effects();
+            always(&first_effects, |x| {
+                first_effects.iter().all(|y| {
                     y.index >= x.index
                         || position(&y.value) < position(&x.value)
                         || stream(&y.value) != stream(&x.value)
@@ -154,10 +158,10 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             })
         }
         "partition_order" => {
-            let firsts = firsts();
-            always(&firsts, |x| {
+            let first_effects = first_effects();
+            always(&first_effects, |x| {
                 let partition = |x: &Effect| (x.id.producer.queue, x.partition);
-                let earlier = firsts
+                let earlier = first_effects
                     .iter()
                     .filter(|y| y.index < x.index && partition(&y.value) == partition(&x.value));
                 let offsets: Vec<u64> = earlier.map(|y| y.value.offset).collect();
@@ -169,16 +173,16 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
         "every_publish_answered" => all(&events, |e| match e.value {
             Published(id) => h.eventually_answered(
                 e.point,
-                first(&events, |a| {
-                    a.index > e.index && (a.value == Accepted(id) || a.value == Refused(id))
+                first_point(&events, |a| {
+                    a.index > e.index && (a.value == Accepted(id) || a.value == Rejected(id))
                 }),
             ),
             _ => Holds,
         }),
         "every_reply_received" => all(&events, |e| match e.value {
             Requested(id) => {
-                let done = first(&events, |r| {
-                    r.value == Replied(id) || r.value == Refused(id)
+                let done = first_point(&events, |r| {
+                    r.value == Replied(id) || r.value == Rejected(id)
                 });
                 match h.has_omitted(e.node, done.map_or(END, |done| done.index)) {
                     true => Holds,
@@ -191,32 +195,32 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             Committed(id) => h.eventually_unless_byzantine(
                 id.producer.node,
                 e.at,
-                first(&effects, |x| x.value.id.in_queue(0) == id),
+                first_point(&effects, |x| x.value.id.in_queue(0) == id),
             ),
             _ => Holds,
         }),
         "no_ghost_event" => all(processed_changes(), |(x, id)| {
-            h.eventually_unless_byzantine(id.producer.node, x.at, reported(Committed(id)))
+            h.eventually_unless_byzantine(id.producer.node, x.at, first_report(Committed(id)))
         }),
         "no_early_event" => always(processed_changes(), |(x, id)| {
             h.is_byzantine(id.producer.node, x.index)
-                || reported(Committed(id)).is_some_and(|commit| commit < x)
+                || first_report(Committed(id)).is_some_and(|commit| commit < x)
         }),
         "no_leaked_field" => always(&events, |e| {
             !matches!(
                 e.value,
-                Learned {
-                    forbidden: Some(_),
+                Disclosed {
+                    forbidden_field: Some(_),
                     ..
                 }
             )
         }),
         "every_record_replayed" => all(&events, |e| match e.value {
-            Replayed(replay) if replay.from == 0 => {
+            Replayed(replay) if replay.start_offset == 0 => {
                 let Some(groups) = groups(&events) else {
                     return Excluded;
                 };
-                all(before(&events, e.index), |accepted| {
+                all(events_before(&events, e.index), |accepted| {
                     let Accepted(record) = accepted.value else {
                         return Holds;
                     };
@@ -226,11 +230,11 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                             h.eventually_unless_byzantine(
                                 e.node,
                                 e.at,
-                                first(&events, |x| match x.value {
+                                first_point(&events, |x| match x.value {
                                     Read { id, .. } | Processed { id, .. } => {
                                         id == record.for_group(*group) && x.index > e.index
                                     }
-                                    Ended { id, .. } => id == record,
+                                    Removed { id, .. } => id == record,
                                     _ => false,
                                 }),
                             )
@@ -240,24 +244,25 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             }
             _ => Holds,
         }),
-        "exact_counts" => exact_counts(h, &events),
+        "exact_counts" => check_exact_counts(h, &events),
         _ => return None,
     })
 }
 
-/// Returns the point at which a copy was settled, given that it entered its queue at position `entered`.
-fn settled(events: &Events, copy: MessageId, entered: usize) -> Option<Point> {
-    let direct = first(events, |e| match e.value {
+/// Returns the point at which a copy of a message was settled (processed, read or removed). `entered` is the history
+/// index at which the copy entered its queue.
+fn settlement_point(events: &Events, copy: MessageId, entered: usize) -> Option<Point> {
+    let direct = first_point(events, |e| match e.value {
         Processed { id, .. } | Read { id, .. } => id == copy,
-        Ended { id, reason, .. } => {
+        Removed { id, reason, .. } => {
             id == copy
                 && e.index > entered
-                && !matches!(reason, RemovalReason::Deleted | RemovalReason::Replaced)
+                && !matches!(reason, RemovalReason::Deleted | RemovalReason::Compacted)
         }
         _ => false,
     });
-    // `Routed` moves the copy that it names. If it names the message itself, it moves every copy that is not in one of
-    // the target queues.
+    // A `Routed` event moves the copy that it names. If the event names the original message, it moves every copy that
+    // is not already in a target queue.
     let route = events
         .iter()
         .filter(|e| e.index > entered)
@@ -275,7 +280,7 @@ fn settled(events: &Events, copy: MessageId, entered: usize) -> Option<Point> {
     };
     let targets = queues
         .iter()
-        .map(|queue| settled(events, copy.in_queue(*queue), moved.index));
+        .map(|queue| settlement_point(events, copy.in_queue(*queue), moved.index));
     let indirect = targets
         .into_iter()
         .try_fold(moved, |last, target| Some(last.max(target?)));
@@ -295,15 +300,15 @@ fn groups(events: &Events) -> Option<Vec<u8>> {
     };
     let is_fixed = routes.iter().all(|other| other.value == route.value)
         && route.value.iter().all(|queue| *queue > MAX_QUEUES)
-        && !before(events, route.index)
+        && !events_before(events, route.index)
             .iter()
             .any(|e| matches!(e.value, Accepted(_) | Counted { .. }));
     is_fixed.then(|| route.value.iter().map(|queue| queue - MAX_QUEUES).collect())
 }
 
-/// Returns the takeover with the greatest number before a position.
-fn takeover(events: &Events, index: usize) -> Option<&Event<MessageEvent>> {
-    before(events, index)
+/// Returns the `TookOver` event that has the highest number among those before `index`.
+fn latest_takeover(events: &Events, index: usize) -> Option<&Event<MessageEvent>> {
+    events_before(events, index)
         .iter()
         .filter(|e| matches!(e.value, TookOver(_)))
         .max_by_key(|e| &e.value)
@@ -311,13 +316,13 @@ fn takeover(events: &Events, index: usize) -> Option<&Event<MessageEvent>> {
 
 /// Returns whether another broker has taken over from the node of `point`.
 fn is_replaced(events: &Events, point: Point) -> bool {
-    before(events, point.index)
+    events_before(events, point.index)
         .iter()
         .any(|e| e.node == point.node && matches!(e.value, TookOver(_)))
-        && takeover(events, point.index).is_some_and(|takeover| takeover.node != point.node)
+        && latest_takeover(events, point.index).is_some_and(|takeover| takeover.node != point.node)
 }
 
-fn exact_counts(h: &History, events: &Events) -> Verdict {
+fn check_exact_counts(h: &History, events: &Events) -> Verdict {
     let mut counts = select(events, |event| match event {
         Counted { key, count, group } => Some((key, *group, *count)),
         _ => None,
@@ -339,12 +344,12 @@ fn exact_counts(h: &History, events: &Events) -> Verdict {
         }
         _ => None,
     });
-    // The first `Published` after a request names its record.
+    // The first `Published` event after a request identifies the record for that request.
     let records = requests.iter().filter_map(|r| {
         let e = events
             .iter()
             .find(|e| e.node == r.node && e.index > r.index && matches!(e.value, Published(_)))?;
-        let is_last = before(&requests, e.index)
+        let is_last = events_before(&requests, e.index)
             .iter()
             .rfind(|other| other.node == r.node)?
             .point
@@ -354,7 +359,7 @@ fn exact_counts(h: &History, events: &Events) -> Verdict {
             (
                 &r.value,
                 e.point,
-                first(events, |a| a.index > e.index && a.value == Accepted(id)),
+                first_point(events, |a| a.index > e.index && a.value == Accepted(id)),
             )
         })
     });
@@ -368,8 +373,8 @@ fn exact_counts(h: &History, events: &Events) -> Verdict {
         all(&keys, |key| {
             let records = || records.iter().filter(|record| record.0 == *key);
             let is_exact_after = |e: &Event<MessageEvent>| {
-                let since = takeover(events, e.index + 1).map(|takeover| takeover.point);
-                let current = before(&counts, e.index + 1)
+                let since = latest_takeover(events, e.index + 1).map(|takeover| takeover.point);
+                let current = events_before(&counts, e.index + 1)
                     .iter()
                     .filter(|c| (c.value.0, c.value.1) == (*key, group) && Some(c.point) > since);
                 let by_node: BTreeMap<_, _> = current.map(|c| (c.node, c.value.2)).collect();

@@ -1,11 +1,12 @@
 //! Differential tests of the online property checkers against naive offline reference checks.
 //!
-//! Each reference check follows the definition of its property, looks at the whole history, and shares no code with the online
-//! checker. Both must reach the same verdict on recorded histories, and on histories in which one indication is mutated.
+//! Each reference check follows the definition of its property, examines the whole history, and shares no code with the
+//! online checker. Both must reach the same verdict on recorded histories, and on histories in which one indication is
+//! mutated.
 //!
-//! To add a property, add an arm to the `check` function of its port. The tests fail until both a pass and a violation of it have
-//! been observed; `extra.ron` is the place for a scenario that the library lacks. A disagreement is reported as a shrunk history, in
-//! which `-` and `+` mark the mutation.
+//! To add a property, add an arm to the `check` function of its port. The tests fail unless the property holds in some
+//! history and is violated in another. If the library has no suitable scenario, add one to `extra.ron`. A disagreement
+//! is reported as a minimized history, in which `-` and `+` mark the mutation.
 
 mod clock;
 mod consensus;
@@ -40,11 +41,11 @@ use abstractions::register::Register;
 use abstractions::replicated_log::ReplicatedLog;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
+use scenarios::engine_builder::{MonitorConfig, NodeScope, RequestedProperty};
 use scenarios::format::{FaultFamily, Overrides, Scenario, Sources, read};
 use scenarios::run::{EncodedObservation, RecordedObservation, record_history};
 use scenarios::search::{Chaos, ScenarioLoader, Search};
-use scenarios::stage::{NodeScope, RequestedProperty, Watched};
-use shipped::shipped;
+use shipped::builtin_registry;
 use sim_core::kernel::port::{Ind, Net, Port, Req};
 use sim_core::kernel::property::{CheckResult, Disruptions, PropertyInfo, PropertyKind, RunEnd};
 use sim_core::kernel::text::Text;
@@ -53,11 +54,11 @@ use sim_core::kernel::wire;
 
 use crate::golden::files;
 use history::{History, Verdict};
-use mutation::{Diff, Side, below};
+use mutation::{Diff, Side, random_below};
 
 /// Maximum number of observations in a history. The reference checks take polynomial time, so longer histories are
 /// truncated.
-const MAX_FACTS: usize = 150;
+const MAX_OBSERVATIONS: usize = 150;
 const MAX_NODES: u32 = 10;
 const MAX_EVENTS: u64 = 2_500;
 
@@ -67,19 +68,20 @@ type Check = fn(&History, &PropertyInfo) -> Option<Verdict>;
 /// The reference checks of one port.
 struct Reference {
     port: &'static str,
-    /// The name or number of a property that no later port in [`REFERENCES`] has.
+    /// The name or number of a property that identifies the port. The first matching entry of [`REFERENCES`] is used,
+    /// so the ports listed after this one must not have this property.
     marker: &'static str,
     check: Check,
-    /// The precondition of all properties of the port. Every recorded history must meet it. Mutations that do not are
-    /// skipped.
+    /// The precondition of all properties of the port. Every recorded history must meet it, and mutated histories that
+    /// violate it are skipped.
     is_well_formed: fn(&History) -> bool,
     /// Formats an observation. Returns `None` if its bytes are not valid for the port.
     format: fn(&EncodedObservation) -> Option<String>,
 }
 
 const fn reference<P: Port>(port: &'static str, marker: &'static str, check: Check) -> Reference {
-    let format = |fact: &EncodedObservation| {
-        Some(match fact {
+    let format = |observation: &EncodedObservation| {
+        Some(match observation {
             EncodedObservation::Requested(node, bytes) => {
                 format!("{node} <- {}", wire::decode::<Req<P>>(bytes)?)
             }
@@ -101,7 +103,7 @@ const fn reference<P: Port>(port: &'static str, marker: &'static str, check: Che
 }
 
 impl Reference {
-    const fn assuming(self, is_well_formed: fn(&History) -> bool) -> Reference {
+    const fn with_precondition(self, is_well_formed: fn(&History) -> bool) -> Reference {
         Reference {
             is_well_formed,
             ..self
@@ -125,37 +127,40 @@ const REFERENCES: &[Reference] = &[
     reference::<Lease>("lease", "eventual_grant", exclusion::check_lease),
     reference::<Register<Text>>("register", "regularity", register::check),
     reference::<ReplicatedLog<Text>>("log", "log_agreement", replicated_log::check),
-    reference::<rpc::Port>("rpc", "honest_outcome", rpc::check).assuming(rpc::is_well_formed),
+    reference::<rpc::Port>("rpc", "honest_outcome", rpc::check)
+        .with_precondition(rpc::is_well_formed),
     reference::<messaging::Port>("messaging", "no_lost_message", messaging::check)
-        .assuming(messaging::is_well_formed),
+        .with_precondition(messaging::is_well_formed),
     reference::<abstractions::publish_subscribe::PubSubCluster>(
         "pubsub",
-        "no_unwanted_notice",
+        "no_unwanted_notification",
         publish_subscribe::check,
     )
-    .assuming(publish_subscribe::is_well_formed),
+    .with_precondition(publish_subscribe::is_well_formed),
     reference::<abstractions::saga::SagaCluster>("saga", "all_or_nothing", saga::check)
-        .assuming(saga::is_well_formed),
+        .with_precondition(saga::is_well_formed),
 ];
 
 fn reference_for(properties: &[PropertyInfo]) -> &'static Reference {
-    let has = |marker| {
+    let has_property = |marker| {
         properties
             .iter()
-            .any(|about| about.name == marker || about.number == marker)
+            .any(|info| info.name == marker || info.number == marker)
     };
-    let found = REFERENCES.iter().find(|reference| has(reference.marker));
+    let found = REFERENCES
+        .iter()
+        .find(|reference| has_property(reference.marker));
     found.unwrap_or_else(|| panic!("no reference checks for the port with {properties:?}"))
 }
 
 /// Returns the port, name and definition of a property. All ports share `quiescent`.
-fn key(reference: &Reference, about: &PropertyInfo) -> [&'static str; 3] {
-    let port = if about.name == "quiescent" {
+fn key(reference: &Reference, info: &PropertyInfo) -> [&'static str; 3] {
+    let port = if info.name == "quiescent" {
         "any"
     } else {
         reference.port
     };
-    [port, about.name, about.description]
+    [port, info.name, info.description]
 }
 
 /// A history to check, with the scenario that produced it.
@@ -166,44 +171,44 @@ struct Case<'c> {
 }
 
 impl Case<'_> {
-    fn is_well_formed(&self, facts: &[RecordedObservation]) -> bool {
+    fn is_well_formed(&self, observations: &[RecordedObservation]) -> bool {
         (self.reference.is_well_formed)(&History::new(
-            facts,
+            observations,
             &self.scenario.overlay,
             &self.end,
             SimDuration::ZERO,
         ))
     }
-    fn offline(
+    fn check_offline(
         &self,
-        facts: &[RecordedObservation],
-        about: &PropertyInfo,
+        observations: &[RecordedObservation],
+        info: &PropertyInfo,
         within: SimDuration,
     ) -> Verdict {
-        let history = History::new(facts, &self.scenario.overlay, &self.end, within);
-        match about.name {
-            "quiescent" => history.quiescent(),
-            name => (self.reference.check)(&history, about).unwrap_or_else(|| {
+        let history = History::new(observations, &self.scenario.overlay, &self.end, within);
+        match info.name {
+            "quiescent" => history.check_quiescence(),
+            name => (self.reference.check)(&history, info).unwrap_or_else(|| {
                 panic!("{}: `{name}` has no reference check", self.reference.port)
             }),
         }
     }
 
     /// Runs the online checker. Returns `None` if it panics.
-    fn online(
+    fn check_online(
         &self,
-        facts: &[RecordedObservation],
-        about: &PropertyInfo,
+        observations: &[RecordedObservation],
+        info: &PropertyInfo,
         within: SimDuration,
     ) -> Option<CheckResult> {
-        let watched = Watched {
+        let watched = MonitorConfig {
             properties: vec![RequestedProperty {
-                name: about.name.to_owned(),
+                name: info.name.to_owned(),
                 within,
-                whom: NodeScope::All,
+                scope: NodeScope::All,
             }],
             metrics: Vec::new(),
-            levels: false,
+            gauges: false,
             memory: false,
             overlay: self.scenario.overlay.clone(),
             period: None,
@@ -211,7 +216,7 @@ impl Case<'_> {
         let check = || {
             self.scenario
                 .protocol
-                .check(&watched, facts, &self.end)
+                .check(&watched, observations, &self.end)
                 .remove(0)
                 .result
         };
@@ -221,17 +226,17 @@ impl Case<'_> {
     /// Returns the reference verdict and the online verdict.
     fn verdicts(
         &self,
-        facts: &[RecordedObservation],
-        about: &PropertyInfo,
+        observations: &[RecordedObservation],
+        info: &PropertyInfo,
         within: SimDuration,
     ) -> (Verdict, Option<Verdict>) {
-        let offline = self.offline(facts, about, within);
+        let offline = self.check_offline(observations, info, within);
         if offline == Verdict::Excluded {
             return (offline, Some(offline));
         }
         let online = self
-            .online(facts, about, within)
-            .map(|finding| match finding {
+            .check_online(observations, info, within)
+            .map(|result| match result {
                 CheckResult::Violated(_) => Verdict::Violated,
                 CheckResult::Pending(_) => Verdict::Pending,
                 CheckResult::Held(_) | CheckResult::NotExercised | CheckResult::Measured(_) => {
@@ -242,20 +247,20 @@ impl Case<'_> {
     }
 
     /// Shrinks a history on which the verdicts differ, and formats it.
-    fn report(&self, mut diff: Diff, about: &PropertyInfo, within: SimDuration) -> String {
+    fn report(&self, mut diff: Diff, info: &PropertyInfo, within: SimDuration) -> String {
         let verdicts = |diff: &Diff| {
             [Side::Original, Side::Mutant]
-                .map(|side| self.verdicts(&diff.facts(side), about, within))
+                .map(|side| self.verdicts(&diff.observations(side), info, within))
         };
         let expected = verdicts(&diff);
         for index in (0..diff.0.len()).rev().cycle().take(3 * diff.0.len()) {
-            if diff.0.get(index).is_some_and(|(side, seen)| {
-                *side == Side::Both && mutation::is_removable(&seen.fact)
+            if diff.0.get(index).is_some_and(|(side, recorded)| {
+                *side == Side::Both && mutation::is_removable(&recorded.observation)
             }) {
                 let removed = diff.0.remove(index);
                 let is_well_formed = [Side::Original, Side::Mutant]
                     .iter()
-                    .all(|side| self.is_well_formed(&diff.facts(*side)));
+                    .all(|side| self.is_well_formed(&diff.observations(*side)));
                 if !is_well_formed || verdicts(&diff) != expected {
                     diff.0.insert(index, removed);
                 }
@@ -266,12 +271,18 @@ impl Case<'_> {
             "{}, seed {}, within {within:?}, ends at {at}, idle since {idle_since:?}\n  online: {:?}\n",
             self.scenario.name,
             self.scenario.seed,
-            self.online(&diff.facts(Side::Mutant), about, within),
+            self.check_online(&diff.observations(Side::Mutant), info, within),
         );
-        for (side, seen) in &diff.0 {
-            let fact = (self.reference.format)(&seen.fact).expect("the observation is valid");
-            writeln!(report, "  {} {} {fact}", side.sign(), seen.moment.at)
-                .expect("writing to a string cannot fail");
+        for (side, recorded) in &diff.0 {
+            let observation = (self.reference.format)(&recorded.observation)
+                .expect("the observation should be valid for the port");
+            writeln!(
+                report,
+                "  {} {} {observation}",
+                side.sign(),
+                recorded.moment.at
+            )
+            .expect("writing to a string cannot fail");
         }
         report
     }
@@ -286,7 +297,7 @@ struct Comparison {
     invariants: BTreeSet<&'static str>,
     /// The number of times that both checkers reached each verdict, by property.
     agreements: BTreeMap<[&'static str; 3], BTreeMap<Verdict, u64>>,
-    /// The number of disagreements and the first example, by property and pair of verdicts.
+    /// The number of disagreements and the first example, keyed by the property and the two verdicts.
     disagreements: BTreeMap<String, (u64, String)>,
 }
 
@@ -299,39 +310,41 @@ impl Comparison {
         });
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         scenario.stop.events = scenario.stop.events.min(MAX_EVENTS);
-        let (mut facts, mut end) = record_history(&scenario);
-        if facts.len() > MAX_FACTS {
-            truncate(&mut facts, &mut end);
+        let (mut observations, mut end) = record_history(&scenario);
+        if observations.len() > MAX_OBSERVATIONS {
+            truncate(&mut observations, &mut end);
         }
-        // The initial period of instability is reported with the first observation, so an empty history lacks it.
-        if facts.is_empty() {
+        // Skip an empty history. The period before the global stabilization time is recorded together with the first
+        // observation, so an empty history does not show it.
+        if observations.is_empty() {
             return;
         }
         let mut properties = scenario.protocol.properties();
-        properties.retain(|about| !scenario.protocol.invariants().contains(&about.name));
+        properties.retain(|info| !scenario.protocol.invariants().contains(&info.name));
         let case = Case {
             scenario: &scenario,
             reference: reference_for(&properties),
             end,
         };
         assert!(
-            case.is_well_formed(&facts),
+            case.is_well_formed(&observations),
             "{}, seed {}: ill-formed history",
             scenario.name,
             scenario.seed
         );
         self.histories += 1;
-        let original = Diff::unchanged(&facts);
+        let original = Diff::unchanged(&observations);
         self.compare(&case, &original, &properties, rng);
         for _ in 0..mutations {
             let last = case.end.idle_since.unwrap_or(case.end.at);
-            let is_valid = |fact: &EncodedObservation| (case.reference.format)(fact).is_some();
-            let faulty = (below(4, rng) == 0)
+            let is_valid =
+                |observation: &EncodedObservation| (case.reference.format)(observation).is_some();
+            let faulty = (random_below(4, rng) == 0)
                 .then(|| original.with_fault(scenario.nodes, rng))
                 .flatten();
             let base = faulty.as_ref().unwrap_or(&original);
             if let Some(diff) = base.mutate(scenario.nodes, last, &is_valid, rng)
-                && case.is_well_formed(&diff.facts(Side::Mutant))
+                && case.is_well_formed(&diff.observations(Side::Mutant))
             {
                 self.mutations += 1;
                 self.compare(&case, &diff, &properties, rng);
@@ -346,29 +359,29 @@ impl Comparison {
         properties: &[PropertyInfo],
         rng: &mut ChaCha8Rng,
     ) {
-        let facts = diff.facts(Side::Mutant);
-        // Using the time between two observations as the bound puts deadlines exactly on an observation. The longest
-        // bound never expires.
+        let observations = diff.observations(Side::Mutant);
+        // Choose the time limits for liveness properties. A limit equal to the time between two observations can put a
+        // deadline exactly on an observation. The longest limit never expires.
         let mut time = || {
-            facts
-                .get(below(facts.len().max(1), rng))
-                .map_or(0, |seen| seen.moment.at.as_nanos())
+            observations
+                .get(random_below(observations.len().max(1), rng))
+                .map_or(0, |recorded| recorded.moment.at.as_nanos())
         };
         let mut bounds = vec![
             SimDuration::from_nanos(time().abs_diff(time())),
             SimDuration::from_nanos(time() / 4),
             SimDuration::from_secs(1_000_000),
         ];
-        bounds.remove(below(bounds.len(), rng));
-        for about in properties {
-            let bounds = if about.kind == PropertyKind::Safety {
+        bounds.remove(random_below(bounds.len(), rng));
+        for info in properties {
+            let bounds = if info.kind == PropertyKind::Safety {
                 &[SimDuration::ZERO]
             } else {
                 &bounds[..]
             };
             for within in bounds {
-                let (offline, online) = case.verdicts(&facts, about, *within);
-                let key = key(case.reference, about);
+                let (offline, online) = case.verdicts(&observations, info, *within);
+                let key = key(case.reference, info);
                 let counts = self.agreements.entry(key).or_default();
                 if Some(offline) == online {
                     *counts.entry(offline).or_default() += 1;
@@ -377,7 +390,7 @@ impl Comparison {
                         "{} {}: reference {offline:?}, online {online:?}",
                         key[0], key[1]
                     );
-                    let example = || (0, case.report(diff.clone(), about, *within));
+                    let example = || (0, case.report(diff.clone(), info, *within));
                     self.disagreements.entry(class).or_insert_with(example).0 += 1;
                 }
             }
@@ -386,19 +399,19 @@ impl Comparison {
 
     /// Asserts that the checkers agree, and that the comparison exercised every property of the registry.
     fn assert_complete(&self) {
-        let mut problems = String::new();
+        let mut failures = String::new();
         for (class, (count, example)) in &self.disagreements {
-            writeln!(problems, "{class} ({count} times)\n  {example}")
+            writeln!(failures, "{class} ({count} times)\n  {example}")
                 .expect("writing to a string cannot fail");
         }
         let mut required = BTreeSet::new();
-        for entry in shipped().entries() {
+        for entry in builtin_registry().entries() {
             let properties = entry.properties();
             let reference = reference_for(&properties);
             let observed = properties
                 .iter()
-                .filter(|about| !self.invariants.contains(about.name));
-            required.extend(observed.map(|about| key(reference, about)));
+                .filter(|info| !self.invariants.contains(info.name));
+            required.extend(observed.map(|info| key(reference, info)));
         }
         for key in required {
             let counts = self.agreements.get(&key).cloned().unwrap_or_default();
@@ -407,7 +420,7 @@ impl Comparison {
                 || !counts.contains_key(&Verdict::Violated)
                 || 3 * excluded > counts.values().sum()
             {
-                writeln!(problems, "{key:?} is not exercised enough: {counts:?}")
+                writeln!(failures, "{key:?} is not exercised enough: {counts:?}")
                     .expect("writing to a string cannot fail");
             }
         }
@@ -424,37 +437,43 @@ impl Comparison {
             Verdict::Excluded,
         ]
         .map(|verdict| (verdict, total(verdict)));
-        #[expect(clippy::print_stderr, reason = "shown with --nocapture")]
+        #[expect(
+            clippy::print_stderr,
+            reason = "the totals are printed for use with --nocapture"
+        )]
         {
             eprintln!(
                 "{} histories, {} mutations, verdicts: {totals:?}",
                 self.histories, self.mutations
             );
         }
-        assert!(problems.is_empty(), "{problems}");
+        assert!(failures.is_empty(), "{failures}");
     }
 }
 
 /// Truncates a history to [`MAX_OBSERVATIONS`], as if the run had reached its event limit there.
-fn truncate(facts: &mut Vec<RecordedObservation>, end: &mut RunEnd) {
-    facts.truncate(MAX_FACTS);
+fn truncate(observations: &mut Vec<RecordedObservation>, end: &mut RunEnd) {
+    observations.truncate(MAX_OBSERVATIONS);
     // Do not split the observations that describe one fault.
-    while facts
-        .pop_if(|seen| {
+    while observations
+        .pop_if(|recorded| {
             !matches!(
-                seen.fact,
+                recorded.observation,
                 EncodedObservation::Requested(..) | EncodedObservation::Indicated(..)
             )
         })
         .is_some()
     {}
     let mut disruptions = Disruptions::new();
-    for seen in facts.iter() {
-        if let EncodedObservation::Disrupted(until) = seen.fact {
-            disruptions.add(seen.moment.at, until);
+    for recorded in observations.iter() {
+        if let EncodedObservation::Disrupted(until) = recorded.observation {
+            disruptions.add(recorded.moment.at, until);
         }
     }
-    let at = facts.last().map(|seen| seen.moment.at).unwrap_or_default();
+    let at = observations
+        .last()
+        .map(|recorded| recorded.moment.at)
+        .unwrap_or_default();
     *end = RunEnd {
         at,
         complete: false,
@@ -464,39 +483,50 @@ fn truncate(facts: &mut Vec<RecordedObservation>, end: &mut RunEnd) {
     };
 }
 
-/// Reads the scenario of a file and its variants, except those with more than [`MAX_NODES`].
+/// Reads a file's scenario and its variants. Skips those with more than [`MAX_NODES`] nodes.
 fn small_scenarios(sources: &mut Sources, path: &Path) -> Vec<Scenario> {
     let file = sources.add(
         path.display().to_string(),
-        fs::read_to_string(path).expect("the file is readable"),
+        fs::read_to_string(path).expect("the scenario file should be readable"),
     );
-    let plain = read(sources, file, &Overrides::default(), shipped().entries());
-    let mut readings = Vec::new();
-    if plain
+    let base = read(
+        sources,
+        file,
+        &Overrides::default(),
+        builtin_registry().entries(),
+    );
+    let mut parsed_variants = Vec::new();
+    if base
         .scenario
         .as_ref()
         .is_some_and(|scenario| scenario.nodes <= MAX_NODES)
     {
-        for variant in &plain.variants {
+        for variant in &base.variants {
             let variant = Some(sources.add("variant", variant.name.as_str()));
             let overrides = Overrides {
                 variant,
                 ..Overrides::default()
             };
-            readings.push(read(sources, file, &overrides, shipped().entries()));
+            parsed_variants.push(read(
+                sources,
+                file,
+                &overrides,
+                builtin_registry().entries(),
+            ));
         }
     }
-    let scenarios = readings.into_iter().chain([plain]).map(|reading| {
-        reading
+    let scenarios = parsed_variants.into_iter().chain([base]).map(|parsed| {
+        parsed
             .scenario
-            .unwrap_or_else(|| panic!("{path:?}: {:?}", reading.diagnostics))
+            .unwrap_or_else(|| panic!("{path:?}: {:?}", parsed.diagnostics))
     });
     scenarios
         .filter(|scenario| scenario.nodes <= MAX_NODES)
         .collect()
 }
 
-/// Compares the checkers on all small scenarios. `seeds` returns the number of further runs with random faults.
+/// Compares the checkers on all small scenarios. `seeds` returns how many additional runs with random faults a scenario
+/// gets.
 fn compare_checkers(mutations: u32, seeds: fn(&Scenario) -> u64) {
     let mut comparison = Comparison::default();
     let extra = Path::new(env!("CARGO_MANIFEST_DIR")).join("suite/reference/extra.ron");
@@ -504,19 +534,20 @@ fn compare_checkers(mutations: u32, seeds: fn(&Scenario) -> u64) {
         let mut sources = Sources::new();
         for scenario in small_scenarios(&mut sources, path) {
             comparison.invariants.extend(scenario.protocol.invariants());
-            let chaos = Chaos::of(&scenario, &FaultFamily::ALL.map(|(_, family)| family), None);
+            let chaos =
+                Chaos::for_families(&scenario, &FaultFamily::ALL.map(|(_, family)| family), None);
             let loader = ScenarioLoader {
                 sources: &sources,
-                path: path.to_str().expect("the path is UTF-8"),
-                registry: shipped().entries(),
+                path: path.to_str().expect("the path should be UTF-8"),
+                registry: builtin_registry().entries(),
             };
-            let hunt = Search {
+            let search = Search {
                 loader,
                 scenario: &scenario,
                 chaos: Some(&chaos),
                 requested: &[],
             };
-            for faulty in (1..=seeds(&scenario)).filter_map(|seed| hunt.scenario(seed)) {
+            for faulty in (1..=seeds(&scenario)).filter_map(|seed| search.scenario(seed)) {
                 comparison.add_run(faulty, mutations);
             }
             // Some violations occur only in mutations of the extra scenarios.

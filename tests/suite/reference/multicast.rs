@@ -12,16 +12,16 @@ use super::history::{Verdict::*, *};
 
 type Message = Deliver<Text>;
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
-    check_deliveries(h, about, &h.indications())
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
+    check_deliveries(h, info, &h.indications())
 }
 
 pub fn check_deliveries(
     h: &History,
-    about: &PropertyInfo,
+    info: &PropertyInfo,
     deliveries: &[Event<Message>],
 ) -> Option<Verdict> {
-    let casts = h
+    let broadcasts = h
         .requests::<Broadcast<Text>>()
         .into_iter()
         .map(|Event { point, value }| Event {
@@ -31,44 +31,46 @@ pub fn check_deliveries(
                 payload: value.0,
             },
         });
-    let casts = &casts.collect::<Vec<_>>()[..];
-    let casts_of = |m: &Message| points(casts, |c| c.value == *m);
-    let casts_by = |origin: NodeId, index| points(before(casts, index), |c| c.node == origin).len();
+    let broadcasts = &broadcasts.collect::<Vec<_>>()[..];
+    let broadcasts_of = |m: &Message| points(broadcasts, |c| c.value == *m);
+    let broadcasts_by = |origin: NodeId, index| {
+        points(events_before(broadcasts, index), |c| c.node == origin).len()
+    };
     let deliveries_of = |m: &Message, node| {
         h.without_replays(&points(deliveries, |d| d.node == node && d.value == *m))
     };
     // The k-th delivery of a message belongs to its k-th broadcast. A node that joined late may have missed earlier
     // broadcasts.
     let kth_delivery = |m: &Message, k: usize, node| {
-        let (casts, deliveries) = (casts_of(m), deliveries_of(m, node));
-        let first_as_member = casts
+        let (broadcasts, deliveries) = (broadcasts_of(m), deliveries_of(m, node));
+        let first_as_member = broadcasts
             .iter()
             .position(|c| h.is_correct_since(node, c.index))
             .unwrap_or(0);
         let caught_up = deliveries
             .iter()
-            .filter(|d| casts.get(first_as_member).is_some_and(|c| *d < c))
+            .filter(|d| broadcasts.get(first_as_member).is_some_and(|c| *d < c))
             .count();
         deliveries
             .get(k.checked_sub(first_as_member.saturating_sub(caught_up))?)
             .copied()
     };
-    // Returns the number of a delivery among identical ones, unless it is a replay or a duplicate.
+    // Returns the index of a delivery among identical deliveries, or `None` if it is a replay or a duplicate.
     let number = |d: &Event<Message>| {
-        let count = casts_of(&d.value)
+        let count = broadcasts_of(&d.value)
             .iter()
             .filter(|c| c.index < d.index)
             .count();
         (0..count.max(1)).find(|k| kth_delivery(&d.value, *k, d.node) == Some(d.point))
     };
-    Some(match about.name {
-        "validity" => all(casts, |c| {
-            let k = casts_of(&c.value)
+    Some(match info.name {
+        "validity" => all(broadcasts, |c| {
+            let k = broadcasts_of(&c.value)
                 .iter()
                 .filter(|other| other.index < c.index)
                 .count();
             let required = h.nodes().into_iter().filter(|node| {
-                (*node == c.node || about.description.contains("every correct process"))
+                (*node == c.node || info.description.contains("every correct process"))
                     && h.is_correct_since(c.node, c.index)
                     && h.is_correct_since(*node, c.index)
             });
@@ -79,7 +81,7 @@ pub fn check_deliveries(
         "no_duplication" => always(deliveries, |d| {
             let count = |points: Vec<Point>| points.iter().filter(|p| p.index <= d.index).count();
             let is_duplicated =
-                |m: &Message| count(deliveries_of(m, d.node)) > count(casts_of(m)).max(1);
+                |m: &Message| count(deliveries_of(m, d.node)) > count(broadcasts_of(m)).max(1);
             if !h.is_byzantine(d.value.origin, d.index) {
                 return !is_duplicated(&d.value);
             }
@@ -92,21 +94,24 @@ pub fn check_deliveries(
                 .iter()
                 .map(|m| count(deliveries_of(m, d.node)))
                 .sum();
-            total <= casts_by(d.value.origin, d.index) || !messages.into_iter().any(is_duplicated)
+            total <= broadcasts_by(d.value.origin, d.index)
+                || !messages.into_iter().any(is_duplicated)
         }),
         "no_creation" | "integrity" => always(deliveries, |d| {
             h.is_byzantine(d.value.origin, d.index)
-                || before(casts, d.index).iter().any(|c| c.value == d.value)
+                || events_before(broadcasts, d.index)
+                    .iter()
+                    .any(|c| c.value == d.value)
         }),
         "agreement" | "uniform_agreement" => all(deliveries, |d| {
-            let counts = match about.name {
+            let is_checked = match info.name {
                 "agreement" => h.is_correct(d.node, END),
                 _ => !h.is_byzantine(d.node, END),
             };
-            let Some(k) = number(d).filter(|_| counts) else {
+            let Some(k) = number(d).filter(|_| is_checked) else {
                 return Holds;
             };
-            let sent = casts_of(&d.value)
+            let sent = broadcasts_of(&d.value)
                 .get(k)
                 .map_or(d.index, |c| c.index.min(d.index));
             let required = h
@@ -119,7 +124,9 @@ pub fn check_deliveries(
         }),
         "totality" => {
             let is_member = |node: &NodeId| {
-                h.is_correct(*node, END) && h.last(EncodedObservation::Away, *node, END).is_none()
+                h.is_correct(*node, END)
+                    && h.last_fault(EncodedObservation::Absent, *node, END)
+                        .is_none()
             };
             let origins: BTreeSet<NodeId> = deliveries.iter().map(|d| d.value.origin).collect();
             all(origins, |origin| {
@@ -141,39 +148,47 @@ pub fn check_deliveries(
             })
         }
         "consistency" => always(deliveries, |d| {
-            let counts = |e: &&Event<Message>| {
+            let is_checked = |e: &&Event<Message>| {
                 e.value.origin == d.value.origin
                     && h.is_correct(e.node, e.index)
                     && !h.is_byzantine(e.node, d.index)
             };
-            let payloads = before(deliveries, d.index + 1)
+            let payloads = events_before(deliveries, d.index + 1)
                 .iter()
-                .filter(counts)
+                .filter(is_checked)
                 .map(|e| &e.value.payload);
-            payloads.collect::<BTreeSet<_>>().len() <= casts_by(d.value.origin, d.index).max(1)
+            payloads.collect::<BTreeSet<_>>().len() <= broadcasts_by(d.value.origin, d.index).max(1)
         }),
         "fifo_order" | "causal_order" | "total_order" => {
-            let deliveries = casts.iter().map(|c| {
-                let at =
-                    |node| response(c.point, &casts_of(&c.value), &deliveries_of(&c.value, node));
-                h.nodes().into_iter().map(at).collect()
+            let deliveries = broadcasts.iter().map(|c| {
+                let delivery_at = |node| {
+                    matching_response(
+                        c.point,
+                        &broadcasts_of(&c.value),
+                        &deliveries_of(&c.value, node),
+                    )
+                };
+                h.nodes().into_iter().map(delivery_at).collect()
             });
-            order(h, about.name, casts, &deliveries.collect::<Vec<_>>())
+            check_order(h, info.name, broadcasts, &deliveries.collect::<Vec<_>>())
         }
         _ => return None,
     })
 }
 
 /// Checks an ordering property. `deliveries[broadcast][node]` is the delivery of a broadcast at a node.
-fn order(
+fn check_order(
     h: &History,
     name: &str,
-    casts: &[Event<Message>],
+    broadcasts: &[Event<Message>],
     deliveries: &[Vec<Option<Point>>],
 ) -> Verdict {
-    let pairs = (0..casts.len()).flat_map(|later| (0..later).map(move |earlier| (earlier, later)));
-    let has_order = |node, index| {
-        h.last(EncodedObservation::Recovered, node, index).is_none() && !h.is_byzantine(node, index)
+    let pairs =
+        (0..broadcasts.len()).flat_map(|later| (0..later).map(move |earlier| (earlier, later)));
+    let is_order_required = |node, index| {
+        h.last_fault(EncodedObservation::Recovered, node, index)
+            .is_none()
+            && !h.is_byzantine(node, index)
     };
     always(pairs, |(earlier, later)| {
         let by_node = deliveries[earlier].iter().zip(&deliveries[later]);
@@ -189,18 +204,20 @@ fn order(
             });
         }
         // Direct causes suffice: if every delivery follows its direct causes, it follows the indirect ones.
-        let (cause, cast) = (&casts[earlier], &casts[later]);
+        let (cause, broadcast) = (&broadcasts[earlier], &broadcasts[later]);
         let was_delivered =
-            deliveries[earlier][cast.node.index()].is_some_and(|d| d.index < cast.index);
-        let is_cause = cause.node == cast.node || name == "causal_order" && was_delivered;
+            deliveries[earlier][broadcast.node.index()].is_some_and(|d| d.index < broadcast.index);
+        let is_cause = cause.node == broadcast.node || name == "causal_order" && was_delivered;
         !is_cause
-            || by_node.into_iter().all(|(of_cause, of_cast)| {
-                of_cast.is_none_or(|d| {
-                    of_cause.is_some_and(|first| first < d)
-                        || ![cause.node, cast.node, d.node]
-                            .iter()
-                            .all(|node| has_order(*node, d.index))
+            || by_node
+                .into_iter()
+                .all(|(cause_delivery, broadcast_delivery)| {
+                    broadcast_delivery.is_none_or(|d| {
+                        cause_delivery.is_some_and(|first| first < d)
+                            || ![cause.node, broadcast.node, d.node]
+                                .iter()
+                                .all(|node| is_order_required(*node, d.index))
+                    })
                 })
-            })
     })
 }

@@ -1,4 +1,4 @@
-//! Publish and subscribe.
+//! Reference checkers for publish/subscribe.
 
 use abstractions::publish_subscribe::{Indication, PubSubCluster, Request, TopicFilter};
 use sim_core::kernel::either::{Either, Never};
@@ -12,19 +12,19 @@ fn client_side<T: Clone>(value: &Either<T, Never>) -> Option<T> {
     Some(value)
 }
 
-/// Returns whether each event is published once, by its producer, before any other indication refers to it.
+/// Returns whether each event is published once, by its producer, before any other indication refers to the event.
 pub fn is_well_formed(h: &History) -> bool {
-    let notices = select(&h.indications::<Ind<PubSubCluster>>(), client_side);
-    notices.iter().all(|e| {
+    let indications = select(&h.indications::<Ind<PubSubCluster>>(), client_side);
+    indications.iter().all(|e| {
         let is_published = |event| {
-            before(&notices, e.index)
+            events_before(&indications, e.index)
                 .iter()
                 .any(|p| matches!(p.value, Indication::Published { id, .. } if id == event))
         };
         match e.value {
             Indication::Published { id, .. } => id.producer.node == e.node && !is_published(id),
             Indication::Accepted(id)
-            | Indication::Refused(id)
+            | Indication::Rejected(id)
             | Indication::Notified { id, .. }
             | Indication::Missed { id, .. } => is_published(id),
             _ => true,
@@ -32,10 +32,10 @@ pub fn is_well_formed(h: &History) -> bool {
     })
 }
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let requests = select(&h.requests::<Req<PubSubCluster>>(), client_side);
-    let notices = select(&h.indications::<Ind<PubSubCluster>>(), client_side);
-    let notifications = select(&notices, |notice| match notice {
+    let indications = select(&h.indications::<Ind<PubSubCluster>>(), client_side);
+    let notifications = select(&indications, |indication| match indication {
         Indication::Notified { id, topic } => Some((*id, topic)),
         _ => None,
     });
@@ -46,43 +46,43 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
     // A confirmation is stale if it arrives while an unsubscribe request is pending.
     let is_stale = |s: Point, pattern: &TopicFilter| {
         let is_own = |p: Point| p.node == s.node && p < s && h.same_incarnation(p, s.index);
-        let asked = points(&unsubscribes, |u| is_own(u.point) && u.value == pattern);
-        let answered = points(&notices, |e| {
+        let unsubscribe_requests = points(&unsubscribes, |u| is_own(u.point) && u.value == pattern);
+        let unsubscribe_responses = points(&indications, |e| {
             is_own(e.point)
                 && matches!(&e.value, Indication::Unsubscribed(other) if other == pattern)
         });
-        asked
+        unsubscribe_requests
             .iter()
-            .any(|u| response(*u, &asked, &answered).is_none())
+            .any(|u| matching_response(*u, &unsubscribe_requests, &unsubscribe_responses).is_none())
     };
     let is_subscribed = |node, topic, index| {
-        before(&notices, index)
+        events_before(&indications, index)
             .iter()
             .filter(|s| s.node == node)
             .any(|s| {
                 let Indication::Subscribed(pattern) = &s.value else {
                     return false;
                 };
-                let mut later = before(&unsubscribes, index)
+                let mut later_unsubscribes = events_before(&unsubscribes, index)
                     .iter()
                     .filter(|u| u.node == node && u.index > s.index);
                 pattern.matches(topic)
                     && !is_stale(s.point, pattern)
-                    && !later.any(|u| u.value == pattern)
+                    && !later_unsubscribes.any(|u| u.value == pattern)
             })
     };
-    Some(match about.name {
-        "every_subscriber_notified" | "every_miss_told" => all(&notices, |event| {
+    Some(match info.name {
+        "every_subscriber_notified" | "every_miss_reported" => all(&indications, |event| {
             let Indication::Published { id, topic } = &event.value else {
                 return Holds;
             };
-            let may_miss = about.name == "every_miss_told";
+            let may_miss = info.name == "every_miss_reported";
             all(
                 h.nodes()
                     .into_iter()
                     .filter(|node| is_subscribed(*node, topic, event.index)),
                 |node| {
-                    let done = first(&notices, |e| match &e.value {
+                    let completion = first_point(&indications, |e| match &e.value {
                         Indication::Notified { id: other, .. } => e.node == node && other == id,
                         Indication::Missed {
                             id: other,
@@ -90,15 +90,19 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                         } => may_miss && (other, *missed) == (id, node),
                         _ => false,
                     });
-                    let until = done.map_or(END, |done| done.index);
-                    let reported = |notice| first(before(&notices, until), |e| e.value == notice);
-                    let accepted = reported(Indication::Accepted(*id))
-                        .map_or(until, |accepted| accepted.index);
-                    let is_waived = reported(Indication::Refused(*id)).is_some()
+                    let end_index = completion.map_or(END, |completion| completion.index);
+                    let find_report = |indication| {
+                        first_point(events_before(&indications, end_index), |e| {
+                            e.value == indication
+                        })
+                    };
+                    let accepted = find_report(Indication::Accepted(*id))
+                        .map_or(end_index, |accepted| accepted.index);
+                    let is_waived = find_report(Indication::Rejected(*id)).is_some()
                         || !h.same_incarnation(event.point, accepted)
                         || h.is_byzantine(event.node, accepted)
-                        || h.is_byzantine(node, until)
-                        || before(&unsubscribes, until).iter().any(|u| {
+                        || h.is_byzantine(node, end_index)
+                        || events_before(&unsubscribes, end_index).iter().any(|u| {
                             u.node == node
                                 && u.index > event.index
                                 && !is_subscribed(node, topic, u.index + 1)
@@ -107,19 +111,19 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                     if is_waived {
                         Holds
                     } else {
-                        h.eventually_if(applies, event.at, done)
+                        h.eventually_if(applies, event.at, completion)
                     }
                 },
             )
         }),
-        "no_duplicate_notice" => always(&notifications, |n| {
+        "no_duplicate_notification" => always(&notifications, |n| {
             h.is_recovering(n.point)
-                || before(&notifications, n.index)
+                || events_before(&notifications, n.index)
                     .iter()
                     .all(|e| e.node != n.node || e.value.0 != n.value.0)
         }),
-        "no_unwanted_notice" => always(&notifications, |n| {
-            before(&requests, n.index)
+        "no_unwanted_notification" => always(&notifications, |n| {
+            events_before(&requests, n.index)
                 .iter()
                 .filter(|r| r.node == n.node)
                 .any(|r| match &r.value {

@@ -1,4 +1,4 @@
-//! Registers (Lamport 1986; Cachin, Guerraoui and Rodrigues, chapter 4).
+//! Reference checkers for registers (Lamport 1986; Cachin, Guerraoui and Rodrigues, chapter 4).
 
 use abstractions::register::{RegisterOperation, Reply};
 use sim_core::kernel::property::PropertyInfo;
@@ -28,7 +28,7 @@ fn calls(h: &History, replies: &[Event<Reply<Text>>]) -> Vec<Call> {
     let call = |r: &Event<RegisterOperation<Text>>| {
         let is_write = r.value != RegisterOperation::Read;
         let is_own = |p: Point| p.node == r.node && h.same_incarnation(p, r.index);
-        let similar = points(&requests, |e| is_own(e.point) && e.value == r.value);
+        let identical_requests = points(&requests, |e| is_own(e.point) && e.value == r.value);
         let responses = points(replies, |e| {
             is_own(e.point)
                 && match &e.value {
@@ -37,7 +37,7 @@ fn calls(h: &History, replies: &[Event<Reply<Text>>]) -> Vec<Call> {
                     Reply::Changed(_) => false,
                 }
         });
-        let end = response(r.point, &similar, &responses);
+        let end = matching_response(r.point, &identical_requests, &responses);
         let values = match (
             &r.value,
             replies
@@ -59,7 +59,7 @@ fn calls(h: &History, replies: &[Event<Reply<Text>>]) -> Vec<Call> {
     requests.iter().map(call).collect()
 }
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let replies = h.indications::<Reply<Text>>();
     let calls = calls(h, &replies);
     let writes = || calls.iter().filter(|c| c.is_write);
@@ -69,7 +69,7 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             .filter(|w| w.values[0] == *value)
             .collect::<Vec<_>>()
     };
-    Some(match about.name {
+    Some(match info.name {
         "termination" => all(&calls, |c| h.eventually_answered(c.begin, c.end)),
         "regularity" => always(reads(), |r| {
             let is_current = |w: &Call| {
@@ -82,9 +82,10 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             }
         }),
         "read_order" => {
-            // The writes that a read has observed, if its values identify them.
+            // Returns the writes that a read observed, or `None` if a value that it read does not match exactly one
+            // write.
             let sources = |r: &Call| -> Option<Vec<&Call>> {
-                let unique = |value| match writes_of(value)
+                let unique_write = |value| match writes_of(value)
                     .into_iter()
                     .filter(|w| !r.precedes(w))
                     .collect::<Vec<_>>()[..]
@@ -92,17 +93,17 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                     [write] => Some(write),
                     _ => None,
                 };
-                r.values.iter().map(unique).collect()
+                r.values.iter().map(unique_write).collect()
             };
             always(reads(), |later| {
                 let Some(observed) = sources(later) else {
                     return true;
                 };
-                let mut seen_before = reads()
+                let mut observed_earlier = reads()
                     .filter(|earlier| earlier.precedes(later))
                     .filter_map(sources)
                     .flatten();
-                !seen_before.any(|new| observed.iter().all(|old| old.precedes(new)))
+                !observed_earlier.any(|new| observed.iter().all(|old| old.precedes(new)))
             })
         }
         "linearizability" => {
@@ -118,15 +119,15 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
         }
         "convergence" => writes()
             .next_back()
-            .map_or(Holds, |last| convergence(h, last.begin, &replies)),
+            .map_or(Holds, |last| check_convergence(h, last.begin, &replies)),
         "no_lost_update" | "own_writes" => always(writes(), |w| {
-            !is_lost(h, w, &calls, &replies, about.name == "own_writes")
+            !is_lost(h, w, &calls, &replies, info.name == "own_writes")
         }),
         _ => return None,
     })
 }
 
-fn convergence(h: &History, last_write: Point, replies: &[Event<Reply<Text>>]) -> Verdict {
+fn check_convergence(h: &History, last_write: Point, replies: &[Event<Reply<Text>>]) -> Verdict {
     let changes = select(replies, |reply| match reply {
         Reply::Changed(content) => Some(&content[..]),
         _ => None,
@@ -142,20 +143,20 @@ fn convergence(h: &History, last_write: Point, replies: &[Event<Reply<Text>>]) -
             .rfind(|c| c.node == node && h.same_incarnation(c.point, END))
     };
     let content = |node| last_change(node).map_or(&[][..], |c| c.value);
-    let since = |node| h.since_recovery(node, last_write.at);
+    let deadline_start = |node| h.since_recovery(node, last_write.at);
     match correct
         .iter()
         .all(|node| content(*node) == content(correct[0]))
     {
         true => all(correct.iter().filter_map(|node| last_change(*node)), |c| {
-            h.eventually(since(c.node), Some(c.point))
+            h.eventually(deadline_start(c.node), Some(c.point))
         }),
         false => h.eventually(
             correct
                 .iter()
-                .map(|node| since(*node))
+                .map(|node| deadline_start(*node))
                 .max()
-                .expect("two nodes differ"),
+                .expect("replicas can differ only if there are at least two correct nodes"),
             None,
         ),
     }
@@ -173,37 +174,43 @@ fn is_lost(
         return false;
     };
     let is_own = |p: Point| p.node == w.begin.node && h.same_incarnation(p, w.begin.index);
-    let mut shown = select(replies, |reply| match reply {
+    let mut reported_contents = select(replies, |reply| match reply {
         Reply::Changed(content) | Reply::Value(content) => Some(content),
         Reply::Wrote(_) => None,
     });
-    shown.retain(|s| is_own(s.point));
+    reported_contents.retain(|s| is_own(s.point));
     let writes = || calls.iter().filter(|c| c.is_write);
     let is_stale = |old: &Text, index| {
         let was_written =
             writes().any(|c| is_own(c.begin) && c.begin < w.begin && c.values[0] == *old);
-        let was_shown = before(&shown, w.begin.index)
+        let was_reported = events_before(&reported_contents, w.begin.index)
             .iter()
             .any(|s| s.value.contains(old));
         let is_unique = writes()
             .filter(|c| c.begin.index < index && c.values[0] == *old)
             .count()
             <= 1;
-        old != value && is_unique && (was_written || was_shown && !only_own)
+        old != value && is_unique && (was_written || was_reported && !only_own)
     };
-    let content = |index| before(&shown, index).last().map_or(&[][..], |s| s.value);
+    let content = |index| {
+        events_before(&reported_contents, index)
+            .last()
+            .map_or(&[][..], |s| s.value)
+    };
     let took_effect = (w.begin.index..=end.index).any(|index| content(index).contains(value));
-    let at_answer = content(end.index);
+    let content_at_response = content(end.index);
     let is_ignored = !took_effect
-        && at_answer.iter().all(|old| is_stale(old, end.index))
-        && !(only_own && at_answer.is_empty());
+        && content_at_response
+            .iter()
+            .all(|old| is_stale(old, end.index))
+        && !(only_own && content_at_response.is_empty());
     let is_last = |index| {
         !writes().any(|c| {
             is_own(c.begin) && c.begin > w.begin && c.end.is_some_and(|end| end.index < index)
         })
     };
     is_ignored
-        || shown.iter().any(|s| {
+        || reported_contents.iter().any(|s| {
             s.point > end && is_last(s.index) && s.value.iter().any(|old| is_stale(old, s.index))
         })
 }

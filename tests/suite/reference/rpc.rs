@@ -1,4 +1,4 @@
-//! Remote procedure calls.
+//! Reference checkers for remote procedure calls.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,48 +30,49 @@ struct Call<'c> {
     outcome: Option<&'c CallOutcome<Reply>>,
 }
 
-/// Returns whether each call begins once, at its client, before any other event for that call, and ends at most once,
-/// in the same incarnation.
+/// Returns whether every call is well formed. A call must begin exactly once, at its client, before any other event
+/// refers to the call. It may end at most once, and only in the incarnation in which it began.
 pub fn is_well_formed(h: &History) -> bool {
-    let events = h.untrusted_indications::<Ind<Port>>();
+    let events = h.all_indications::<Ind<Port>>();
     let begins = select(&events, |event| match event {
-        Either::Left(CallEvent::Begun { key, request, .. }) => Some((*key, request)),
+        Either::Left(CallEvent::Started { key, request, .. }) => Some((*key, request)),
         _ => None,
     });
     events.iter().all(|e| {
-        let begin = |key: IdempotencyKey| before(&begins, e.index).iter().find(|begin| begin.value.0 == key);
+        let begin = |key: IdempotencyKey| events_before(&begins, e.index).iter().find(|begin| begin.value.0 == key);
         match &e.value {
-            Either::Left(CallEvent::Begun { key, .. }) => key.client == e.node && begin(*key).is_none(),
-            Either::Left(CallEvent::Ended { key, .. }) => {
-                let is_end = |other: &Event<Ind<Port>>| matches!(other.value, Either::Left(CallEvent::Ended { key: ended, .. }) if ended == *key);
-                first(&events, is_end) == Some(e.point) && begin(*key).is_some_and(|begin| begin.node == e.node && h.same_incarnation(begin.point, e.index))
+            Either::Left(CallEvent::Started { key, .. }) => key.client == e.node && begin(*key).is_none(),
+            Either::Left(CallEvent::Finished { key, .. }) => {
+                let is_end = |other: &Event<Ind<Port>>| matches!(other.value, Either::Left(CallEvent::Finished { key: ended, .. }) if ended == *key);
+                first_point(&events, is_end) == Some(e.point) && begin(*key).is_some_and(|begin| begin.node == e.node && h.same_incarnation(begin.point, e.index))
             }
             Either::Right(Executed { key, request, .. }) => {
-                h.is_byzantine(key.client, e.index) || begin(IdempotencyKey { part: 0, ..*key }).is_some_and(|begin| Services::is_read_only(begin.value.1) == Services::is_read_only(request))
+                h.is_byzantine(key.client, e.index) || begin(IdempotencyKey { subcall: 0, ..*key }).is_some_and(|begin| Services::is_read_only(begin.value.1) == Services::is_read_only(request))
             }
         }
     })
 }
 
-/// Returns the executions that are not repetitions, and whether a server gave one effect number to two effects.
-fn without_repetitions<'e>(
+/// Filters out repeated reports of the same execution. Also returns whether a server assigned one effect number to two
+/// different effects.
+fn deduplicate_executions<'e>(
     h: &History,
     executions: &[Execution<'e>],
 ) -> (Vec<Execution<'e>>, bool) {
-    let (mut original, mut is_rewound): (Vec<Execution>, _) = (Vec::new(), false);
+    let (mut unique_executions, mut is_rewound): (Vec<Execution>, _) = (Vec::new(), false);
     // The calls whose effects make up the shared state.
     let mut shared = BTreeMap::new();
     for x in executions {
         match x.value.effect {
-            Some(EffectNumber::Own(number)) => {
-                let mut own = original
+            Some(EffectNumber::Local(number)) => {
+                let mut own = unique_executions
                     .iter()
                     .filter(|y| y.node == x.node)
                     .map(|y| y.value.effect);
                 let last = own
-                    .rfind(|effect| matches!(effect, Some(EffectNumber::Own(_))))
+                    .rfind(|effect| matches!(effect, Some(EffectNumber::Local(_))))
                     .flatten();
-                let is_old = Some(EffectNumber::Own(number)) <= last;
+                let is_old = Some(EffectNumber::Local(number)) <= last;
                 if is_old && h.is_recovering(x.point) {
                     continue;
                 }
@@ -87,23 +88,23 @@ fn without_repetitions<'e>(
             },
             None => (),
         }
-        original.push(x.clone());
+        unique_executions.push(x.clone());
     }
-    (original, is_rewound)
+    (unique_executions, is_rewound)
 }
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
-    let events = h.untrusted_indications::<Ind<Port>>();
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
+    let events = h.all_indications::<Ind<Port>>();
     let is_trusted = |p: Point| !h.is_byzantine(p.node, p.index);
     let mut ends = select(&events, |event| match event {
-        Either::Left(CallEvent::Ended { key, outcome, .. }) => Some((*key, outcome)),
+        Either::Left(CallEvent::Finished { key, outcome, .. }) => Some((*key, outcome)),
         _ => None,
     });
     ends.retain(|e| is_trusted(e.point));
     let calls: Vec<Call> = events
         .iter()
         .filter_map(|e| match &e.value {
-            Either::Left(CallEvent::Begun {
+            Either::Left(CallEvent::Started {
                 key,
                 request,
                 deadline,
@@ -123,34 +124,36 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             _ => None,
         })
         .collect();
-    let claimed = select(&events, |event| match event {
+    let reported_executions = select(&events, |event| match event {
         Either::Right(execution) => Some(execution),
         Either::Left(_) => None,
     });
-    let executions: Vec<Execution> = claimed
+    let executions: Vec<Execution> = reported_executions
         .iter()
         .filter(|x| is_trusted(x.point))
         .cloned()
         .collect();
-    let (original, is_rewound) = without_repetitions(h, &executions);
+    let (unique_executions, is_rewound) = deduplicate_executions(h, &executions);
     let at_most_once = || {
-        let effects = select(&original, |x| {
+        let effects = select(&unique_executions, |x| {
             (x.effect.is_some()
                 && !Services::is_read_only(&x.request)
                 && Services::took_effect(&x.request, &x.reply))
             .then_some(x.key)
         });
         always(&effects, |x| {
-            before(&effects, x.index).iter().all(|y| y.value != x.value)
+            events_before(&effects, x.index)
+                .iter()
+                .all(|y| y.value != x.value)
         })
     };
-    Some(match about.name {
+    Some(match info.name {
         "at_most_once_effect" => at_most_once(),
         "exactly_once_effect" if is_rewound => Verdict::Violated,
         "exactly_once_effect" => at_most_once().max(all(
             calls.iter().filter(|c| !Services::is_read_only(c.request)),
             |c| {
-                let effect = first(&claimed, |x| {
+                let effect = first_point(&reported_executions, |x| {
                     x.value.key == c.key && x.value.effect.is_some()
                 });
                 let until = effect.map_or(END, |effect| effect.index);
@@ -163,7 +166,10 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             },
         )),
         "no_lost_call" => all(&calls, |c| {
-            h.eventually_answered(c.begin, first(&claimed, |x| x.value.key == c.key))
+            h.eventually_answered(
+                c.begin,
+                first_point(&reported_executions, |x| x.value.key == c.key),
+            )
         }),
         "every_call_answered" => {
             let requests = h.requests::<Req<Port>>();
@@ -177,50 +183,51 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                         && matches!(&r.value, Either::Left(call) if call.0 == *c.request)
                 });
                 let begins: Vec<Point> = begins.map(|c| c.begin).collect();
-                h.eventually_answered(r.point, response(r.point, &identical, &begins))
+                h.eventually_answered(r.point, matching_response(r.point, &identical, &begins))
             });
             all_begin.max(all(&calls, |c| h.eventually_answered(c.begin, c.end)))
         }
         "honest_outcome" => always(&ends, |end| match end.value {
-            (key, CallOutcome::Success(reply)) => before(&claimed, end.index)
+            (key, CallOutcome::Success(reply)) => events_before(&reported_executions, end.index)
                 .iter()
                 .any(|x| x.value.key == key && x.value.reply == *reply),
-            (key, CallOutcome::Refused | CallOutcome::Failed(_)) => {
+            (key, CallOutcome::Rejected | CallOutcome::Failed(_)) => {
                 executions.iter().all(|x| x.value.key != key)
             }
             _ => true,
         }),
         "deadline_respected" => always(&calls, |c| {
-            let Some(due) = c.deadline.map(|deadline| c.begin.at.after(deadline)) else {
+            let Some(expiry) = c.deadline.map(|deadline| c.begin.at.after(deadline)) else {
                 return true;
             };
-            let lapses = [EncodedObservation::Crashed, EncodedObservation::Failed]
-                .map(|kind| h.next(kind, c.begin.node, c.begin.index));
-            match lapses.into_iter().chain([c.end]).flatten().min() {
-                Some(over) => over.at <= due,
-                None => !h.covers(due) && h.end.idle_since.is_none(),
+            let failures = [EncodedObservation::Crashed, EncodedObservation::Byzantine]
+                .map(|kind| h.next_fault(kind, c.begin.node, c.begin.index));
+            match failures.into_iter().chain([c.end]).flatten().min() {
+                Some(stop) => stop.at <= expiry,
+                None => !h.covers(expiry) && h.end.idle_since.is_none(),
             }
         }),
         "single_writer" => {
-            let writes = select(&original, |x| {
+            let writes = select(&unique_executions, |x| {
                 let token = Services::fencing_token(&x.request)
                     .filter(|_| Services::took_effect(&x.request, &x.reply))?;
                 Some((Services::object_id(&x.request), token))
             });
 
             always(&writes, |w| {
-                before(&writes, w.index)
+                events_before(&writes, w.index)
                     .iter()
                     .all(|e| e.node != w.node || e.value.0 != w.value.0 || e.value.1 <= w.value.1)
             })
         }
         "linearizability" => {
-            // A Byzantine client may have made any call that a server executes for it.
+            // A Byzantine client's reports cannot be trusted, so assume that it made every call that a server executed
+            // under its ID.
             let is_known = |key| calls.iter().any(|c| c.key == key && c.end.is_none());
-            let forged = claimed
+            let forged_calls = reported_executions
                 .iter()
                 .filter(|x| h.is_byzantine(x.value.key.client, x.index) && !is_known(x.value.key));
-            let forged: Vec<Call> = forged
+            let forged_calls: Vec<Call> = forged_calls
                 .map(|x| Call {
                     key: x.value.key,
                     request: &x.value.request,
@@ -230,10 +237,10 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                     outcome: None,
                 })
                 .collect();
-            let on = |object| {
+            let calls_on_object = |object| {
                 calls
                     .iter()
-                    .chain(&forged)
+                    .chain(&forged_calls)
                     .filter(|c| Services::object_id(c.request) == object)
                     .collect()
             };
@@ -241,18 +248,20 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
                 .iter()
                 .map(|c| Services::object_id(c.request))
                 .collect();
-            all(objects, |object| linearizable(on(object)))
+            all(objects, |object| {
+                check_linearizability(calls_on_object(object))
+            })
         }
         _ => return None,
     })
 }
 
-fn linearizable(mut calls: Vec<&Call>) -> Verdict {
+fn check_linearizability(mut calls: Vec<&Call>) -> Verdict {
     calls.retain(|c| {
         !Services::is_time_dependent(c.request)
             && !matches!(
                 c.outcome,
-                Some(CallOutcome::Refused | CallOutcome::Failed(_))
+                Some(CallOutcome::Rejected | CallOutcome::Failed(_))
             )
     });
     // A read without a response constrains nothing.

@@ -1,7 +1,7 @@
-//! Sagas (Garcia-Molina and Salem 1987).
+//! Reference checkers for sagas (Garcia-Molina and Salem 1987).
 
 use abstractions::atomic_commit::TransactionOutcome;
-use abstractions::saga::SagaEvent::{self, Begun, Compensated, Done, Ended, Refused};
+use abstractions::saga::SagaEvent::{self, Compensated, Executed, Finished, Rejected, Started};
 use abstractions::saga::{SagaCluster, SagaId};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Ind;
@@ -21,49 +21,52 @@ fn events(h: &History) -> Vec<Event<SagaEvent>> {
 pub fn is_well_formed(h: &History) -> bool {
     let events = events(h);
     events.iter().all(|e| {
-        let (Begun { saga, .. } | Done(saga) | Refused(saga) | Compensated(saga) | Ended(saga, _)) =
-            e.value;
-        let earlier = before(&events, e.index);
+        let (Started { saga, .. }
+        | Executed(saga)
+        | Rejected(saga)
+        | Compensated(saga)
+        | Finished(saga, _)) = e.value;
+        let earlier = events_before(&events, e.index);
         let begin = earlier
             .iter()
-            .find(|b| matches!(b.value, Begun { saga: id, .. } if id == saga));
+            .find(|b| matches!(b.value, Started { saga: id, .. } if id == saga));
         let has_ended = earlier
             .iter()
-            .any(|end| matches!(end.value, Ended(id, _) if id == saga));
+            .any(|end| matches!(end.value, Finished(id, _) if id == saga));
         match (e.value, begin) {
-            (Begun { .. }, Some(begin)) => {
+            (Started { .. }, Some(begin)) => {
                 h.is_recovering(e.point)
                     && (begin.node, begin.value) == (e.node, e.value)
                     && !has_ended
             }
-            (Begun { .. }, None) => true,
+            (Started { .. }, None) => true,
             (_, begin) => begin.is_some(),
         }
     })
 }
 
-pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let events = events(h);
     let has_reported = |node, progress: SagaEvent, index| {
-        before(&events, index)
+        events_before(&events, index)
             .iter()
             .any(|e| e.node == node && e.value == progress)
     };
-    // Whether the step of a saga at a service is done and not compensated.
-    let in_effect = |saga: SagaId, node, index| {
-        let last = before(&events, index)
-            .iter()
-            .rfind(|e| e.node == node && (e.value == Done(saga) || e.value == Compensated(saga)));
-        last.is_some_and(|e| e.value == Done(saga))
+    // Returns whether a service has executed its step of the saga and has not compensated that step.
+    let is_in_effect = |saga: SagaId, node, index| {
+        let last = events_before(&events, index).iter().rfind(|e| {
+            e.node == node && (e.value == Executed(saga) || e.value == Compensated(saga))
+        });
+        last.is_some_and(|e| e.value == Executed(saga))
     };
     let end = |saga| {
         events
             .iter()
-            .find(|end| matches!(end.value, Ended(id, _) if id == saga))
+            .find(|end| matches!(end.value, Finished(id, _) if id == saga))
     };
-    Some(match about.name {
+    Some(match info.name {
         "termination" => all(&events, |e| {
-            let Begun { saga, .. } = e.value else {
+            let Started { saga, .. } = e.value else {
                 return Holds;
             };
             let end = end(saga).map(|end| end.point);
@@ -74,25 +77,25 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             }
         }),
         "all_or_nothing" => always(&events, |e| match e.value {
-            Begun { saga, steps } => end(saga).is_none_or(|end| {
-                let done = h
+            Started { saga, steps } => end(saga).is_none_or(|end| {
+                let steps_in_effect = h
                     .nodes()
                     .into_iter()
-                    .filter(|node| in_effect(saga, *node, end.index))
+                    .filter(|node| is_in_effect(saga, *node, end.index))
                     .count();
                 match end.value {
-                    Ended(_, TransactionOutcome::Commit) => done >= steps as usize,
-                    _ => done == 0,
+                    Finished(_, TransactionOutcome::Commit) => steps_in_effect >= steps as usize,
+                    _ => steps_in_effect == 0,
                 }
             }),
-            Ended(saga, _) => end(saga).is_some_and(|first| first.value == e.value),
+            Finished(saga, _) => end(saga).is_some_and(|first| first.value == e.value),
             _ => true,
         }),
         "integrity" => always(&events, |e| {
             let is_new = h.is_recovering(e.point) || !has_reported(e.node, e.value, e.index);
             match e.value {
-                Done(saga) => is_new && !has_reported(e.node, Compensated(saga), e.index),
-                Compensated(saga) => is_new && has_reported(e.node, Done(saga), e.index),
+                Executed(saga) => is_new && !has_reported(e.node, Compensated(saga), e.index),
+                Compensated(saga) => is_new && has_reported(e.node, Executed(saga), e.index),
                 _ => true,
             }
         }),
@@ -100,11 +103,11 @@ pub fn check(h: &History, about: &PropertyInfo) -> Option<Verdict> {
             let Compensated(saga) = e.value else {
                 return true;
             };
-            !before(&events, e.index).iter().any(|refusal| {
-                matches!(refusal.value, Refused(other) if other != saga)
-                    && refusal.node == e.node
-                    && !h.is_recovering(refusal.point)
-                    && in_effect(saga, e.node, refusal.index)
+            !events_before(&events, e.index).iter().any(|rejection| {
+                matches!(rejection.value, Rejected(other) if other != saga)
+                    && rejection.node == e.node
+                    && !h.is_recovering(rejection.point)
+                    && is_in_effect(saga, e.node, rejection.index)
             })
         }),
         _ => return None,

@@ -13,32 +13,33 @@ const EVENTS_MAX: usize = 256;
 
 /// Checks the vector clocks of a run. Returns `false` if the run has no trace.
 ///
-/// Happens-before is computed without clocks, by backward reachability: from an event to its predecessor on the same
-/// node, and from a receive along its causes to the send.
+/// The happens-before relation is computed without clocks, by searching backward. Each event leads to the previous
+/// event on its node, and each receive also leads to the matching send.
 pub fn check(run: &Run) -> Result<bool, String> {
     let Some(trace) = &run.trace else {
         return Ok(false);
     };
     let events: Vec<(&TraceEvent, VectorTimestamp)> = timestamps(trace, |_| true)
-        .filter_map(|(record, time)| Some((record, time?)))
+        .filter_map(|(event, time)| Some((event, time?)))
         .take(EVENTS_MAX)
         .collect();
-    let numbers = timestamps::<LamportTimestamp>(trace, |_| true).filter_map(|(_, time)| time);
-    let numbers: Vec<LamportTimestamp> = numbers.take(EVENTS_MAX).collect();
-    let pasts = pasts(trace, &events);
-    for (place, (new, vector)) in events.iter().enumerate() {
-        for (before, (old, earlier)) in events[..place].iter().enumerate() {
-            let truth = pasts[place][before].then_some(Ordering::Less);
-            let claim = earlier.partial_cmp(vector);
-            if claim != truth {
+    let lamport_timestamps =
+        timestamps::<LamportTimestamp>(trace, |_| true).filter_map(|(_, time)| time);
+    let lamport_timestamps: Vec<LamportTimestamp> = lamport_timestamps.take(EVENTS_MAX).collect();
+    let histories = causal_histories(trace, &events);
+    for (index, (new, vector)) in events.iter().enumerate() {
+        for (predecessor, (old, earlier)) in events[..index].iter().enumerate() {
+            let expected = histories[index][predecessor].then_some(Ordering::Less);
+            let actual = earlier.partial_cmp(vector);
+            if actual != expected {
                 let (old, new) = (old.id, new.id);
                 return Err(format!(
-                    "events {old} and {new}: {truth:?}, but {earlier} and {vector} say {claim:?}"
+                    "events {old} and {new} should be ordered {expected:?}, but timestamps {earlier} and {vector} give {actual:?}"
                 ));
             }
-            if truth.is_some() && numbers[before] >= numbers[place] {
+            if expected.is_some() && lamport_timestamps[predecessor] >= lamport_timestamps[index] {
                 return Err(format!(
-                    "event {} has no larger number than its past",
+                    "the Lamport timestamp of event {} does not exceed those of its causal predecessors",
                     new.id
                 ));
             }
@@ -48,37 +49,37 @@ pub fn check(run: &Run) -> Result<bool, String> {
 }
 
 /// Returns the causal history of each event.
-fn pasts(trace: &Trace, events: &[(&TraceEvent, VectorTimestamp)]) -> Vec<Vec<bool>> {
-    let places: BTreeMap<u64, usize> = (0..)
+fn causal_histories(trace: &Trace, events: &[(&TraceEvent, VectorTimestamp)]) -> Vec<Vec<bool>> {
+    let index_by_id: BTreeMap<u64, usize> = (0..)
         .zip(events)
-        .map(|(place, (record, _))| (record.id, place))
+        .map(|(index, (event, _))| (event.id, index))
         .collect();
-    let mut last: BTreeMap<NodeId, usize> = BTreeMap::new();
-    let mut pasts: Vec<Vec<bool>> = Vec::new();
-    for (place, (record, _)) in events.iter().enumerate() {
-        assert!(is_node_event(&record.what));
-        let before = last.insert(record.node, place);
-        let send = send_of(trace, record).and_then(|id| places.get(&id).copied());
-        let mut past = vec![false; events.len()];
-        for earlier in [before, send].into_iter().flatten() {
-            for (all, its) in past.iter_mut().zip(&pasts[earlier]) {
-                *all |= its;
+    let mut last_on_node: BTreeMap<NodeId, usize> = BTreeMap::new();
+    let mut histories: Vec<Vec<bool>> = Vec::new();
+    for (index, (event, _)) in events.iter().enumerate() {
+        assert!(is_node_event(&event.kind));
+        let predecessor = last_on_node.insert(event.node, index);
+        let send = find_send(trace, event).and_then(|id| index_by_id.get(&id).copied());
+        let mut history = vec![false; events.len()];
+        for earlier in [predecessor, send].into_iter().flatten() {
+            for (in_history, in_earlier_history) in history.iter_mut().zip(&histories[earlier]) {
+                *in_history |= in_earlier_history;
             }
-            past[earlier] = true;
+            history[earlier] = true;
         }
-        pasts.push(past);
+        histories.push(history);
     }
-    pasts
+    histories
 }
 
 /// Follows the causes of a receive event back to the send.
-fn send_of(trace: &Trace, receipt: &TraceEvent) -> Option<u64> {
-    let mut record = receipt;
-    if !matches!(record.what, TraceEventKind::Recv { .. }) {
+fn find_send(trace: &Trace, receipt: &TraceEvent) -> Option<u64> {
+    let mut event = receipt;
+    if !matches!(event.kind, TraceEventKind::Recv { .. }) {
         return None;
     }
-    while !matches!(record.what, TraceEventKind::Send { .. }) {
-        record = trace.get(record.cause)?;
+    while !matches!(event.kind, TraceEventKind::Send { .. }) {
+        event = trace.get(event.cause)?;
     }
-    Some(record.id)
+    Some(event.id)
 }

@@ -3,7 +3,7 @@
 //! No run may violate an assertion. A sample of the runs must also be reproducible, account for every
 //! message, and have vector clocks that agree with the causes in its trace.
 
-mod account;
+mod accounting;
 mod causality;
 
 use std::collections::BTreeSet;
@@ -12,18 +12,19 @@ use std::ops::ControlFlow;
 use scenarios::format::{Scenario, Sources};
 use scenarios::run::{Run, RunOptions, run};
 use scenarios::search::{Chaos, Search, SearchSeeds};
-use shipped::shipped;
+use shipped::builtin_registry;
 
 use crate::golden::library_runs;
-use crate::search::{on, surroundings};
+use crate::search::{never_cancel, scenario_loader};
 
-/// Calls `test` with a search over settings and faults for each library scenario that contains `Chaos(..)`.
+/// Calls `test` for each library scenario that contains `Chaos(..)`. The search passed to `test` varies both settings
+/// and faults.
 fn for_each_search(mut test: impl FnMut(&Search<'_>)) {
     let sources = Sources::new();
-    for scenario in library_runs().map(|tested| tested.scenario()) {
+    for scenario in library_runs().map(|library_run| library_run.scenario()) {
         if let Some(settings) = scenario.chaos() {
             test(&Search {
-                loader: surroundings(&sources, shipped().entries()),
+                loader: scenario_loader(&sources, builtin_registry().entries()),
                 scenario,
                 chaos: Some(&Chaos::new(scenario, settings).vary_settings()),
                 requested: &[],
@@ -32,40 +33,51 @@ fn for_each_search(mut test: impl FnMut(&Search<'_>)) {
     }
 }
 
-fn scenario_of(hunt: &Search<'_>, seed: u64) -> Scenario {
-    hunt.scenario(seed).expect("the sampled faults are valid")
+fn scenario_for_seed(search: &Search<'_>, seed: u64) -> Scenario {
+    search
+        .scenario(seed)
+        .expect("the sampled faults should be valid")
 }
 
 /// Checks the invariants of the engine. Returns whether the run had a trace.
 fn check_engine(run: &Run, scenario: &Scenario) -> bool {
-    account::check(run)
+    accounting::check(run)
         .and_then(|()| causality::check(run))
-        .unwrap_or_else(|error| panic!("{error}\n{}", scenario.resolved()))
+        .unwrap_or_else(|error| panic!("{error}\n{}", scenario.resolved_text()))
 }
 
 fn search_every_protocol(runs: u64) {
-    let names = shipped().entries().iter().map(|entry| entry.info().name);
+    let names = builtin_registry()
+        .entries()
+        .iter()
+        .map(|entry| entry.info().name);
     let mut missing: BTreeSet<&str> = names.collect();
     let (mut total, mut inconclusive) = (0, 0);
-    for_each_search(|hunt| {
+    for_each_search(|search| {
         missing.remove(
-            hunt.scenario
+            search
+                .scenario
                 .protocol_text
                 .split('(')
                 .next()
                 .unwrap_or_default(),
         );
-        hunt.run(SearchSeeds::all(1, runs), 2, &on, &mut |tried| {
-            let failures = &tried.failures;
-            assert!(
-                failures.is_empty(),
-                "{failures:?}\n{}",
-                scenario_of(hunt, tried.seed).resolved()
-            );
-            total += 1;
-            inconclusive += u64::from(tried.inconclusive.is_some());
-            ControlFlow::Continue(())
-        });
+        search.run(
+            SearchSeeds::unsharded(1, runs),
+            2,
+            &never_cancel,
+            &mut |trial| {
+                let failures = &trial.failures;
+                assert!(
+                    failures.is_empty(),
+                    "{failures:?}\n{}",
+                    scenario_for_seed(search, trial.seed).resolved_text()
+                );
+                total += 1;
+                inconclusive += u64::from(trial.inconclusive.is_some());
+                ControlFlow::Continue(())
+            },
+        );
     });
     assert!(
         missing.is_empty(),
@@ -95,12 +107,12 @@ fn random_runs_are_reproducible_and_account_for_every_message() {
         record: true,
         ..RunOptions::default()
     };
-    for_each_search(|hunt| {
+    for_each_search(|search| {
         for seed in [100, 200, 300] {
-            let scenario = scenario_of(hunt, seed);
+            let scenario = scenario_for_seed(search, seed);
             let run = run(&scenario, options());
-            assert!(run.divergence.is_none(), "{}", scenario.resolved());
-            assert!(check_engine(&run, &scenario), "the run was recorded");
+            assert!(run.divergence.is_none(), "{}", scenario.resolved_text());
+            assert!(check_engine(&run, &scenario), "the run should have a trace");
         }
     });
 }
@@ -108,36 +120,39 @@ fn random_runs_are_reproducible_and_account_for_every_message() {
 /// The library covers the topologies, network models and faults that a search does not generate.
 #[test]
 fn library_runs_account_for_every_message() {
-    let short = library_runs().filter(|tested| tested.run().metrics.events <= 20_000);
-    let traced = short.filter(|tested| check_engine(tested.run(), tested.scenario()));
+    let short = library_runs().filter(|library_run| library_run.run().metrics.events <= 20_000);
+    let traced =
+        short.filter(|library_run| check_engine(library_run.run(), library_run.scenario()));
     assert!(traced.count() > 500);
 }
 
-/// A misspelled value would otherwise be silently skipped, like one that conflicts with another setting.
+/// Checks that every setting declared as varied is sampled in some run. The search silently skips values that a
+/// scenario rejects, because some values conflict with other settings. Without this test, a misspelled value would go
+/// unnoticed.
 #[test]
 fn every_declared_setting_is_sampled() {
     let (mut declared, mut sampled) = (BTreeSet::new(), BTreeSet::new());
-    for_each_search(|hunt| {
-        let mut free: BTreeSet<&str> = hunt.scenario.varied_settings().into_iter().collect();
-        let protocol = hunt
+    for_each_search(|search| {
+        let mut unset: BTreeSet<&str> = search.scenario.varied_settings().into_iter().collect();
+        let protocol = search
             .scenario
             .protocol_text
             .split('(')
             .next()
             .unwrap_or_default();
-        declared.extend(free.iter().map(|name| format!("{protocol}.{name}")));
-        free.retain(|name| !sampled.contains(&format!("{protocol}.{name}")));
+        declared.extend(unset.iter().map(|name| format!("{protocol}.{name}")));
+        unset.retain(|name| !sampled.contains(&format!("{protocol}.{name}")));
         for seed in (0..300).step_by(10) {
-            if free.is_empty() {
+            if unset.is_empty() {
                 break;
             }
-            let still_free = scenario_of(hunt, seed).varied_settings();
-            let set = free.iter().filter(|name| !still_free.contains(name));
+            let still_unset = scenario_for_seed(search, seed).varied_settings();
+            let set = unset.iter().filter(|name| !still_unset.contains(name));
             sampled.extend(set.map(|name| format!("{protocol}.{name}")));
-            free.retain(|name| still_free.contains(name));
+            unset.retain(|name| still_unset.contains(name));
         }
     });
-    let never: Vec<_> = declared.difference(&sampled).collect();
-    assert!(never.is_empty(), "never sampled: {never:?}");
+    let unsampled: Vec<_> = declared.difference(&sampled).collect();
+    assert!(unsampled.is_empty(), "never sampled: {unsampled:?}");
     assert!(declared.len() > 100, "{declared:?}");
 }

@@ -11,14 +11,15 @@ use sim_core::sim::AnyEngine;
 use super::EventLoop;
 use crate::clock::Clock;
 use crate::sockets::{Sockets, Waker};
-use crate::wire::Bounds;
+use crate::wire::WireLimits;
 
 /// The network configuration of the nodes that run in one event loop.
 #[derive(Clone, Debug)]
 pub struct TransportConfig {
     /// The cluster name. Datagrams from other clusters are dropped.
     pub cluster: String,
-    /// The keys that authenticate all datagrams, if a single node runs here. Group sends then use unicast.
+    /// The keys that authenticate all datagrams. If keys are set, there must be exactly one local node, and group sends
+    /// use unicast.
     pub keys: Option<Keyring>,
     /// The address of each node, indexed by node id.
     pub addresses: Vec<SocketAddr>,
@@ -27,7 +28,7 @@ pub struct TransportConfig {
     /// The nodes that run in this loop.
     pub local_nodes: BTreeSet<NodeId>,
     /// Size limits for messages and reassembly tables.
-    pub bounds: Bounds,
+    pub limits: WireLimits,
 }
 
 /// The bound sockets of an event loop that has not started yet.
@@ -43,7 +44,7 @@ impl BoundSockets {
     /// Fails if a socket cannot be bound. The error names the socket and the cause.
     pub fn new(mut config: TransportConfig) -> io::Result<BoundSockets> {
         if config.keys.is_some() {
-            // A tag is valid for one receiver only.
+            // An authentication tag is valid for only one receiver, so multicast cannot be used.
             config.group = None;
         }
         let local: Vec<(NodeId, SocketAddr)> = config

@@ -47,7 +47,8 @@ impl Journal {
         }
     }
 
-    /// Persists the storage outputs of a batch delimited by [`first_batch_len`], then records the whole batch.
+    /// Persists the storage outputs of a batch (see `is_storage_output`), then records the whole batch.
+    /// [`first_batch_len`] determines where a batch ends.
     pub(super) fn persist_batch(&mut self, batch: &mut Vec<Output>) -> Result<(), LoopError> {
         if self.store.is_some() && batch.first().is_some_and(is_storage_output) {
             // Record the inputs that caused a write before the write becomes durable.
@@ -56,11 +57,11 @@ impl Journal {
         }
         if let Some(recording) = &mut self.recording {
             // Move the outputs into the entry temporarily, to avoid a copy.
-            let entry = Entry::Did(std::mem::take(batch));
+            let entry = Entry::Outputs(std::mem::take(batch));
             recording.write(&entry)?;
             recording.flush()?;
-            if let Entry::Did(lent) = entry {
-                *batch = lent;
+            if let Entry::Outputs(outputs) = entry {
+                *batch = outputs;
             }
         }
         Ok(())
@@ -77,22 +78,24 @@ impl Journal {
                     self.dirty_nodes.insert(*node);
                 }
                 Output::DiskLost(node) => store.erase(*node)?,
-                Output::Life(node, incarnation) => store.record_incarnation(*node, *incarnation)?,
+                Output::Restarted(node, incarnation) => {
+                    store.record_incarnation(*node, *incarnation)?
+                }
                 _ => (),
             }
         }
         store.commit()
     }
 
-    /// Compacts the write log of each node that has too many writes. `disk` returns a node's disk state after all of
-    /// the engine's writes, so all of those writes must already be committed.
+    /// Compacts the write log of each node that has too many writes. `disk` returns a node's current disk state, which
+    /// includes every write that the engine has made. All of those writes must already be committed.
     pub(super) fn compact(&mut self, disk: impl Fn(NodeId) -> Vec<u8>) -> Result<(), StoreError> {
         let dirty_nodes = std::mem::take(&mut self.dirty_nodes);
         let Some(store) = &mut self.store else {
             return Ok(());
         };
         for node in dirty_nodes {
-            if store.writes(node) > WRITES_MAX {
+            if store.write_count(node) > WRITES_MAX {
                 store.compact(node, &disk(node))?;
             }
         }
@@ -103,20 +106,20 @@ impl Journal {
 /// Returns the length of the first batch of outputs that can be released together. The batch ends before the first
 /// storage output that follows a non-storage output.
 pub(super) fn first_batch_len(outputs: &[Output]) -> usize {
-    let stored = outputs
+    let storage_count = outputs
         .iter()
         .take_while(|output| is_storage_output(output))
         .count();
-    let seen = outputs[stored..]
+    let other_outputs = outputs[storage_count..]
         .iter()
         .take_while(|output| !is_storage_output(output));
-    stored + seen.count()
+    storage_count + other_outputs.count()
 }
 
 /// Returns whether this output must be durable before any later output is released.
 const fn is_storage_output(output: &Output) -> bool {
     matches!(
         output,
-        Output::Wrote(..) | Output::DiskLost(_) | Output::Life(..)
+        Output::Wrote(..) | Output::DiskLost(_) | Output::Restarted(..)
     )
 }

@@ -1,4 +1,4 @@
-//! The interface through which a caller submits requests to an event loop, receives its indications and stops it.
+//! The interface between an event loop and its caller, which submits requests, receives indications and stops the loop.
 
 use std::net::SocketAddr;
 
@@ -6,7 +6,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::Counters;
 
-use crate::counts::LoopStats;
+use crate::stats::LoopStats;
 
 /// Idle time after which messages that have not arrived are considered lost.
 const GRACE_PERIOD: SimDuration = SimDuration::from_millis(200);
@@ -18,7 +18,7 @@ pub enum LoopCommand {
     Continue,
     /// Stop the workload, then end at quiescence or after this timeout, whichever comes first.
     Drain(SimDuration),
-    /// End immediately. The value is the time at which the system became quiescent, if it did.
+    /// End immediately. Holds the time at which the system became quiescent, or `None` if it is not quiescent.
     Stop(Option<SimTime>),
 }
 
@@ -52,12 +52,13 @@ pub trait Listener {
         LoopCommand::Continue
     }
 
-    /// Returns the requests to submit, each as a node and an encoded request of its port.
+    /// Returns the requests to submit, as pairs of a node and an encoded request.
     fn requests(&mut self) -> Vec<(NodeId, Vec<u8>)> {
         Vec::new()
     }
 
-    /// Returns the address of every node, indexed by node id, if any has changed since the last call.
+    /// Returns the address of every node, indexed by node id. Returns `None` if no address has changed since the last
+    /// call.
     fn new_addresses(&mut self) -> Option<Vec<SocketAddr>> {
         None
     }

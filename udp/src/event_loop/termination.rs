@@ -6,21 +6,21 @@ use sim_core::kernel::time::SimTime;
 use sim_core::sim::StopReason;
 
 use super::{LoopCommand, LoopStatus};
-use crate::counts::LoopStats;
+use crate::stats::LoopStats;
 
 /// The outcome of running an event loop.
 #[derive(Debug)]
 pub struct LoopOutcome {
     /// The reason that the run ended.
     pub stop_reason: StopReason,
-    /// The time at which the system became quiescent, if it did.
+    /// The time at which the system became quiescent, or `None` if it never did.
     pub quiescent_since: Option<SimTime>,
     /// Whether the listener requested a graceful shutdown.
     pub shutdown_requested: bool,
     /// The panic payload, if a protocol panicked.
     pub panic: Option<Box<dyn Any + Send>>,
     /// The final counters.
-    pub counts: LoopStats,
+    pub stats: LoopStats,
 }
 
 /// The termination conditions of a run and their current state.
@@ -34,7 +34,8 @@ pub(super) struct Termination {
     /// The deadline of a requested graceful shutdown. The run continues until quiescence or this time, whichever comes
     /// first.
     drain_until: Option<SimTime>,
-    /// The stop reason, and the time at which the system became quiescent, if it did. The first reason wins.
+    /// The stop reason, and the time at which the system became quiescent (`None` if it never did). Only the first
+    /// reason is kept.
     reason: Option<(StopReason, Option<SimTime>)>,
     /// The panic payload, if a protocol panicked. A panic overrides any other stop reason.
     panic: Option<Box<dyn Any + Send>>,
@@ -66,29 +67,30 @@ impl Termination {
         self.deadline
     }
 
-    /// Returns whether no input can arrive from outside this loop.
+    /// Returns `true` if no input can arrive from outside this loop. `is_open` indicates that the listener may still
+    /// submit requests.
     pub(super) const fn is_isolated(&self, is_open: bool) -> bool {
         self.is_whole_cluster && !is_open
     }
 
     /// Ends the run with the given reason.
-    pub(super) fn stop(&mut self, ended: StopReason) {
-        self.reason.get_or_insert((ended, None));
+    pub(super) fn stop(&mut self, stop_reason: StopReason) {
+        self.reason.get_or_insert((stop_reason, None));
     }
 
     /// Ends the run because a protocol panicked.
-    pub(super) fn panicked(&mut self, cause: Box<dyn Any + Send>) {
-        self.panic = Some(cause);
+    pub(super) fn record_panic(&mut self, payload: Box<dyn Any + Send>) {
+        self.panic = Some(payload);
     }
 
     /// Ends the run. `since` is the time at which the system became quiescent, if known.
     fn stop_quiescent(&mut self, since: Option<SimTime>) {
-        let ended = if self.stop_when_quiescent && since.is_some() {
+        let stop_reason = if self.stop_when_quiescent && since.is_some() {
             StopReason::Quiescent
         } else {
             StopReason::Time
         };
-        self.reason.get_or_insert((ended, since));
+        self.reason.get_or_insert((stop_reason, since));
     }
 
     /// Decides after an iteration whether the run has ended. `is_open` indicates that the listener may still submit
@@ -103,22 +105,22 @@ impl Termination {
         let mut stop_workload = false;
         match command {
             LoopCommand::Continue => (),
-            LoopCommand::Stop(quiet_since) => self.stop_quiescent(quiet_since),
+            LoopCommand::Stop(quiescent_since) => self.stop_quiescent(quiescent_since),
             LoopCommand::Drain(_) if self.drain_until.is_some() => (),
             // The system is already idle, so the shutdown interrupts nothing.
             LoopCommand::Drain(_) if is_done => {
                 self.drain_until = Some(status.now);
                 self.stop_quiescent(Some(status.last_activity));
             }
-            LoopCommand::Drain(span) => {
-                self.drain_until = Some(status.now.after(span));
+            LoopCommand::Drain(timeout) => {
+                self.drain_until = Some(status.now.after(timeout));
                 stop_workload = true;
             }
         }
         if is_done && self.is_whole_cluster {
             self.stop_quiescent(Some(status.last_activity));
         }
-        let is_drained = |until| status.now >= until || status.is_drained();
+        let is_drained = |deadline| status.now >= deadline || status.is_drained();
         if self.drain_until.is_some_and(is_drained) {
             self.stop(StopReason::Time);
         }
@@ -135,19 +137,19 @@ impl Termination {
 
     /// Returns whether only idle time remains until the time limit. The loop can skip that time.
     pub(super) fn has_idle_time_left(&self) -> bool {
-        let (_, quiet_since) = self.reason();
-        quiet_since.is_some() && !self.stop_when_quiescent
+        let (_, quiescent_since) = self.reason();
+        quiescent_since.is_some() && !self.stop_when_quiescent
     }
 
     /// Builds the outcome of the run with the final counters.
-    pub(super) fn into_outcome(self, counts: LoopStats) -> LoopOutcome {
+    pub(super) fn into_outcome(self, stats: LoopStats) -> LoopOutcome {
         let (stop_reason, quiescent_since) = self.reason();
         LoopOutcome {
             stop_reason,
             quiescent_since,
             shutdown_requested: self.drain_until.is_some(),
             panic: self.panic,
-            counts,
+            stats,
         }
     }
 }

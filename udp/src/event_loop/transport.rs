@@ -11,9 +11,9 @@ use sim_core::kernel::time::SimTime;
 use sim_core::sim::{InputError, Packet};
 
 use super::TransportConfig;
-use crate::counts::{LoopStats, MessageStats, ReceiveOutcome};
 use crate::outbox::Outbox;
 use crate::sockets::{ReceivedDatagram, Sockets};
+use crate::stats::{LoopStats, MessageStats, ReceiveOutcome};
 use crate::wire::{Cluster, Decoder, Message, Recipients};
 
 /// The sockets of an event loop, with their decoder and send queue.
@@ -28,18 +28,24 @@ pub(super) struct Transport {
 }
 
 impl Transport {
-    pub(super) fn new(site: TransportConfig, sockets: Sockets) -> Transport {
-        let mut cluster = Cluster::new(&site.cluster);
-        if let Some(keys) = site.keys {
+    pub(super) fn new(config: TransportConfig, sockets: Sockets) -> Transport {
+        let mut cluster = Cluster::new(&config.cluster);
+        if let Some(keys) = config.keys {
             cluster = cluster.with_keys(keys);
         }
-        let senders = site.local_nodes.iter().copied().collect();
-        let has_group = site.group.is_some();
+        let senders = config.local_nodes.iter().copied().collect();
+        let has_group = config.group.is_some();
         Transport {
             sockets,
-            decoder: Decoder::new(&cluster, &site.bounds),
-            outbox: Outbox::new(&cluster, &site.bounds, site.addresses, has_group, senders),
-            local_nodes: site.local_nodes,
+            decoder: Decoder::new(&cluster, &config.limits),
+            outbox: Outbox::new(
+                &cluster,
+                &config.limits,
+                config.addresses,
+                has_group,
+                senders,
+            ),
+            local_nodes: config.local_nodes,
             messages: MessageStats::default(),
             inbound: Vec::new(),
         }
@@ -47,8 +53,8 @@ impl Transport {
 
     /// Blocks until a socket is readable, a queued datagram can be sent, or the timeout expires.
     pub(super) fn wait(&mut self, timeout: Duration) -> io::Result<()> {
-        let has_more = self.outbox.has_backlog();
-        self.sockets.wait(Some(timeout), has_more)
+        let want_write = self.outbox.has_backlog();
+        self.sockets.wait(Some(timeout), want_write)
     }
 
     /// Reads a bounded batch of datagrams and passes each message to the callback, which returns the message's outcome.
@@ -66,12 +72,12 @@ impl Transport {
             inbound,
             ..
         } = self;
-        let read = sockets.receive(|received: ReceivedDatagram<'_>| {
+        let datagram_count = sockets.receive(|received: ReceivedDatagram<'_>| {
             if !received.truncated {
                 // The decoder counts invalid datagrams itself.
                 let _ = decoder.decode(received.bytes, now, |message| {
                     if !demultiplex(message, local_nodes, inbound) {
-                        messages.count(ReceiveOutcome::Rejected(InputError::NotHere));
+                        messages.count(ReceiveOutcome::Rejected(InputError::NotLocal));
                     }
                 });
             }
@@ -80,7 +86,7 @@ impl Transport {
         for packet in inbound.drain(..) {
             messages.count(accept(packet)?);
         }
-        Ok(read)
+        Ok(datagram_count)
     }
 
     /// Queues an outbound packet for the next batch.
@@ -108,25 +114,25 @@ impl Transport {
         self.outbox.has_backlog()
     }
 
-    /// Returns the number of messages sent and the number received for local nodes.
+    /// Returns the number of messages that local nodes have sent and received.
     pub(super) const fn sent_and_received(&self) -> (u64, u64) {
         let messages = &self.messages;
-        // A multicast datagram also loops back to its sender.
-        (messages.sent, messages.came - messages.not_here)
+        // A multicast datagram also loops back to its sender, so exclude messages that had no local receiver.
+        (messages.sent, messages.received - messages.not_local)
     }
 
-    /// Copies the transport's counters into `counts`.
-    pub(super) fn fill_stats(&self, counts: &mut LoopStats) {
-        counts.sockets = *self.sockets.counts();
-        counts.datagrams = *self.decoder.counts();
-        counts.messages = self.messages;
-        counts.kernel_drops = self.sockets.kernel_drops();
-        counts.table_bytes = self.decoder.table_bytes();
+    /// Copies the transport's counters into `stats`.
+    pub(super) fn fill_stats(&self, stats: &mut LoopStats) {
+        stats.sockets = *self.sockets.stats();
+        stats.datagrams = *self.decoder.stats();
+        stats.messages = self.messages;
+        stats.kernel_drops = self.sockets.kernel_drops();
+        stats.reassembly_bytes = self.decoder.table_bytes();
     }
 }
 
-/// Expands a message into one packet per local receiver. Returns false for a group message that has no local receiver,
-/// which the caller must still count as received.
+/// Expands a message into one packet per local receiver. Returns false if it is a group message without a local
+/// receiver. The caller must still count such a message as received.
 fn demultiplex(
     message: &Message,
     local_nodes: &BTreeSet<NodeId>,
@@ -138,7 +144,7 @@ fn demultiplex(
         number: message.number.saturating_add(offset),
         event: message.event.saturating_add(offset),
         depth: message.depth,
-        sent: message.sent,
+        sent_at: message.sent,
         delay: message.delay,
         body: message.body.clone(),
     };
@@ -148,13 +154,13 @@ fn demultiplex(
             true
         }
         Recipients::Many(to) => {
-            let before = inbound.len();
+            let initial_len = inbound.len();
             for (offset, to) in (0..).zip(to) {
                 if local_nodes.contains(to) && *to != message.from {
                     inbound.push(packet(*to, offset));
                 }
             }
-            inbound.len() > before
+            inbound.len() > initial_len
         }
     }
 }

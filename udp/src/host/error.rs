@@ -16,20 +16,20 @@ use crate::store::StoreError;
 #[derive(Debug)]
 pub enum HostError {
     /// The node is not in the peer list.
-    NoSuchProcess {
+    NoSuchNode {
         /// The requested node id.
         me: NodeId,
         /// Number of nodes in the peer list.
         nodes: u32,
     },
     /// The peer list has public keys, but the node has no secret key.
-    KeyMissing,
+    MissingSecretKey,
     /// The node has a secret key, but the peer list has no public keys.
-    NoKeys,
+    MissingPublicKeys,
     /// The node's key is not valid for this cluster.
     Key(KeyError),
     /// A socket, file or database error.
-    Failed(LoopError),
+    EventLoop(LoopError),
     /// The recording belongs to another node, cluster or key, or to a scenario run.
     RecordingMismatch(PathBuf),
     /// The protocol panicked with this message.
@@ -46,9 +46,9 @@ pub enum HostError {
 
 impl HostError {
     /// Converts a panic payload into an error.
-    pub(super) fn panicked(cause: &(dyn Any + Send)) -> HostError {
-        let text = cause.downcast_ref::<&str>().copied();
-        let text = text.or_else(|| cause.downcast_ref::<String>().map(String::as_str));
+    pub(super) fn from_panic(payload: &(dyn Any + Send)) -> HostError {
+        let text = payload.downcast_ref::<&str>().copied();
+        let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         HostError::Panicked(text.unwrap_or("no panic message").to_owned())
     }
 }
@@ -56,30 +56,30 @@ impl HostError {
 impl fmt::Display for HostError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            HostError::NoSuchProcess { me, nodes } => {
+            HostError::NoSuchNode { me, nodes } => {
                 write!(
                     f,
-                    "there is no process {}: the peers are 0 to {}",
+                    "there is no node {}: the peer list has nodes 0 to {}",
                     me.0,
                     nodes - 1
                 )
             }
-            HostError::KeyMissing => f.write_str(
-                "the peers have public keys: set this process's secret key with `Host::key`",
+            HostError::MissingSecretKey => f.write_str(
+                "the peer list has public keys: set this node's secret key with `Host::key`",
             ),
-            HostError::NoKeys => {
-                f.write_str("this process has a secret key, but the peer list has no public keys")
+            HostError::MissingPublicKeys => {
+                f.write_str("this node has a secret key, but the peer list has no public keys")
             }
             HostError::Key(error) => error.fmt(f),
-            HostError::Failed(failure) => failure.fmt(f),
+            HostError::EventLoop(failure) => failure.fmt(f),
             HostError::RecordingMismatch(path) => write!(
                 f,
-                "{}: the recording is from a different process, key, cluster or version",
+                "{}: the recording is from a different node, key, cluster or version",
                 path.display()
             ),
             HostError::Panicked(message) => write!(f, "the protocol panicked: {message}"),
             HostError::IndicationQueueFull => f.write_str(
-                "the output queue is full: the application is not reading from the process",
+                "the indication queue is full: the application is not reading the node's indications",
             ),
             HostError::MemoryLimit => write!(
                 f,
@@ -90,7 +90,7 @@ impl fmt::Display for HostError {
                 f,
                 "the request queue is full ({REQUESTS_MAX} pending requests)"
             ),
-            HostError::Stopped => f.write_str("the process has stopped"),
+            HostError::Stopped => f.write_str("the node has stopped"),
         }
     }
 }
@@ -98,20 +98,20 @@ impl fmt::Display for HostError {
 impl std::error::Error for HostError {}
 
 impl From<LoopError> for HostError {
-    fn from(failure: LoopError) -> HostError {
-        HostError::Failed(failure)
+    fn from(error: LoopError) -> HostError {
+        HostError::EventLoop(error)
     }
 }
 
 impl From<io::Error> for HostError {
     fn from(error: io::Error) -> HostError {
-        HostError::Failed(error.into())
+        HostError::EventLoop(error.into())
     }
 }
 
 impl From<StoreError> for HostError {
     fn from(error: StoreError) -> HostError {
-        HostError::Failed(error.into())
+        HostError::EventLoop(error.into())
     }
 }
 

@@ -1,4 +1,4 @@
-//! The owner's handle to a hosted node: sends requests, receives indications and stops the node.
+//! The application's handle to a hosted node: sends requests, receives indications and stops the node.
 
 use std::any::Any;
 use std::fmt;
@@ -19,39 +19,39 @@ use sim_core::kernel::wire;
 
 use super::listener::ChannelListener;
 use super::{Host, HostError, REQUESTS_MAX};
-use crate::counts::LoopStats;
 use crate::event_loop::{BoundSockets, LoopCommand};
 use crate::sockets::Waker;
+use crate::stats::LoopStats;
 
-/// A handle to a node that runs in a dedicated thread. Dropping it stops the node immediately. Use [`NodeHandle::stop`] for
-/// a graceful shutdown.
+/// A handle to a node that runs in a dedicated thread. Dropping the handle stops the node immediately. Use
+/// [`NodeHandle::stop`] for a graceful shutdown.
 #[derive(Debug)]
 pub struct NodeHandle<O: Port> {
     /// The node's thread, or `None` after it has been joined.
     thread: Option<JoinHandle<Result<LoopStats, HostError>>>,
     request_sender: RequestSender<O>,
     indication_rx: Receiver<Vec<u8>>,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     address: SocketAddr,
-    drain: SimDuration,
+    drain_timeout: SimDuration,
 }
 
-/// State shared between a node and its owner.
+/// State shared between a node's thread and its [`NodeHandle`].
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct SharedState {
     command: Mutex<LoopCommand>,
-    counts: Mutex<LoopStats>,
+    stats: Mutex<LoopStats>,
 }
 
-impl Shared {
-    /// Locks and returns the owner's current command.
+impl SharedState {
+    /// Locks and returns the latest command from the [`NodeHandle`].
     pub(super) fn command(&self) -> MutexGuard<'_, LoopCommand> {
         self.command.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Locks and returns the node's latest counters.
-    pub(super) fn counts(&self) -> MutexGuard<'_, LoopStats> {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn stats(&self) -> MutexGuard<'_, LoopStats> {
+        self.stats.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -64,9 +64,9 @@ pub struct RequestSender<O> {
 
 /// The final state of a stopped node.
 #[derive(Clone, Debug)]
-pub struct Stopped<O: Port> {
+pub struct StoppedNode<O: Port> {
     /// The final socket and message counters.
-    pub counts: LoopStats,
+    pub stats: LoopStats,
     /// Indications that the application had not yet received.
     pub remaining_indications: Vec<Ind<O>>,
 }
@@ -79,9 +79,9 @@ impl<O: Port> NodeHandle<O> {
     ) -> (NodeHandle<O>, ChannelListener) {
         let (request_tx, request_rx) = sync_channel(REQUESTS_MAX);
         let (indication_tx, indication_rx) = sync_channel(host.indications_max);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SharedState {
             command: Mutex::new(LoopCommand::Continue),
-            counts: Mutex::default(),
+            stats: Mutex::default(),
         });
         let waker = sockets.waker();
         let listener = ChannelListener::new(
@@ -91,7 +91,7 @@ impl<O: Port> NodeHandle<O> {
             waker.clone(),
             Arc::clone(&shared),
         );
-        let hosted = NodeHandle {
+        let handle = NodeHandle {
             thread: None,
             request_sender: RequestSender {
                 request_tx,
@@ -100,10 +100,12 @@ impl<O: Port> NodeHandle<O> {
             },
             indication_rx,
             shared,
-            address: sockets.address(host.me).expect("it has a socket"),
-            drain: host.drain,
+            address: sockets
+                .address(host.me)
+                .expect("the local node should have a socket"),
+            drain_timeout: host.drain_timeout,
         };
-        (hosted, listener)
+        (handle, listener)
     }
 
     /// Spawns the node's thread.
@@ -172,8 +174,8 @@ impl<O: Port> NodeHandle<O> {
 
     /// Returns the node's counters, which are at most one second old.
     #[must_use]
-    pub fn counts(&self) -> LoopStats {
-        self.shared.counts().clone()
+    pub fn stats(&self) -> LoopStats {
+        self.shared.stats().clone()
     }
 
     /// Returns whether the node has stopped on its own.
@@ -182,21 +184,21 @@ impl<O: Port> NodeHandle<O> {
         self.thread.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    /// Stops the node once it is quiescent or the [`Host::drain`] timeout expires.
+    /// Stops the node once it is quiescent or the [`Host::drain_timeout`] timeout expires.
     ///
     /// # Errors
     /// If the node had already failed, returns that error.
-    pub fn stop(mut self) -> Result<Stopped<O>, HostError> {
-        self.send_command(LoopCommand::Drain(self.drain));
+    pub fn stop(mut self) -> Result<StoppedNode<O>, HostError> {
+        self.send_command(LoopCommand::Drain(self.drain_timeout));
         // Keep reading indications during the shutdown so that the queue does not overflow.
         let remaining_indications = self
             .indication_rx
             .iter()
             .map(|bytes| decode_indication::<O>(&bytes))
             .collect();
-        let counts = self.join()?;
-        Ok(Stopped {
-            counts,
+        let stats = self.join()?;
+        Ok(StoppedNode {
+            stats,
             remaining_indications,
         })
     }
@@ -208,8 +210,8 @@ impl<O: Port> NodeHandle<O> {
 
     fn join(&mut self) -> Result<LoopStats, HostError> {
         let thread = self.thread.take().ok_or(HostError::Stopped)?;
-        let panicked = |cause: Box<dyn Any + Send>| Err(HostError::panicked(cause.as_ref()));
-        thread.join().unwrap_or_else(panicked)
+        let to_error = |payload: Box<dyn Any + Send>| Err(HostError::from_panic(payload.as_ref()));
+        thread.join().unwrap_or_else(to_error)
     }
 }
 
@@ -226,9 +228,9 @@ impl<O: Port> RequestSender<O> {
     /// # Errors
     /// Fails if the node has stopped.
     pub fn request(&self, request: &Req<O>) -> Result<(), HostError> {
-        let sent = self.request_tx.send(wire::encode(request));
+        let result = self.request_tx.send(wire::encode(request));
         self.waker.wake();
-        sent.map_err(|_| HostError::Stopped)
+        result.map_err(|_| HostError::Stopped)
     }
 
     /// Submits a request without blocking.
@@ -236,9 +238,9 @@ impl<O: Port> RequestSender<O> {
     /// # Errors
     /// Fails if the request queue is full or the node has stopped.
     pub fn try_request(&self, request: &Req<O>) -> Result<(), HostError> {
-        let sent = self.request_tx.try_send(wire::encode(request));
+        let result = self.request_tx.try_send(wire::encode(request));
         self.waker.wake();
-        sent.map_err(|error| match error {
+        result.map_err(|error| match error {
             TrySendError::Full(_) => HostError::RequestQueueFull,
             TrySendError::Disconnected(_) => HostError::Stopped,
         })
@@ -262,5 +264,5 @@ impl<O> fmt::Debug for RequestSender<O> {
 }
 
 fn decode_indication<O: Port>(bytes: &[u8]) -> Ind<O> {
-    wire::decode(bytes).expect("it was an indication of this port")
+    wire::decode(bytes).expect("an indication encoded by this port should decode")
 }

@@ -1,4 +1,4 @@
-//! The node's end of the channels: receives the owner's requests and commands, and sends indications.
+//! The node's end of the channels: receives the application's requests and commands, and sends indications.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError};
@@ -8,18 +8,18 @@ use sim_core::kernel::time::SimTime;
 use sim_core::sim::Counters;
 
 use super::REQUESTS_MAX;
-use super::handle::Shared;
-use crate::counts::LoopStats;
+use super::handle::SharedState;
 use crate::event_loop::{Listener, LoopCommand, LoopStatus};
 use crate::sockets::Waker;
+use crate::stats::LoopStats;
 
-/// A listener that connects a node's event loop to its owner through channels.
+/// A listener that connects a node's event loop to its `NodeHandle` through channels.
 pub(super) struct ChannelListener {
     me: NodeId,
     request_rx: Receiver<Vec<u8>>,
     indication_tx: SyncSender<Vec<u8>>,
     waker: Waker,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     /// Whether an indication was dropped because the queue was full.
     overflowed: bool,
 }
@@ -30,7 +30,7 @@ impl ChannelListener {
         requests: Receiver<Vec<u8>>,
         indication_tx: SyncSender<Vec<u8>>,
         waker: Waker,
-        shared: Arc<Shared>,
+        shared: Arc<SharedState>,
     ) -> ChannelListener {
         ChannelListener {
             me,
@@ -78,7 +78,7 @@ impl Listener for ChannelListener {
         );
     }
 
-    fn on_metrics(&mut self, _: SimTime, counts: &LoopStats, _: &Counters) {
-        *self.shared.counts() = counts.clone();
+    fn on_metrics(&mut self, _: SimTime, stats: &LoopStats, _: &Counters) {
+        *self.shared.stats() = stats.clone();
     }
 }

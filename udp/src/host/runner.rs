@@ -8,9 +8,9 @@ use sim_core::sim::{BootState, InstanceConfig, Limits, Setup, Sim, StopReason};
 use super::listener::ChannelListener;
 use super::{HostError, MEMORY_MAX, NodeContext};
 use crate::clock::Clock;
-use crate::counts::LoopStats;
 use crate::event_loop::BoundSockets;
 use crate::recording::RecordingWriter;
+use crate::stats::LoopStats;
 use crate::store::Store;
 
 /// The resources that a node needs, except for its protocol. Unlike an engine, this value can be moved to another
@@ -26,7 +26,7 @@ pub(super) struct NodeRunner {
 }
 
 impl NodeRunner {
-    /// Builds the protocol and runs it until the owner stops it or an error occurs.
+    /// Builds the protocol and runs it until the application stops the node or an error occurs.
     pub(super) fn run<P: Node>(
         mut self,
         program: impl Fn(&NodeContext) -> P + 'static,
@@ -44,10 +44,10 @@ impl NodeRunner {
         }
         let outcome = event_loop.run(&[self.boot_state], &mut self.listener)?;
         match (outcome.panic, outcome.stop_reason) {
-            (Some(cause), _) => Err(HostError::panicked(cause.as_ref())),
+            (Some(payload), _) => Err(HostError::from_panic(payload.as_ref())),
             (None, _) if self.listener.has_overflowed() => Err(HostError::IndicationQueueFull),
             (None, StopReason::Memory) => Err(HostError::MemoryLimit),
-            (None, _) => Ok(outcome.counts),
+            (None, _) => Ok(outcome.stats),
         }
     }
 }
@@ -58,7 +58,7 @@ pub(super) fn setup(nodes: u32) -> Setup {
     let mut setup = Setup::new(nodes, 0);
     setup.network.default_channel.latency = Delay::Fixed(SimDuration::ZERO)
         .sampler()
-        .expect("no delay is a law of delay");
+        .expect("a zero delay should be a valid distribution");
     setup.limits = Limits {
         max_time: SimDuration::from_nanos(u64::MAX / 2),
         stop_when_quiescent: false,

@@ -1,4 +1,4 @@
-//! Secret key files, which are created with owner-only permissions and rejected without them.
+//! Secret key files. They are created with owner-only permissions, and a file with wider permissions is rejected.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -17,7 +17,8 @@ const LEN_MAX: u64 = 256;
 
 /// Returns the contents of the file after checking that only its owner can access it.
 pub(super) fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeyError> {
-    // Check the open file rather than the path, which could be replaced in between.
+    // Check the permissions of the open file, not of the path. The file at the path could be replaced between the
+    // check and the read.
     let file = open(path)?;
     let metadata = file
         .metadata()
@@ -35,7 +36,7 @@ pub(super) fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeyError> {
             return Err(KeyError::InsecurePermissions { path, mode });
         }
     }
-    let capacity = usize::try_from(LEN_MAX).expect("a length fits");
+    let capacity = usize::try_from(LEN_MAX).expect("the size limit should fit in a usize");
     // Allocate the full capacity up front, because reallocation would leave a copy that is not zeroized.
     let mut text = Zeroizing::new(Vec::with_capacity(capacity));
     file.take(LEN_MAX)
@@ -73,7 +74,7 @@ pub(super) fn sync(directory: &Path) -> Result<(), KeyError> {
     platform::sync_directory(directory).map_err(|error| KeyError::io(directory, &error))
 }
 
-/// A guard that removes the created key files on drop, unless all of them were written.
+/// A guard that removes the newly created key files when it is dropped, unless [`CreatedFiles::keep`] was called.
 #[derive(Debug, Default)]
 pub(super) struct CreatedFiles(Vec<PathBuf>);
 
@@ -104,7 +105,8 @@ impl CreatedFiles {
 impl Drop for CreatedFiles {
     fn drop(&mut self) {
         for path in &self.0 {
-            // If removal fails, the next attempt reports the leftover file instead of overwriting it.
+            // Ignore the error. If a file is left behind, the next key generation reports it and does not overwrite
+            // it.
             let _ = fs::remove_file(path);
         }
     }

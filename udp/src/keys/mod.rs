@@ -42,8 +42,8 @@ impl SecretKey {
     /// Fails if the random number generator is unavailable.
     pub fn generate() -> Result<SecretKey, KeyError> {
         let mut bytes = Zeroizing::new([0; 32]);
-        let filled = SysRng.try_fill_bytes(bytes.as_mut());
-        filled.map_err(|error| KeyError::Random {
+        let result = SysRng.try_fill_bytes(bytes.as_mut());
+        result.map_err(|error| KeyError::Random {
             message: error.to_string(),
         })?;
         Ok(SecretKey(StaticSecret::from(*bytes)))
@@ -62,24 +62,24 @@ impl SecretKey {
         let line = line.strip_suffix(b"\n").unwrap_or(line);
         let mut bytes = Zeroizing::new([0; 32]);
         match mixed::decode(line, bytes.as_mut()) {
-            Ok(read) if read.len() == 32 => Ok(SecretKey(StaticSecret::from(*bytes))),
+            Ok(decoded) if decoded.len() == 32 => Ok(SecretKey(StaticSecret::from(*bytes))),
             _ => Err(malformed()),
         }
     }
 
     /// Returns the corresponding public key.
     #[must_use]
-    pub fn public(&self) -> PublicKey {
+    pub fn public_key(&self) -> PublicKey {
         PublicKey(x25519_dalek::PublicKey::from(&self.0).to_bytes())
     }
 
     /// Returns the public key's fingerprint, which identifies this key in a recording.
     #[must_use]
     pub fn fingerprint(&self) -> String {
-        self.public().fingerprint()
+        self.public_key().fingerprint()
     }
 
-    /// Derives the pairwise keys between `owner` and every process of the cluster, including itself.
+    /// Derives the pairwise keys between `owner` and every process of the cluster, including `owner`.
     ///
     /// # Errors
     /// Fails if the public key listed for `owner` does not match this secret key, or if any public key is a low-order
@@ -91,18 +91,18 @@ impl SecretKey {
         &self,
         cluster: &str,
         owner: NodeId,
-        all: &[(NodeId, PublicKey)],
+        public_keys: &[(NodeId, PublicKey)],
     ) -> Result<Keyring, KeyError> {
-        let own = self.public();
-        let known = all.iter().find(|(node, _)| *node == owner);
-        if known.is_none_or(|(_, key)| *key != own) {
+        let own_key = self.public_key();
+        let listed = public_keys.iter().find(|(node, _)| *node == owner);
+        if listed.is_none_or(|(_, key)| *key != own_key) {
             return Err(KeyError::Mismatch {
                 node: owner,
-                fingerprint: own.fingerprint(),
+                fingerprint: own_key.fingerprint(),
             });
         }
-        let mut keys = Vec::with_capacity(all.len());
-        for (peer, key) in all {
+        let mut keys = Vec::with_capacity(public_keys.len());
+        for (peer, key) in public_keys {
             let shared = self.0.diffie_hellman(&x25519_dalek::PublicKey::from(key.0));
             if !shared.was_contributory() {
                 return Err(KeyError::Weak { node: *peer });
@@ -122,14 +122,14 @@ impl SecretKey {
 fn derive_key(hkdf: &Hkdf<Sha256>, from: NodeId, to: NodeId) -> [u8; 32] {
     let mut key = [0; 32];
     hkdf.expand(&encode(&(LABEL, from, to)), &mut key)
-        .expect("32 bytes can be had");
+        .expect("32 bytes should be a valid HKDF output length");
     key
 }
 
 /// Prints only the fingerprint, never the secret key.
 impl fmt::Debug for SecretKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Secret({}, ..)", self.fingerprint())
+        write!(f, "SecretKey({}, ..)", self.fingerprint())
     }
 }
 
@@ -171,7 +171,7 @@ impl FromStr for PublicKey {
     fn from_str(text: &str) -> Result<PublicKey, ParsePublicKeyError> {
         let mut bytes = [0; 32];
         let len = mixed::decode(text, &mut bytes).map_or(0, <[u8]>::len);
-        // X25519 ignores the top bit. Allowing it would give one key two encodings.
+        // X25519 ignores the top bit. Reject keys that have this bit set, so that each key has only one encoding.
         if len == 32 && bytes[31] < 0x80 {
             Ok(PublicKey(bytes))
         } else {
@@ -202,7 +202,7 @@ pub fn generate(directory: &Path, nodes: &[NodeId]) -> Result<Vec<(NodeId, Publi
         let bytes = Zeroizing::new(secret.0.to_bytes());
         let text = Zeroizing::new(lower::encode_string(bytes.as_ref()));
         created.write(path(directory, *node), &text)?;
-        keys.push((*node, secret.public()));
+        keys.push((*node, secret.public_key()));
     }
     file::sync(directory)?;
     created.keep();

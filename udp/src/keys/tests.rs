@@ -40,8 +40,8 @@ fn alice_and_bob() -> [(NodeId, PublicKey); 2] {
 
 #[test]
 fn public_keys_match_rfc_7748_vectors() {
-    assert_eq!(secret(ALICE[0]).public().to_string(), ALICE[1]);
-    assert_eq!(secret(BOB[0]).public().to_string(), BOB[1]);
+    assert_eq!(secret(ALICE[0]).public_key().to_string(), ALICE[1]);
+    assert_eq!(secret(BOB[0]).public_key().to_string(), BOB[1]);
 }
 
 /// The expected keys were computed from the shared secret in RFC 7748 with another HMAC implementation.
@@ -50,51 +50,59 @@ fn derived_keys_match_reference_hkdf() {
     let hex = |text: &str| <[u8; 32]>::try_from(lower::decode_vec(text).unwrap()).unwrap();
     let sending = hex("eb86ea8e680d3f23cf5982a2c8d36cf0c49110801ad0c6f4b3236ff990f5a157");
     let receiving = hex("3ed8026f08d4e4613a9fbb9298637ce2cfd9b4e8583e760f33cb775599cb36f7");
-    let with_itself = |own: &SecretKey, node: NodeId| {
-        let shared = own.0.diffie_hellman(&(&own.0).into());
+    let loopback_keys = |secret_key: &SecretKey, node: NodeId| {
+        let shared = secret_key.0.diffie_hellman(&(&secret_key.0).into());
         let key = derive_key(&Hkdf::new(Some(b"demo"), shared.as_bytes()), node, node);
         let (sending, receiving) = (key, key);
         (node, PairKeys { sending, receiving })
     };
-    let own = secret(ALICE[0]);
+    let secret_key = secret(ALICE[0]);
     let to_bob = PairKeys { sending, receiving };
     assert_eq!(
-        own.derive_keyring("demo", N0, &alice_and_bob()).unwrap(),
-        Keyring::from_keys(N0, [with_itself(&own, N0), (N1, to_bob.clone())])
+        secret_key
+            .derive_keyring("demo", N0, &alice_and_bob())
+            .unwrap(),
+        Keyring::from_keys(N0, [loopback_keys(&secret_key, N0), (N1, to_bob.clone())])
     );
-    let own = secret(BOB[0]);
+    let secret_key = secret(BOB[0]);
     let (sending, receiving) = (receiving, sending);
     let to_alice = PairKeys { sending, receiving };
     assert_eq!(
-        own.derive_keyring("demo", N1, &alice_and_bob()).unwrap(),
-        Keyring::from_keys(N1, [with_itself(&own, N1), (N0, to_alice)])
+        secret_key
+            .derive_keyring("demo", N1, &alice_and_bob())
+            .unwrap(),
+        Keyring::from_keys(N1, [loopback_keys(&secret_key, N1), (N0, to_alice)])
     );
     assert!(
-        own.derive_keyring("demo", N1, &alice_and_bob()).unwrap()
-            != own.derive_keyring("other", N1, &alice_and_bob()).unwrap(),
-        "a cluster has its own keys"
+        secret_key
+            .derive_keyring("demo", N1, &alice_and_bob())
+            .unwrap()
+            != secret_key
+                .derive_keyring("other", N1, &alice_and_bob())
+                .unwrap(),
+        "different clusters should derive different keys"
     );
 }
 
 #[test]
 fn key_agreement_rejects_mismatched_and_weak_keys() {
-    let own = secret(ALICE[0]);
+    let secret_key = secret(ALICE[0]);
     let fingerprint = "300c9c9603b92a4b".to_owned();
-    assert_eq!(own.fingerprint(), fingerprint);
+    assert_eq!(secret_key.fingerprint(), fingerprint);
     let node = N1;
-    let other = KeyError::Mismatch { node, fingerprint };
+    let mismatch = KeyError::Mismatch { node, fingerprint };
     assert_eq!(
-        own.derive_keyring("demo", N1, &alice_and_bob()),
-        Err(other.clone())
+        secret_key.derive_keyring("demo", N1, &alice_and_bob()),
+        Err(mismatch.clone())
     );
-    assert_eq!(own.derive_keyring("demo", N1, &[]), Err(other));
+    assert_eq!(secret_key.derive_keyring("demo", N1, &[]), Err(mismatch));
     // These low-order points yield an all-zero shared secret with every secret key (RFC 7748, §6.1).
-    let zero = ["00", "01"].map(|first| format!("{first}{}", "00".repeat(31)));
-    for weak in zero {
+    let low_order_points = ["00", "01"].map(|first| format!("{first}{}", "00".repeat(31)));
+    for weak in low_order_points {
         let [alice, _] = alice_and_bob();
-        let all = [alice, (N1, weak.parse().unwrap())];
+        let public_keys = [alice, (N1, weak.parse().unwrap())];
         assert_eq!(
-            own.derive_keyring("demo", N0, &all),
+            secret_key.derive_keyring("demo", N0, &public_keys),
             Err(KeyError::Weak { node })
         );
     }
@@ -104,24 +112,27 @@ fn key_agreement_rejects_mismatched_and_weak_keys() {
 fn keygen_creates_owner_only_files() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path().join("new/keys");
-    let made = generate(&directory, &[N0, N1]).unwrap();
-    assert_ne!(made[0].1, made[1].1);
-    for (node, public) in made {
+    let generated = generate(&directory, &[N0, N1]).unwrap();
+    assert_ne!(generated[0].1, generated[1].1);
+    for (node, public) in generated {
         let path = path(&directory, node);
         #[cfg(unix)]
         assert_eq!(fs::metadata(&path).unwrap().mode() & 0o7777, 0o600);
         let secret = SecretKey::read(&path).unwrap();
-        assert_eq!(secret.public(), public);
+        assert_eq!(secret.public_key(), public);
         let digits = lower::encode_string(&secret.0.to_bytes());
         assert!(fs::read_to_string(&path).unwrap().contains(&digits));
-        let shown = format!("{secret:?}");
-        assert_eq!(shown, format!("Secret({}, ..)", public.fingerprint()));
+        let debug_output = format!("{secret:?}");
+        assert_eq!(
+            debug_output,
+            format!("SecretKey({}, ..)", public.fingerprint())
+        );
     }
 }
 
-/// Key generation is all or nothing, because nodes with keys from different generations cannot communicate.
+/// Key generation is all or nothing, because nodes whose keys come from different runs of `keygen` cannot communicate.
 #[test]
-fn keygen_overwrites_nothing_and_leaves_nothing_behind() {
+fn failed_keygen_leaves_directory_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let existing = write_key_file(directory, "node-1.key", b"precious");
@@ -139,13 +150,13 @@ fn keygen_does_not_follow_a_symbolic_link() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let existing = path(directory, N1);
-    let elsewhere = directory.join("elsewhere");
-    symlink(&elsewhere, &existing).unwrap();
+    let link_target = directory.join("elsewhere");
+    symlink(&link_target, &existing).unwrap();
     assert!(matches!(
         generate(directory, &[N1]),
         Err(KeyError::Exists { .. })
     ));
-    assert!(!elsewhere.exists());
+    assert!(!link_target.exists());
 }
 
 #[test]
@@ -178,16 +189,16 @@ fn key_with_insecure_permissions_is_rejected() {
 #[test]
 fn malformed_key_file_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
-    let with = |rest: &str| [file::HEADER, rest.as_bytes()].concat();
+    let with_header = |rest: &str| [file::HEADER, rest.as_bytes()].concat();
     let texts = [
         Vec::new(),
         file::HEADER.to_vec(),
         ALICE[0].into(),
-        with(&ALICE[0][1..]),
-        with(&ALICE[0][2..]),
-        with(&format!("{}00", ALICE[0])),
-        with(&format!("{}\n\n", ALICE[0])),
-        with(&ALICE[0].replace('f', "g")),
+        with_header(&ALICE[0][1..]),
+        with_header(&ALICE[0][2..]),
+        with_header(&format!("{}00", ALICE[0])),
+        with_header(&format!("{}\n\n", ALICE[0])),
+        with_header(&ALICE[0].replace('f', "g")),
         vec![0; 10_000],
     ];
     for text in texts {
@@ -209,8 +220,8 @@ fn public_key_encoding_is_canonical() {
     let key: PublicKey = ALICE[1].parse().unwrap();
     assert_eq!(key.to_string().parse(), Ok(key));
     assert_eq!(ALICE[1].to_uppercase().parse(), Ok(key));
-    let other_bit = format!("{}ea", &ALICE[1][..62]); // 0x6a with the top bit set
-    for text in ["", "00", &ALICE[1][1..], &other_bit] {
+    let top_bit_set = format!("{}ea", &ALICE[1][..62]); // 0x6a with the top bit set
+    for text in ["", "00", &ALICE[1][1..], &top_bit_set] {
         assert_eq!(text.parse::<PublicKey>(), Err(ParsePublicKeyError));
     }
 }

@@ -119,29 +119,32 @@ impl Peers {
     /// # Errors
     /// Fails if the file is unreadable or invalid.
     pub fn read(path: &Path) -> Result<Peers, PeersError> {
-        let failed = |error: io::Error| PeersError::Io {
+        let io_error = |error: io::Error| PeersError::Io {
             path: path.to_owned(),
             kind: error.kind(),
             message: error.to_string(),
         };
         let mut bytes = Vec::new();
-        let file = File::open(path).map_err(failed)?;
+        let file = File::open(path).map_err(io_error)?;
         file.take(LEN_MAX + 1)
             .read_to_end(&mut bytes)
-            .map_err(failed)?;
-        if bytes.len() > usize::try_from(LEN_MAX).expect("a length fits") {
+            .map_err(io_error)?;
+        if bytes.len() > usize::try_from(LEN_MAX).expect("the size limit should fit in a usize") {
             let message = format!("a peers file must be at most {LEN_MAX} bytes");
-            return Err(failed(io::Error::new(io::ErrorKind::FileTooLarge, message)));
+            return Err(io_error(io::Error::new(
+                io::ErrorKind::FileTooLarge,
+                message,
+            )));
         }
         match std::str::from_utf8(&bytes) {
             Ok(text) => Peers::parse(text, path),
             Err(error) => {
-                let good = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
-                let last = good.rsplit('\n').next().unwrap_or_default();
+                let valid_prefix = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
+                let last_line = valid_prefix.rsplit('\n').next().unwrap_or_default();
                 Err(PeersError::Syntax {
                     path: path.to_owned(),
-                    line: good.matches('\n').count() + 1,
-                    column: last.chars().count() + 1,
+                    line: valid_prefix.matches('\n').count() + 1,
+                    column: last_line.chars().count() + 1,
                     message: "invalid UTF-8".to_owned(),
                 })
             }
@@ -271,10 +274,10 @@ impl RawPeers {
         for (index, peer) in self.peers.iter().enumerate() {
             let field = format!("peers[{index}].address");
             let key = peer.key.as_deref().map(|key| {
-                let wrong = |error: ParsePublicKeyError| {
-                    field_error(index, "key", &quoted(key, &error.to_string()))
+                let key_error = |error: ParsePublicKeyError| {
+                    field_error(index, "key", &with_quoted_value(key, &error.to_string()))
                 };
-                key.parse().map_err(wrong)
+                key.parse().map_err(key_error)
             });
             peers.push(Peer {
                 id: NodeId(peer.id),
@@ -291,14 +294,14 @@ impl RawPeers {
 fn address(field: &str, text: &str) -> Result<SocketAddr, PeerFieldError> {
     text.parse().map_err(|_| PeerFieldError {
         field: field.to_owned(),
-        message: quoted(
+        message: with_quoted_value(
             text,
             "expected an IP address and port, such as 10.0.0.1:4000 or [fd00::1]:4000; host names are not supported",
         ),
     })
 }
 
-fn quoted(text: &str, message: &str) -> String {
+fn with_quoted_value(text: &str, message: &str) -> String {
     format!("`{}`: {message}", text::sanitize(text))
 }
 
@@ -310,8 +313,9 @@ fn field_error(index: usize, field: &str, message: &str) -> PeerFieldError {
 }
 
 fn check_name(name: &str) -> Result<(), PeerFieldError> {
-    let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '/' | ' ');
-    if !name.is_empty() && name.len() <= NAME_MAX && name.chars().all(fits) {
+    let is_allowed =
+        |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '/' | ' ');
+    if !name.is_empty() && name.len() <= NAME_MAX && name.chars().all(is_allowed) {
         return Ok(());
     }
     let message = format!(
@@ -319,7 +323,7 @@ fn check_name(name: &str) -> Result<(), PeerFieldError> {
     );
     Err(PeerFieldError {
         field: "cluster".to_owned(),
-        message: quoted(name, &message),
+        message: with_quoted_value(name, &message),
     })
 }
 
@@ -336,9 +340,9 @@ fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
     let mut keys = BTreeMap::new();
     for (index, peer) in peers.iter().enumerate() {
         if peer.id.index() >= peers.len() {
-            let last = peers.len() - 1;
+            let max_id = peers.len() - 1;
             let message = format!(
-                "{} is out of range: with a peer count of {}, IDs must be 0 to {last}",
+                "{} is out of range: with a peer count of {}, IDs must be 0 to {max_id}",
                 peer.id.0,
                 peers.len()
             );
@@ -352,12 +356,12 @@ fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
             field_error(
                 index,
                 "address",
-                &quoted(&peer.address.to_string(), message),
+                &with_quoted_value(&peer.address.to_string(), message),
             )
         })?;
         if peer.address.is_ipv4() != first.address.is_ipv4() {
             let message = "cannot mix IPv4 and IPv6: peers[0] uses the other version";
-            let message = quoted(&peer.address.to_string(), message);
+            let message = with_quoted_value(&peer.address.to_string(), message);
             return Err(field_error(index, "address", &message));
         }
         if let Some(other) = addresses.insert(peer.address, index) {
@@ -365,12 +369,13 @@ fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
             return Err(field_error(index, "address", &message));
         }
         if peer.key.is_some() != first.key.is_some() {
-            let (with, without) = match peer.key {
+            let (index_with_key, index_without_key) = match peer.key {
                 Some(_) => (index, 0),
                 None => (0, index),
             };
-            let message = format!("missing key: peers[{with}] has a key, so every peer needs one");
-            return Err(field_error(without, "key", &message));
+            let message =
+                format!("missing key: peers[{index_with_key}] has a key, so every peer needs one");
+            return Err(field_error(index_without_key, "key", &message));
         }
         if let Some(key) = peer.key
             && let Some(other) = keys.insert(key, index)
@@ -412,7 +417,7 @@ fn check_group(group: SocketAddr, peers: &[Peer]) -> Result<(), PeerFieldError> 
     };
     Err(PeerFieldError {
         field: "multicast".to_owned(),
-        message: quoted(&group.to_string(), message),
+        message: with_quoted_value(&group.to_string(), message),
     })
 }
 

@@ -12,12 +12,12 @@ fn parse(text: &str) -> Result<Peers, PeersError> {
 }
 
 fn error_message(text: &str) -> String {
-    let said = parse(text).unwrap_err().to_string();
+    let message = parse(text).unwrap_err().to_string();
     assert!(
-        said.len() < 600 && !said.contains(char::is_control),
-        "{said}"
+        message.len() < 600 && !message.contains(char::is_control),
+        "{message}"
     );
-    said
+    message
 }
 
 #[test]
@@ -41,13 +41,13 @@ fn display_and_parse_round_trip() {
     let key = |at: u32| (NodeId(at), KEYS[at as usize].parse().unwrap());
     assert_eq!(peers.keys(), Some(vec![key(0), key(1)]));
 
-    let six = "(cluster: \"a/b-c_d.e f\", multicast: Some(\"[ff15::1]:1\"), peers: [
+    let ipv6 = "(cluster: \"a/b-c_d.e f\", multicast: Some(\"[ff15::1]:1\"), peers: [
         (id: 1, address: \"[fd00::2]:4000\"), (id: 0, address: \"[fd00::1]:4000\"), // in any order
     ])";
-    let six = parse(six).unwrap();
-    assert_eq!(six.peers()[1].address.to_string(), "[fd00::2]:4000");
-    assert_eq!(six.keys(), None);
-    assert_eq!(parse(&six.to_string()), Ok(six));
+    let ipv6 = parse(ipv6).unwrap();
+    assert_eq!(ipv6.peers()[1].address.to_string(), "[fd00::2]:4000");
+    assert_eq!(ipv6.keys(), None);
+    assert_eq!(parse(&ipv6.to_string()), Ok(ipv6));
 }
 
 #[test]
@@ -56,9 +56,9 @@ fn local_cluster_uses_consecutive_ports() {
     let peers = Peers::local("demo", 41000, &keys).unwrap();
     assert_eq!(peers.peers()[1].address.to_string(), "127.0.0.1:41001");
     assert_eq!(parse(&peers.to_string()), Ok(peers));
-    let full = Peers::local("demo", 65535, &keys).unwrap_err();
+    let overflow = Peers::local("demo", 65535, &keys).unwrap_err();
     assert_eq!(
-        full.to_string(),
+        overflow.to_string(),
         "peers[1].address: the port number exceeds 65535"
     );
 }
@@ -91,24 +91,25 @@ fn syntax_errors_have_a_location() {
         ("(cluster: \"d\", peers: [(id: 0)])", "peers.ron:1:"),
         ("(cluster: \"d\", peers: []) 8", "peers.ron:1:"),
     ] {
-        let said = error_message(text);
-        assert!(said.starts_with(location), "{text}: {said}");
+        let message = error_message(text);
+        assert!(message.starts_with(location), "{text}: {message}");
     }
-    let long = format!("(cluster: \"demo\", {}\u{1b}: 8)", "x".repeat(5000));
-    error_message(&long);
+    let long_input = format!("(cluster: \"demo\", {}\u{1b}: 8)", "x".repeat(5000));
+    error_message(&long_input);
     error_message(&"[".repeat(200_000));
 }
 
 #[test]
 fn validation_errors_name_the_field() {
-    let of = |peers: &str| error_message(&format!("(cluster: \"demo\", peers: [{peers}])"));
-    let two = |first: &str, second: &str| {
-        of(&format!(
+    let peers_error =
+        |peers: &str| error_message(&format!("(cluster: \"demo\", peers: [{peers}])"));
+    let address_error = |first: &str, second: &str| {
+        peers_error(&format!(
             "(id: 0, address: \"{first}\"), (id: 1, address: \"{second}\")"
         ))
     };
     let keys = |first: &str, second: &str| {
-        of(&format!(
+        peers_error(&format!(
             "(id: 0, address: \"1.1.1.1:1\" {first}), (id: 1, address: \"1.1.1.2:1\" {second})"
         ))
     };
@@ -123,56 +124,62 @@ fn validation_errors_name_the_field() {
             "(cluster: \"{name}\", peers: [(id: 0, address: \"1.1.1.1:1\")])"
         ))
     };
-    let good = "1.1.1.1:1";
-    for (said, expected) in [
-        (of(""), "peers: the cluster must have at least one peer"),
+    let valid_address = "1.1.1.1:1";
+    for (message, expected) in [
         (
-            of("(id: 1, address: \"1.1.1.1:1\")"),
+            peers_error(""),
+            "peers: the cluster must have at least one peer",
+        ),
+        (
+            peers_error("(id: 1, address: \"1.1.1.1:1\")"),
             "peers[0].id: 1 is out of range: with a peer count of 1, IDs must be 0 to 0",
         ),
         (
-            of("(id: 0, address: \"1.1.1.1:1\"), (id: 0, address: \"1.1.1.2:1\")"),
+            peers_error("(id: 0, address: \"1.1.1.1:1\"), (id: 0, address: \"1.1.1.2:1\")"),
             "peers[1].id: ID 0 is already used by peers[0]",
         ),
         (
-            two(good, good),
+            address_error(valid_address, valid_address),
             "peers[1].address: 1.1.1.1:1 is already used by peers[0]",
         ),
         (
-            two(good, "[fd00::1]:1"),
+            address_error(valid_address, "[fd00::1]:1"),
             "peers[1].address: `[fd00::1]:1`: cannot mix IPv4 and IPv6",
         ),
         (
-            two("localhost:1", good),
+            address_error("localhost:1", valid_address),
             "peers[0].address: `localhost:1`: expected an IP address",
         ),
         (
-            two("1.1.1.1", good),
+            address_error("1.1.1.1", valid_address),
             "peers[0].address: `1.1.1.1`: expected an IP address",
         ),
         (
-            two("\\u{1b}[2J", good),
+            address_error("\\u{1b}[2J", valid_address),
             "peers[0].address: `\\u{1b}[2J`: expected",
         ),
         (
-            two("1.1.1.1:0", good),
+            address_error("1.1.1.1:0", valid_address),
             "peers[0].address: `1.1.1.1:0`: port 0",
         ),
         (
-            two(good, "0.0.0.0:1"),
+            address_error(valid_address, "0.0.0.0:1"),
             "peers[1].address: `0.0.0.0:1`: peers cannot send to the unspecified address",
         ),
         (
-            two(good, "[::]:1"),
+            address_error(valid_address, "[::]:1"),
             "peers[1].address: `[::]:1`: peers cannot send to the unspecified address",
         ),
         (
-            two(good, "224.0.0.1:1"),
+            address_error(valid_address, "224.0.0.1:1"),
             "peers[1].address: `224.0.0.1:1`: expected a unicast address",
         ),
-        (two(good, "255.255.255.255:1"), "expected a unicast address"),
         (
-            two("[::ffff:1.1.1.1]:1", good),
+            address_error(valid_address, "255.255.255.255:1"),
+            "expected a unicast address",
+        ),
+        (
+            address_error("[::ffff:1.1.1.1]:1", valid_address),
             "IPv4-mapped IPv6 addresses are not supported",
         ),
         (
@@ -207,13 +214,13 @@ fn validation_errors_name_the_field() {
         (name("a\\nb"), "cluster: `a\\u{a}b`"),
         (name("\\u{202e}"), "cluster: `\\u{202e}`"),
     ] {
-        assert!(said.starts_with("peers.ron: "), "{said}");
-        assert!(said.contains(expected), "{said}");
+        assert!(message.starts_with("peers.ron: "), "{message}");
+        assert!(message.contains(expected), "{message}");
     }
 }
 
 #[test]
-fn files_that_cannot_be_read_are_errors() {
+fn unreadable_files_are_errors() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("peers.ron");
     let error_message = |path: &Path| Peers::read(path).unwrap_err().to_string();

@@ -19,7 +19,7 @@ use socket2::Socket;
 /// The kernel's UDP socket tables for this thread's network namespace.
 const TABLES: [&str; 2] = ["/proc/thread-self/net/udp", "/proc/thread-self/net/udp6"];
 
-/// Returns false if the environment selects the portable fallbacks.
+/// Returns false if `STORMGLASS_PORTABLE` is set, which selects the portable fallbacks.
 pub(super) fn is_enabled() -> bool {
     static ENABLED: LazyLock<bool> =
         LazyLock::new(|| std::env::var_os("STORMGLASS_PORTABLE").is_none());
@@ -42,9 +42,10 @@ pub(super) fn reduce_timer_slack() {
     let _ = rustix::thread::set_current_timer_slack(NonZeroU64::new(1_000));
 }
 
-/// Disables IP fragmentation, and delivery of multicast groups that other sockets joined.
+/// Disables IP fragmentation. Also limits the multicast traffic that the socket receives to the groups that this socket
+/// has joined.
 pub(super) fn tune_socket(socket: &Socket, address: SocketAddr) -> io::Result<()> {
-    // PROBE rather than DO: a forged "fragmentation needed" must not silence a sender.
+    // Use `PROBE` rather than `DO`, so that a forged ICMP "fragmentation needed" message cannot block a sender.
     if address.is_ipv6() {
         set_ipv6_mtu_discover(socket, Ipv6PathMtuDiscovery::PROBE)?;
         socket.set_multicast_all_v6(false)
@@ -59,13 +60,13 @@ pub(super) fn kernel_drops<'a>(sockets: impl Iterator<Item = &'a UdpSocket>) -> 
     let inodes: Vec<u64> = sockets
         .filter_map(|socket| Some(rustix::fs::fstat(socket).ok()?.st_ino))
         .collect();
-    let drops = |path| fs::read_to_string(path).map_or(0, |table| drops_in(&table, &inodes));
+    let drops = |path| fs::read_to_string(path).map_or(0, |table| sum_drops(&table, &inodes));
     TABLES.into_iter().map(drops).sum()
 }
 
-fn drops_in(table: &str, inodes: &[u64]) -> u64 {
-    let ours = table.lines().skip(1).filter_map(parse_row);
-    ours.filter(|(inode, _)| inodes.contains(inode))
+fn sum_drops(table: &str, inodes: &[u64]) -> u64 {
+    let rows = table.lines().skip(1).filter_map(parse_row);
+    rows.filter(|(inode, _)| inodes.contains(inode))
         .map(|(_, drops)| drops)
         .sum()
 }
@@ -82,7 +83,7 @@ fn parse_row(line: &str) -> Option<(u64, u64)> {
 mod tests {
     use super::*;
 
-    /// A table in the kernel's format, which catches a wrong column index without provoking real drops.
+    /// A sample table in the kernel's format. It lets the test check the column indexes without causing real drops.
     const TABLE: &str = "\
    sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops
   309: 0100007F:9C41 00000000:0000 07 00000000:00001E00 00:00000000 00000000     0        0 44161 2 00000000b6f4a2d1 17
@@ -92,8 +93,8 @@ mod tests {
 
     #[test]
     fn sums_drops_of_own_sockets() {
-        assert_eq!(drops_in(TABLE, &[44161, 44162]), 21);
-        assert_eq!(drops_in(TABLE, &[1]), 0);
-        assert_eq!(drops_in("", &[44161]), 0);
+        assert_eq!(sum_drops(TABLE, &[44161, 44162]), 21);
+        assert_eq!(sum_drops(TABLE, &[1]), 0);
+        assert_eq!(sum_drops("", &[44161]), 0);
     }
 }

@@ -22,10 +22,10 @@ pub(super) enum ErrorClass {
     DeviceFull,
     /// No route to the destination.
     Unreachable,
-    /// An ICMP error for an earlier datagram. Windows reports these on unconnected sockets too.
+    /// An ICMP error for an earlier datagram. Unlike other systems, Windows reports these even on unconnected sockets.
     Icmp,
     /// Rejected by a firewall or a prohibit route.
-    Refused,
+    Prohibited,
     /// Larger than the maximum datagram size or the link MTU.
     TooLong,
     /// Any other error. It counts as a loss.
@@ -35,7 +35,7 @@ pub(super) enum ErrorClass {
 }
 
 impl ErrorClass {
-    pub(super) fn of(error: &io::Error) -> Self {
+    pub(super) fn from_error(error: &io::Error) -> Self {
         match Errno::from_io_error(error) {
             Some(Errno::INTR) => ErrorClass::Interrupted,
             Some(Errno::AGAIN) => ErrorClass::WouldBlock,
@@ -44,7 +44,7 @@ impl ErrorClass {
                 ErrorClass::Unreachable
             }
             Some(Errno::CONNRESET | Errno::CONNREFUSED | Errno::NETRESET) => ErrorClass::Icmp,
-            _ if error.kind() == io::ErrorKind::PermissionDenied => ErrorClass::Refused,
+            _ if error.kind() == io::ErrorKind::PermissionDenied => ErrorClass::Prohibited,
             Some(Errno::MSGSIZE) => ErrorClass::TooLong,
             Some(Errno::BADF | Errno::NOTSOCK | Errno::FAULT) => ErrorClass::Bug,
             _ => ErrorClass::Other,
@@ -53,7 +53,7 @@ impl ErrorClass {
 }
 
 /// Adds context and a readable cause to a socket creation error. Preserves the error kind.
-pub(super) fn explain(context: &str, error: &io::Error) -> io::Error {
+pub(super) fn with_context(context: &str, error: &io::Error) -> io::Error {
     let reason = match Errno::from_io_error(error) {
         Some(Errno::ADDRINUSE) => "the address is in use".to_owned(),
         Some(Errno::ADDRNOTAVAIL) => "this host has no such address".to_owned(),
@@ -77,20 +77,20 @@ pub(super) fn explain(context: &str, error: &io::Error) -> io::Error {
 mod tests {
     use super::*;
 
-    /// RELIABILITY allows only three errors to count as bugs. A firewall or a missing route must not stop a node.
+    /// Only three errors count as bugs. A firewall or a missing route must not stop a node.
     #[test]
     fn network_errors_are_not_classified_as_bugs() {
-        let classify = |errno: Errno| ErrorClass::of(&errno.into());
+        let classify = |errno: Errno| ErrorClass::from_error(&errno.into());
         for errno in [Errno::BADF, Errno::NOTSOCK, Errno::FAULT] {
             assert_eq!(classify(errno), ErrorClass::Bug);
         }
         assert_eq!(classify(Errno::INVAL), ErrorClass::Other);
-        assert_eq!(classify(Errno::ACCESS), ErrorClass::Refused);
+        assert_eq!(classify(Errno::ACCESS), ErrorClass::Prohibited);
         assert_eq!(classify(Errno::CONNRESET), ErrorClass::Icmp);
         assert_eq!(classify(Errno::NETUNREACH), ErrorClass::Unreachable);
         assert_eq!(classify(Errno::NOBUFS), ErrorClass::DeviceFull);
         assert_eq!(
-            ErrorClass::of(&io::Error::other("no number")),
+            ErrorClass::from_error(&io::Error::other("an error without an errno")),
             ErrorClass::Other
         );
     }
@@ -98,7 +98,7 @@ mod tests {
     /// A user who starts a hundred nodes needs an error message that names the fix.
     #[test]
     fn emfile_error_mentions_descriptor_limit() {
-        let message = explain("n7 at 127.0.0.1:0", &Errno::MFILE.into()).to_string();
+        let message = with_context("n7 at 127.0.0.1:0", &Errno::MFILE.into()).to_string();
         assert_eq!(
             message,
             "n7 at 127.0.0.1:0: too many open files; each node needs one file descriptor, see `ulimit -n`"

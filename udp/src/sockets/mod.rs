@@ -1,12 +1,12 @@
 //! The sockets of one event loop. This module sends, polls and receives datagrams without interpreting their contents.
 //!
-//! To the layers above, it behaves like a lossy network that counts its losses. Each thread has one [`Sockets`], which
-//! holds a socket for each local node.
+//! To the layers above, the module behaves like a lossy network that counts its losses. Each thread has one
+//! [`Sockets`], which holds a socket for each local node.
 
-mod counts;
 mod errno;
 mod poller;
 mod socket;
+mod stats;
 #[cfg(test)]
 mod tests;
 
@@ -19,12 +19,12 @@ use mio::net::UdpSocket;
 use sim_core::kernel::id::NodeId;
 
 use crate::platform;
-use errno::{ErrorClass, explain};
+use errno::{ErrorClass, with_context};
 use poller::Poller;
 
-pub use counts::{SendLosses, SocketStats};
 pub use poller::Waker;
 pub use socket::SOCKET_BUFFER_BYTES;
+pub use stats::{SendLosses, SocketStats};
 
 /// Maximum number of datagrams read from one socket before moving to the next.
 pub const MAX_READS_PER_SOCKET: usize = 64;
@@ -43,14 +43,14 @@ const READ_BUFFER: usize = 1 << 16;
 ///
 /// let (a, b) = (NodeId(0), NodeId(1));
 /// let any_port = "127.0.0.1:0".parse().unwrap();
-/// let mut post = Sockets::bind(&[(a, any_port), (b, any_port)], None)?;
-/// let to = post.address(b).unwrap();
-/// assert_eq!(post.send(a, to, b"hello")?, SendOutcome::Done);
+/// let mut sockets = Sockets::bind(&[(a, any_port), (b, any_port)], None)?;
+/// let to = sockets.address(b).unwrap();
+/// assert_eq!(sockets.send(a, to, b"hello")?, SendOutcome::Sent);
 ///
-/// post.wait(Some(Duration::from_secs(5)), false)?;
-/// let mut heard = Vec::new();
-/// post.receive(|received| heard.push((received.node, received.bytes.to_vec())))?;
-/// assert_eq!(heard, [(Some(b), b"hello".to_vec())]);
+/// sockets.wait(Some(Duration::from_secs(5)), false)?;
+/// let mut datagrams = Vec::new();
+/// sockets.receive(|received| datagrams.push((received.node, received.bytes.to_vec())))?;
+/// assert_eq!(datagrams, [(Some(b), b"hello".to_vec())]);
 /// # Ok::<(), std::io::Error>(())
 /// ```
 pub struct Sockets {
@@ -59,7 +59,7 @@ pub struct Sockets {
     group: Option<SocketAddr>,
     poller: Poller,
     buffer: Box<[u8]>,
-    counts: SocketStats,
+    stats: SocketStats,
 }
 
 /// A socket and the node that owns it. The multicast socket has no owner.
@@ -74,7 +74,7 @@ struct Socket {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SendOutcome {
     /// The kernel accepted the datagram.
-    Done,
+    Sent,
     /// The send buffer or device queue is full. Retry when the socket is writable.
     Busy,
     /// The datagram was dropped. The counters record the reason.
@@ -108,35 +108,35 @@ impl Sockets {
         let mut sockets = Vec::with_capacity(local.len() + 1);
         for &(node, requested) in local {
             let context = format!("{node} at {requested}");
-            let udp =
-                socket::node_socket(requested, group).map_err(|error| explain(&context, &error))?;
+            let udp = socket::node_socket(requested, group)
+                .map_err(|error| with_context(&context, &error))?;
             sockets.push(Socket::new(Some(node), udp)?);
         }
         if let Some(group) = group {
             let interfaces = local.iter().map(|(_, address)| address.ip());
             let udp = socket::group_socket(group, interfaces)
-                .map_err(|error| explain(&format!("group {group}"), &error))?;
+                .map_err(|error| with_context(&format!("group {group}"), &error))?;
             sockets.push(Socket::new(None, udp)?);
         }
         sockets.sort_by_key(|socket| socket.node);
-        if let Some(duplicate) = sockets.windows(2).find(|two| two[0].node == two[1].node) {
+        if let Some(duplicate) = sockets.windows(2).find(|pair| pair[0].node == pair[1].node) {
             let message = duplicate[0]
                 .node
                 .map(|node| format!("{node} has two addresses"));
             return Err(invalid_input(message.unwrap_or_default()));
         }
-        let table = |error| explain("the sockets", &error);
+        let poll_error = |error| with_context("cannot poll the sockets", &error);
         let mut granted = u64::from(SOCKET_BUFFER_BYTES);
         for socket in &sockets {
             granted = granted.min(platform::receive_buffer_size(&socket.udp)? as u64);
         }
         Ok(Sockets {
-            poller: Poller::new(&mut sockets).map_err(table)?,
+            poller: Poller::new(&mut sockets).map_err(poll_error)?,
             sockets,
             group,
             buffer: vec![0; READ_BUFFER].into_boxed_slice(),
-            counts: SocketStats {
-                buffer_granted: granted,
+            stats: SocketStats {
+                receive_buffer_bytes: granted,
                 ..SocketStats::default()
             },
         })
@@ -145,7 +145,8 @@ impl Sockets {
     /// Returns the bound address of a node, or `None` if the node is not local.
     #[must_use]
     pub fn address(&self, node: NodeId) -> Option<SocketAddr> {
-        self.find(node).map(|number| self.sockets[number].address)
+        self.socket_index(node)
+            .map(|index| self.sockets[index].address)
     }
 
     /// Sends one datagram from the socket of `from`. Network failures are counted as losses instead of returned as
@@ -153,40 +154,40 @@ impl Sockets {
     ///
     /// An error indicates a bug: the node is not local, or the socket is invalid.
     pub fn send(&mut self, from: NodeId, to: SocketAddr, bytes: &[u8]) -> io::Result<SendOutcome> {
-        let number = self
-            .find(from)
+        let index = self
+            .socket_index(from)
             .ok_or_else(|| invalid_input(format!("{from} is not a local node")))?;
-        let socket = &self.sockets[number];
+        let socket = &self.sockets[index];
         let error = loop {
             match socket.udp.send_to(bytes, to) {
                 Ok(_) => {
-                    self.counts.sent += 1;
-                    self.counts.bytes_sent += bytes.len() as u64;
-                    return Ok(SendOutcome::Done);
+                    self.stats.sent += 1;
+                    self.stats.bytes_sent += bytes.len() as u64;
+                    return Ok(SendOutcome::Sent);
                 }
-                Err(error) if ErrorClass::of(&error) == ErrorClass::Interrupted => {}
+                Err(error) if ErrorClass::from_error(&error) == ErrorClass::Interrupted => {}
                 Err(error) => break error,
             }
         };
-        let lost = &mut self.counts.send_lost;
-        let kind = match ErrorClass::of(&error) {
+        let losses = &mut self.stats.send_losses;
+        let counter = match ErrorClass::from_error(&error) {
             ErrorClass::Bug => return Err(error),
             ErrorClass::WouldBlock => {
-                self.poller.note_full(number);
-                self.counts.busy += 1;
+                self.poller.mark_blocked(index);
+                self.stats.busy += 1;
                 return Ok(SendOutcome::Busy);
             }
             ErrorClass::DeviceFull => {
-                self.poller.note_device_full();
-                self.counts.busy += 1;
+                self.poller.mark_device_full();
+                self.stats.busy += 1;
                 return Ok(SendOutcome::Busy);
             }
-            ErrorClass::Unreachable | ErrorClass::Icmp => &mut lost.unreachable,
-            ErrorClass::Refused => &mut lost.refused,
-            ErrorClass::TooLong => &mut lost.too_long,
-            ErrorClass::Interrupted | ErrorClass::Other => &mut lost.other,
+            ErrorClass::Unreachable | ErrorClass::Icmp => &mut losses.unreachable,
+            ErrorClass::Prohibited => &mut losses.prohibited,
+            ErrorClass::TooLong => &mut losses.too_long,
+            ErrorClass::Interrupted | ErrorClass::Other => &mut losses.other,
         };
-        *kind += 1;
+        *counter += 1;
         Ok(SendOutcome::Lost)
     }
 
@@ -215,7 +216,7 @@ impl Sockets {
         if self.poller.readable.is_empty() {
             self.poller.poll(&mut self.sockets, Some(Duration::ZERO))?;
         }
-        let before = self.counts.received;
+        let received_before = self.stats.received;
         let mut position = 0;
         while let Some(&index) = self.poller.readable.get(position) {
             if self.drain(index, &mut sink)? {
@@ -224,7 +225,7 @@ impl Sockets {
                 position += 1;
             }
         }
-        Ok(usize::try_from(self.counts.received - before).unwrap_or(usize::MAX))
+        Ok(usize::try_from(self.stats.received - received_before).unwrap_or(usize::MAX))
     }
 
     /// Returns a handle that interrupts a wait from another thread.
@@ -235,12 +236,12 @@ impl Sockets {
 
     /// Returns the counters of sent, received and lost datagrams.
     #[must_use]
-    pub fn counts(&self) -> &SocketStats {
-        &self.counts
+    pub fn stats(&self) -> &SocketStats {
+        &self.stats
     }
 
     /// Returns the number of inbound datagrams that the kernel dropped for these sockets, or 0 if the platform does not
-    /// report it. This reads a file in `/proc`, so calling it once per second is enough.
+    /// report it. Each call reads files in `/proc`, so avoid calling this more than about once per second.
     #[must_use]
     pub fn kernel_drops(&self) -> u64 {
         platform::kernel_drops(self.sockets.iter().map(|socket| &socket.udp))
@@ -256,21 +257,21 @@ impl Sockets {
         for _ in 0..MAX_READS_PER_SOCKET {
             let (length, source) = match socket.udp.recv_from(&mut self.buffer) {
                 Ok(received) => received,
-                Err(error) => match ErrorClass::of(&error) {
+                Err(error) => match ErrorClass::from_error(&error) {
                     ErrorClass::WouldBlock => return Ok(true),
                     ErrorClass::Bug => return Err(error),
                     ErrorClass::Interrupted | ErrorClass::Icmp => continue,
                     _ => {
-                        self.counts.receive_errors += 1;
+                        self.stats.receive_errors += 1;
                         continue;
                     }
                 },
             };
             let bytes = &self.buffer[..length.min(MAX_RECEIVE_BYTES)];
             let truncated = length > MAX_RECEIVE_BYTES;
-            self.counts.received += 1;
-            self.counts.bytes_received += bytes.len() as u64;
-            self.counts.truncated += u64::from(truncated);
+            self.stats.received += 1;
+            self.stats.bytes_received += bytes.len() as u64;
+            self.stats.truncated += u64::from(truncated);
             sink(ReceivedDatagram {
                 node: socket.node,
                 source,
@@ -281,7 +282,7 @@ impl Sockets {
         Ok(false)
     }
 
-    fn find(&self, node: NodeId) -> Option<usize> {
+    fn socket_index(&self, node: NodeId) -> Option<usize> {
         let found = self
             .sockets
             .binary_search_by_key(&Some(node), |socket| socket.node);
@@ -294,7 +295,7 @@ impl fmt::Debug for Sockets {
         f.debug_struct("Sockets")
             .field("sockets", &self.sockets)
             .field("group", &self.group)
-            .field("counts", &self.counts)
+            .field("counts", &self.stats)
             .finish_non_exhaustive()
     }
 }
@@ -325,7 +326,8 @@ fn validate_group(group: SocketAddr, local: &[(NodeId, SocketAddr)]) -> io::Resu
         let message = format!("group {group}: {node} at {address} uses a different IP version");
         return Err(invalid_input(message));
     }
-    socket::with_scope(group, first).map_err(|error| explain(&format!("group {group}"), &error))
+    socket::with_scope(group, first)
+        .map_err(|error| with_context(&format!("group {group}"), &error))
 }
 
 fn invalid_input(message: String) -> io::Error {

@@ -24,7 +24,7 @@ pub struct Waker(Arc<mio::Waker>);
 impl Waker {
     /// Ends the current wait, or the next one if the loop is not waiting. Calls may coalesce.
     pub fn wake(&self) {
-        // The loop also wakes periodically, so a failure only delays it.
+        // Ignore the error. The loop wakes up periodically anyway, so a failed wakeup only causes a delay.
         let _ = self.0.wake();
     }
 }
@@ -36,7 +36,7 @@ pub(super) struct Poller {
     waker: Waker,
     /// Indexes of the sockets that may have unread datagrams, sorted.
     pub(super) readable: Vec<usize>,
-    /// Whether a wakeup has been polled that has not ended a wait yet.
+    /// Whether the waker has fired since the last wait ended.
     is_woken: bool,
     blocked: Vec<BlockedSocket>,
     is_device_full: bool,
@@ -76,7 +76,7 @@ impl Poller {
     }
 
     /// Records that a socket's send buffer is full.
-    pub(super) fn note_full(&mut self, index: usize) {
+    pub(super) fn mark_blocked(&mut self, index: usize) {
         if self.blocked.iter().all(|blocked| blocked.index != index) {
             let is_watched = false;
             self.blocked.push(BlockedSocket { index, is_watched });
@@ -84,7 +84,7 @@ impl Poller {
     }
 
     /// Records that the network device's queue is full.
-    pub(super) fn note_device_full(&mut self) {
+    pub(super) fn mark_device_full(&mut self) {
         self.is_device_full = true;
     }
 
@@ -106,13 +106,13 @@ impl Poller {
         self.is_device_full = false;
         for blocked in &mut self.blocked {
             if blocked.is_watched != want_write {
-                watch(&self.poll, sockets, blocked.index, want_write)?;
+                set_write_interest(&self.poll, sockets, blocked.index, want_write)?;
                 blocked.is_watched = want_write;
             }
         }
-        let coarse = timeout.map(platform::poll_timeout);
-        if !self.poll(sockets, coarse)?
-            && let (Some(Duration::ZERO), Some(timeout)) = (coarse, timeout)
+        let coarse_timeout = timeout.map(platform::poll_timeout);
+        if !self.poll(sockets, coarse_timeout)?
+            && let (Some(Duration::ZERO), Some(timeout)) = (coarse_timeout, timeout)
             && !timeout.is_zero()
         {
             self.wait_precisely(sockets, timeout)?;
@@ -153,9 +153,9 @@ impl Poller {
             let Token(index) = event.token();
             if event.is_writable() {
                 self.blocked.retain(|blocked| blocked.index != index);
-                watch(&self.poll, sockets, index, false)?;
+                set_write_interest(&self.poll, sockets, index, false)?;
             }
-            // Reading clears a pending socket error.
+            // Treat a socket with a pending error as readable, because a read clears the error.
             if (event.is_readable() || event.is_error())
                 && let Err(position) = self.readable.binary_search(&index)
             {
@@ -167,8 +167,13 @@ impl Poller {
 }
 
 /// Adds or removes interest in a socket's write readiness.
-fn watch(poll: &Poll, sockets: &mut [Socket], index: usize, writes: bool) -> io::Result<()> {
-    let interest = if writes {
+fn set_write_interest(
+    poll: &Poll,
+    sockets: &mut [Socket],
+    index: usize,
+    want_write: bool,
+) -> io::Result<()> {
+    let interest = if want_write {
         Interest::READABLE | Interest::WRITABLE
     } else {
         Interest::READABLE

@@ -12,19 +12,20 @@ use crate::platform;
 /// Requested size of each socket's receive and send buffers, in bytes.
 pub const SOCKET_BUFFER_BYTES: u32 = 4 * 1024 * 1024;
 
-/// Smallest buffer size that is requested, in bytes. Below it, the system default applies.
+/// Smallest buffer size to request, in bytes. If the kernel rejects even this size, the system default applies.
 const MIN_BUFFER: usize = 64 * 1024;
 
 /// Multicast TTL. A value of 1 keeps datagrams on the local network.
 const GROUP_HOPS: u32 = 1;
 
-/// Creates a node's socket. If there is a multicast group, the socket sends to it through the interface of its own
-/// address.
+/// Creates a node's socket. If there is a multicast group, the socket sends to the group through the interface that has
+/// the address `local`.
 pub(super) fn node_socket(local: SocketAddr, group: Option<SocketAddr>) -> io::Result<UdpSocket> {
     let socket = new_socket(local)?;
     if let Some(group) = group {
         set_multicast_interface(&socket, local)?;
-        // `connect` checks for a route without sending. Otherwise an unreachable group would fail silently.
+        // `connect` checks for a route without sending anything. Without this check, sends to an unreachable group
+        // would fail silently.
         let probe = new_socket(local)?;
         set_multicast_interface(&probe, local)?;
         probe.connect(&SockAddr::from(group))?;
@@ -41,7 +42,7 @@ fn set_multicast_interface(socket: &Socket, local: SocketAddr) -> io::Result<()>
             socket.set_multicast_ttl_v4(GROUP_HOPS)
         }
         SocketAddr::V6(local) => {
-            socket.set_multicast_if_v6(interface_of(local)?)?;
+            socket.set_multicast_if_v6(interface_index(local)?)?;
             socket.set_multicast_loop_v6(true)?;
             socket.set_multicast_hops_v6(GROUP_HOPS)
         }
@@ -57,34 +58,34 @@ pub(super) fn group_socket(
     let socket = new_socket(group)?;
     platform::bind_multicast(&socket, group)?;
     for interface in local.collect::<BTreeSet<_>>() {
-        let joined = match (group.ip(), interface) {
+        let result = match (group.ip(), interface) {
             (IpAddr::V4(group), IpAddr::V4(interface)) => {
                 socket.join_multicast_v4(&group, &interface)
             }
             (IpAddr::V6(address), IpAddr::V6(interface)) => {
                 let interface = SocketAddrV6::new(interface, 0, 0, scope(group));
-                socket.join_multicast_v6(&address, interface_of(interface)?)
+                socket.join_multicast_v6(&address, interface_index(interface)?)
             }
             _ => Err(Errno::AFNOSUPPORT.into()),
         };
-        match joined {
+        match result {
             // Two addresses share an interface, so the group is already joined there.
             Err(error) if Errno::from_io_error(&error) == Some(Errno::ADDRINUSE) => {}
-            joined => joined?,
+            result => result?,
         }
     }
     Ok(socket.into())
 }
 
 /// Adds the scope id that an interface-local or link-local IPv6 group requires.
-pub(super) fn with_scope(group: SocketAddr, first: SocketAddr) -> io::Result<SocketAddr> {
-    let (SocketAddr::V6(mut group), SocketAddr::V6(first)) = (group, first) else {
+pub(super) fn with_scope(group: SocketAddr, local_address: SocketAddr) -> io::Result<SocketAddr> {
+    let (SocketAddr::V6(mut group), SocketAddr::V6(local_address)) = (group, local_address) else {
         return Ok(group);
     };
     // ff01:: is interface-local and ff02:: is link-local (RFC 4291, section 2.7).
     let is_link_scoped = matches!(group.ip().segments()[0] & 0xf, 1 | 2);
     if is_link_scoped && group.scope_id() == 0 {
-        group.set_scope_id(interface_of(first)?);
+        group.set_scope_id(interface_index(local_address)?);
         if group.scope_id() == 0 {
             let message = "a link-local multicast group needs an interface index, for example [ff02::1%2]:4000";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
@@ -116,8 +117,9 @@ fn set_buffer_size(mut set: impl FnMut(usize) -> io::Result<()>) {
     }
 }
 
-/// Returns the index of the interface that has this address, or 0 (the kernel chooses) for `::`.
-fn interface_of(local: SocketAddrV6) -> io::Result<u32> {
+/// Returns the index of the interface that has the address `local`. For `::`, returns 0, which lets the kernel choose
+/// the interface.
+fn interface_index(local: SocketAddrV6) -> io::Result<u32> {
     if local.scope_id() != 0 || local.ip().is_unspecified() {
         return Ok(local.scope_id());
     }
@@ -153,12 +155,12 @@ mod tests {
     }
 
     #[test]
-    fn an_address_identifies_its_interface() {
+    fn interface_is_found_by_address() {
         let local = |ip: &str, scope| SocketAddrV6::new(ip.parse().unwrap(), 1, 0, scope);
-        assert_eq!(interface_of(local("::1", 7)).unwrap(), 7);
-        assert!(interface_of(local("2001:db8::5747", 0)).is_err());
+        assert_eq!(interface_index(local("::1", 7)).unwrap(), 7);
+        assert!(interface_index(local("2001:db8::5747", 0)).is_err());
         if UdpSocket::bind("[::1]:0").is_ok() {
-            assert_ne!(interface_of(local("::1", 0)).unwrap(), 0);
+            assert_ne!(interface_index(local("::1", 0)).unwrap(), 0);
         }
     }
 }

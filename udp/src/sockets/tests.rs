@@ -11,24 +11,28 @@ const B: NodeId = NodeId(1);
 const V4: &str = "127.0.0.1:0";
 const V6: &str = "[::1]:0";
 /// A timeout far above any loopback latency. A test that reaches it has failed.
-const LONG: Duration = Duration::from_secs(10);
+const LONG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A received datagram: node, source address, payload and truncation flag.
 type Datagram = (Option<NodeId>, SocketAddr, Vec<u8>, bool);
 
-fn at(address: &str) -> SocketAddr {
+fn parse_address(address: &str) -> SocketAddr {
     address.parse().unwrap()
 }
 
-fn pair(address: &str) -> Sockets {
-    Sockets::bind(&[(A, at(address)), (B, at(address))], None).unwrap()
+fn bind_pair(address: &str) -> Sockets {
+    Sockets::bind(
+        &[(A, parse_address(address)), (B, parse_address(address))],
+        None,
+    )
+    .unwrap()
 }
 
 /// Polls until the given number of datagrams has arrived or the timeout expires.
 fn receive_datagrams(sockets: &mut Sockets, datagrams: usize) -> Vec<Datagram> {
     let mut datagrams_received = Vec::new();
     let start = Instant::now();
-    while datagrams_received.len() < datagrams && start.elapsed() < LONG {
+    while datagrams_received.len() < datagrams && start.elapsed() < LONG_TIMEOUT {
         sockets
             .wait(Some(Duration::from_millis(100)), false)
             .unwrap();
@@ -40,44 +44,47 @@ fn receive_datagrams(sockets: &mut Sockets, datagrams: usize) -> Vec<Datagram> {
 }
 
 /// Checks the receiver, source address and payload of a round trip. Used for both IP versions.
-fn two_processes_exchange_datagrams(address: &str) {
-    let mut sockets = pair(address);
+fn check_round_trip(address: &str) {
+    let mut sockets = bind_pair(address);
     let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
     assert_ne!(a.port(), 0);
-    assert_eq!(sockets.send(A, b, b"there").unwrap(), SendOutcome::Done);
+    assert_eq!(sockets.send(A, b, b"there").unwrap(), SendOutcome::Sent);
     assert_eq!(
         receive_datagrams(&mut sockets, 1),
         [(Some(B), a, b"there".to_vec(), false)]
     );
-    assert_eq!(sockets.send(B, a, b"and back").unwrap(), SendOutcome::Done);
+    assert_eq!(sockets.send(B, a, b"and back").unwrap(), SendOutcome::Sent);
     assert_eq!(
         receive_datagrams(&mut sockets, 1),
         [(Some(A), b, b"and back".to_vec(), false)]
     );
-    let counts = sockets.counts();
-    assert_eq!((counts.sent, counts.bytes_sent), (2, 13));
-    assert_eq!((counts.received, counts.bytes_received), (2, 13));
-    assert!(counts.buffer_granted > 0 && counts.buffer_granted <= u64::from(SOCKET_BUFFER_BYTES));
-    assert_eq!(counts.send_lost.total(), 0);
+    let stats = sockets.stats();
+    assert_eq!((stats.sent, stats.bytes_sent), (2, 13));
+    assert_eq!((stats.received, stats.bytes_received), (2, 13));
+    assert!(
+        stats.receive_buffer_bytes > 0
+            && stats.receive_buffer_bytes <= u64::from(SOCKET_BUFFER_BYTES)
+    );
+    assert_eq!(stats.send_losses.total(), 0);
     assert_eq!(sockets.kernel_drops(), 0);
 }
 
 #[test]
 fn two_processes_exchange_datagrams_over_ipv4() {
-    two_processes_exchange_datagrams(V4);
+    check_round_trip(V4);
 }
 
 #[test]
 fn two_processes_exchange_datagrams_over_ipv6() {
     if UdpSocket::bind(V6).is_ok() {
-        two_processes_exchange_datagrams(V6);
+        check_round_trip(V6);
     }
 }
 
-/// RELIABILITY allows empty datagrams, so a zero-length read must not be treated as an empty socket.
+/// Empty datagrams are valid, so a zero-length read must not be treated as an empty socket.
 #[test]
 fn a_datagram_may_be_empty() {
-    let mut sockets = pair(V4);
+    let mut sockets = bind_pair(V4);
     let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
     sockets.send(A, b, b"").unwrap();
     sockets.send(A, b, b"after").unwrap();
@@ -89,10 +96,11 @@ fn a_datagram_may_be_empty() {
     );
 }
 
-/// The caller treats a truncated datagram as hostile, so one of the maximum valid length must not be flagged.
+/// The caller discards truncated datagrams, so a datagram of exactly the maximum length must not be flagged as
+/// truncated.
 #[test]
 fn flags_truncated_datagrams() {
-    let mut sockets = pair(V4);
+    let mut sockets = bind_pair(V4);
     let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
     sockets.send(A, b, &[7; MAX_RECEIVE_BYTES]).unwrap();
     sockets.send(A, b, &[8; MAX_RECEIVE_BYTES + 1]).unwrap();
@@ -110,43 +118,43 @@ fn flags_truncated_datagrams() {
         datagrams_received[2],
         (Some(B), a, vec![9; MAX_RECEIVE_BYTES], true)
     );
-    assert_eq!(sockets.counts().truncated, 2);
+    assert_eq!(sockets.stats().truncated, 2);
 }
 
-/// Protocol timers can be shorter than a millisecond. An early return is a bug, but a late one can be caused by machine
-/// load, so the upper bound applies to the median.
+/// Protocol timers can be shorter than a millisecond. No wait may return early. A busy machine can make a wait return
+/// late, so the upper bound is checked only for the median.
 #[test]
 fn sub_millisecond_wait_never_returns_early() {
-    let mut sockets = pair(V4);
+    let mut sockets = bind_pair(V4);
     let timeout = Duration::from_micros(300);
-    let mut took: Vec<_> = (0..20)
+    let mut elapsed: Vec<_> = (0..20)
         .map(|_| {
             let start = Instant::now();
             sockets.wait(Some(timeout), false).unwrap();
             start.elapsed()
         })
         .collect();
-    took.sort();
-    assert!(took[0] >= timeout, "{took:?}");
+    elapsed.sort();
+    assert!(elapsed[0] >= timeout, "{elapsed:?}");
     // macOS coalesces timers, and Windows rounds them up to its tick.
     if cfg!(target_os = "linux") {
-        assert!(took[10] < Duration::from_millis(2), "{took:?}");
+        assert!(elapsed[10] < Duration::from_millis(2), "{elapsed:?}");
     }
 }
 
 /// Signals arrive on another thread, and the loop must see the wakeup whether or not it is already waiting.
 #[test]
 fn the_waker_ends_a_wait_once() {
-    let mut sockets = pair(V4);
+    let mut sockets = bind_pair(V4);
     let waker = sockets.waker();
     let start = Instant::now();
     let thread = thread::spawn(move || {
         waker.wake();
         waker.wake();
     });
-    sockets.wait(Some(LONG), false).unwrap();
+    sockets.wait(Some(LONG_TIMEOUT), false).unwrap();
     thread.join().unwrap();
-    assert!(start.elapsed() < LONG);
+    assert!(start.elapsed() < LONG_TIMEOUT);
 
     // Consume the second wakeup, which may have arrived after the first wait returned.
     sockets.wait(Some(Duration::ZERO), false).unwrap();
@@ -158,15 +166,15 @@ fn the_waker_ends_a_wait_once() {
     sockets.waker().wake();
     assert_eq!(sockets.receive(|_| {}).unwrap(), 0);
     let start = Instant::now();
-    sockets.wait(Some(LONG), false).unwrap();
-    assert!(start.elapsed() < LONG);
+    sockets.wait(Some(LONG_TIMEOUT), false).unwrap();
+    assert!(start.elapsed() < LONG_TIMEOUT);
 }
 
 /// The most common startup error is that the node is already running.
 #[test]
 fn bind_error_names_address() {
-    let taken = UdpSocket::bind(V4).unwrap();
-    let address = taken.local_addr().unwrap();
+    let occupied = UdpSocket::bind(V4).unwrap();
+    let address = occupied.local_addr().unwrap();
     let error = Sockets::bind(&[(A, address)], None).unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
     assert_eq!(
@@ -174,7 +182,7 @@ fn bind_error_names_address() {
         format!("n0 at {address}: the address is in use")
     );
     // TEST-NET-1 (RFC 5737) is not assigned to any host.
-    let error = Sockets::bind(&[(A, at("192.0.2.200:0"))], None).unwrap_err();
+    let error = Sockets::bind(&[(A, parse_address("192.0.2.200:0"))], None).unwrap_err();
     assert_eq!(
         error.to_string(),
         "n0 at 192.0.2.200:0: this host has no such address"
@@ -184,79 +192,84 @@ fn bind_error_names_address() {
 /// Configurations that would otherwise fail silently are rejected at bind time.
 #[test]
 fn rejects_invalid_configuration() {
-    let refused = |local: &[(NodeId, SocketAddr)], group: Option<&str>| {
-        let error = Sockets::bind(local, group.map(at)).unwrap_err();
+    let bind_error = |local: &[(NodeId, SocketAddr)], group: Option<&str>| {
+        let error = Sockets::bind(local, group.map(parse_address)).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidInput);
         error.to_string()
     };
-    let (v4, v6) = ((A, at(V4)), (B, at(V6)));
-    assert_eq!(refused(&[v4, v4], None), "n0 has two addresses");
+    let (v4, v6) = ((A, parse_address(V4)), (B, parse_address(V6)));
+    assert_eq!(bind_error(&[v4, v4], None), "n0 has two addresses");
     assert_eq!(
-        refused(&[v4], Some("10.0.0.1:5")),
+        bind_error(&[v4], Some("10.0.0.1:5")),
         "group 10.0.0.1:5: not a multicast address with a port"
     );
     assert_eq!(
-        refused(&[v4, v6], Some("239.1.1.1:5")),
+        bind_error(&[v4, v6], Some("239.1.1.1:5")),
         "group 239.1.1.1:5: n1 at [::1]:0 uses a different IP version"
     );
     assert_eq!(
-        refused(&[], Some("239.1.1.1:5")),
+        bind_error(&[], Some("239.1.1.1:5")),
         "group 239.1.1.1:5: there are no local nodes"
     );
     let mut sockets = Sockets::bind(&[v4], None).unwrap();
-    assert!(sockets.send(B, at("127.0.0.1:9"), b"").is_err());
+    assert!(sockets.send(B, parse_address("127.0.0.1:9"), b"").is_err());
     assert!(sockets.send_group(A, b"").is_err());
 }
 
 /// A network error must not stop a node. It is counted as a loss, and the next datagram is sent.
 #[test]
 fn send_errors_are_counted_as_losses() {
-    let mut sockets = pair(V4);
+    let mut sockets = bind_pair(V4);
     let b = sockets.address(B).unwrap();
     assert_eq!(sockets.send(A, b, &[0; 70_000]).unwrap(), SendOutcome::Lost);
     assert_eq!(
-        sockets.send(A, at("[::1]:9"), b"no IPv6").unwrap(),
+        sockets
+            .send(A, parse_address("[::1]:9"), b"no IPv6")
+            .unwrap(),
         SendOutcome::Lost
     );
     assert_eq!(
-        sockets.send(A, at("127.0.0.1:0"), b"port 0").unwrap(),
+        sockets
+            .send(A, parse_address("127.0.0.1:0"), b"port 0")
+            .unwrap(),
         SendOutcome::Lost
     );
     // Without SO_BROADCAST the kernel returns EACCES, as it does for a prohibit route.
-    let broadcast = at("255.255.255.255:9");
+    let broadcast = parse_address("255.255.255.255:9");
     assert_eq!(
         sockets.send(A, broadcast, b"to all").unwrap(),
         SendOutcome::Lost
     );
-    let lost = sockets.counts().send_lost;
-    assert_eq!((lost.too_long, lost.total()), (1, 4));
+    let losses = sockets.stats().send_losses;
+    assert_eq!((losses.too_long, losses.total()), (1, 4));
     assert_eq!(
         sockets.send(A, b, b"still here").unwrap(),
-        SendOutcome::Done
+        SendOutcome::Sent
     );
     assert_eq!(receive_datagrams(&mut sockets, 1).len(), 1);
-    assert_eq!(sockets.counts().sent, 1);
+    assert_eq!(sockets.stats().sent, 1);
 }
 
-/// A connected socket would return ECONNREFUSED on the next read, so a restarting peer would cause errors.
+/// Sending to a closed port causes no error. On a connected socket, the next read would fail with ECONNREFUSED, so
+/// every restart of a peer would cause errors.
 #[test]
 fn a_closed_port_is_silent() {
     for address in [V4, V6] {
-        let Ok(gone) = UdpSocket::bind(address) else {
+        let Ok(closed_socket) = UdpSocket::bind(address) else {
             continue;
         };
-        let closed = gone.local_addr().unwrap();
-        drop(gone);
-        let mut sockets = pair(address);
+        let closed = closed_socket.local_addr().unwrap();
+        drop(closed_socket);
+        let mut sockets = bind_pair(address);
         for _ in 0..10 {
             assert_eq!(
                 sockets.send(A, closed, b"anybody?").unwrap(),
-                SendOutcome::Done
+                SendOutcome::Sent
             );
             sockets.wait(Some(Duration::from_millis(1)), false).unwrap();
             assert_eq!(sockets.receive(|_| {}).unwrap(), 0);
         }
-        assert_eq!(sockets.counts().receive_errors, 0);
+        assert_eq!(sockets.stats().receive_errors, 0);
     }
 }
 
@@ -264,10 +277,13 @@ fn a_closed_port_is_silent() {
 /// connected sockets, so this test connects one.
 #[test]
 fn an_icmp_error_does_not_hide_the_next_datagram() {
-    let mut sockets = pair(V4);
+    let mut sockets = bind_pair(V4);
     let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
     // B rejects datagrams from A while it is connected elsewhere.
-    sockets.sockets[1].udp.connect(at("127.0.0.1:9")).unwrap();
+    sockets.sockets[1]
+        .udp
+        .connect(parse_address("127.0.0.1:9"))
+        .unwrap();
     sockets.sockets[0].udp.connect(b).unwrap();
     sockets.sockets[0].udp.send(b"rejected").unwrap();
     sockets
@@ -279,7 +295,7 @@ fn an_icmp_error_does_not_hide_the_next_datagram() {
         receive_datagrams(&mut sockets, 1),
         [(Some(A), b, b"next".to_vec(), false)]
     );
-    assert_eq!(sockets.counts().receive_errors, 0);
+    assert_eq!(sockets.stats().receive_errors, 0);
 }
 
 /// Runs the socket, event loop and host tests again with the fallbacks for macOS and Windows.
@@ -312,26 +328,26 @@ fn the_portable_fallbacks_pass_the_same_tests() {
     reason = "the test waits for the kernel to deliver the datagrams"
 )]
 fn flooded_socket_does_not_starve_others() {
-    let mut sockets = pair(V4);
+    let mut sockets = bind_pair(V4);
     let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
     for _ in 0..5 * MAX_READS_PER_SOCKET {
-        assert_eq!(sockets.send(B, a, b"flood").unwrap(), SendOutcome::Done);
+        assert_eq!(sockets.send(B, a, b"flood").unwrap(), SendOutcome::Sent);
     }
-    assert_eq!(sockets.send(A, b, b"one").unwrap(), SendOutcome::Done);
+    assert_eq!(sockets.send(A, b, b"one").unwrap(), SendOutcome::Sent);
     // Only Linux delivers loopback datagrams before `send` returns.
     if !cfg!(target_os = "linux") {
         std::thread::sleep(Duration::from_millis(200));
     }
-    let (mut flood, mut one) = (0, 0);
-    sockets.wait(Some(LONG), false).unwrap();
+    let (mut flood_count, mut other_count) = (0, 0);
+    sockets.wait(Some(LONG_TIMEOUT), false).unwrap();
     let read = sockets
         .receive(|received| match received.node {
-            Some(A) => flood += 1,
-            _ => one += 1,
+            Some(A) => flood_count += 1,
+            _ => other_count += 1,
         })
         .unwrap();
     assert_eq!(
-        (read, flood, one),
+        (read, flood_count, other_count),
         (MAX_READS_PER_SOCKET + 1, MAX_READS_PER_SOCKET, 1)
     );
     // Unread datagrams make the next wait return immediately.
@@ -340,50 +356,50 @@ fn flooded_socket_does_not_starve_others() {
         receive_datagrams(&mut sockets, 4 * MAX_READS_PER_SOCKET).len(),
         4 * MAX_READS_PER_SOCKET
     );
-    assert!(start.elapsed() < LONG);
+    assert!(start.elapsed() < LONG_TIMEOUT);
 }
 
 /// A wait for writability must return if a socket is already writable.
 #[test]
 fn write_wait_returns_when_writable() {
-    let mut sockets = pair(V4);
+    let mut sockets = bind_pair(V4);
     let start = Instant::now();
-    sockets.wait(Some(LONG), true).unwrap();
+    sockets.wait(Some(LONG_TIMEOUT), true).unwrap();
     // Simulate a full send buffer that has since drained. The kernel reports writability once.
-    sockets.poller.note_full(0);
-    sockets.wait(Some(LONG), true).unwrap();
+    sockets.poller.mark_blocked(0);
+    sockets.wait(Some(LONG_TIMEOUT), true).unwrap();
     // Simulate a full device queue, for which the kernel reports no event.
-    sockets.poller.note_device_full();
-    sockets.wait(Some(LONG), true).unwrap();
-    assert!(start.elapsed() < LONG);
+    sockets.poller.mark_device_full();
+    sockets.wait(Some(LONG_TIMEOUT), true).unwrap();
+    assert!(start.elapsed() < LONG_TIMEOUT);
     // Writability does not end a wait without `want_write`.
-    sockets.poller.note_full(1);
+    sockets.poller.mark_blocked(1);
     let start = Instant::now();
     sockets.wait(Some(Duration::from_millis(5)), false).unwrap();
     assert!(start.elapsed() >= Duration::from_millis(5));
 }
 
 /// Checks that a multicast reaches two loops, including the sender's. The loops stand in for two processes on one host.
-fn a_group_send_reaches_all_loops(local: &str, group: &str) -> io::Result<()> {
+fn check_group_send(local: &str, group: &str) -> io::Result<()> {
     let group = {
         // Use a free port so that tests can run in parallel.
-        let free = UdpSocket::bind(local)?.local_addr()?.port();
-        SocketAddr::new(at(group).ip(), free)
+        let free_port = UdpSocket::bind(local)?.local_addr()?.port();
+        SocketAddr::new(parse_address(group).ip(), free_port)
     };
-    let mut first = Sockets::bind(&[(A, at(local))], Some(group))?;
-    let mut second = Sockets::bind(&[(B, at(local))], Some(group))?;
+    let mut first = Sockets::bind(&[(A, parse_address(local))], Some(group))?;
+    let mut second = Sockets::bind(&[(B, parse_address(local))], Some(group))?;
     let source = first.address(A).unwrap();
-    assert_eq!(first.send_group(A, b"all")?, SendOutcome::Done);
+    assert_eq!(first.send_group(A, b"all")?, SendOutcome::Sent);
     let expected = [(None, source, b"all".to_vec(), false)];
     assert_eq!(receive_datagrams(&mut first, 1), expected);
     assert_eq!(receive_datagrams(&mut second, 1), expected);
-    assert_eq!((first.counts().sent, second.counts().sent), (1, 0));
+    assert_eq!((first.stats().sent, second.stats().sent), (1, 0));
     Ok(())
 }
 
 #[test]
 fn a_group_send_reaches_all_loops_over_ipv4() {
-    a_group_send_reaches_all_loops(V4, "239.255.42.1:0").unwrap();
+    check_group_send(V4, "239.255.42.1:0").unwrap();
 }
 
 /// IPv6 loopback carries no multicast unless a local route is added, and some hosts have no IPv6. Multicast must work
@@ -397,15 +413,20 @@ fn a_group_send_reaches_all_loops_over_ipv6() {
         }
         for group in ["[ff02::5747:1]:0", "[ff05::5747:1]:0"] {
             let local = SocketAddr::new(address, 0).to_string();
-            let _refused_here = a_group_send_reaches_all_loops(&local, group);
+            let _may_be_unsupported = check_group_send(&local, group);
         }
     }
 }
 
-/// A link-local group exists on every link, so it is ambiguous with a wildcard address.
+/// A link-local group exists separately on every link. If the local address is a wildcard, the link cannot be
+/// determined.
 #[test]
 fn link_local_group_requires_interface() {
-    let error = Sockets::bind(&[(A, at("[::]:0"))], Some(at("[ff02::5747:1]:4000"))).unwrap_err();
+    let error = Sockets::bind(
+        &[(A, parse_address("[::]:0"))],
+        Some(parse_address("[ff02::5747:1]:4000")),
+    )
+    .unwrap_err();
     assert_eq!(
         error.to_string(),
         "group [ff02::5747:1]:4000: a link-local multicast group needs an interface index, for example [ff02::1%2]:4000"
@@ -416,14 +437,14 @@ fn link_local_group_requires_interface() {
 #[test]
 #[cfg(target_os = "linux")]
 fn reports_kernel_drops() {
-    let mut sockets = pair(V4);
+    let mut sockets = bind_pair(V4);
     if std::fs::read_to_string("/proc/thread-self/net/udp").is_err() {
         return;
     }
     rustix::net::sockopt::set_socket_recv_buffer_size(&sockets.sockets[1].udp, 4_096).unwrap();
     let b = sockets.address(B).unwrap();
     for _ in 0..100 {
-        assert_eq!(sockets.send(A, b, &[0; 1_000]).unwrap(), SendOutcome::Done);
+        assert_eq!(sockets.send(A, b, &[0; 1_000]).unwrap(), SendOutcome::Sent);
     }
     let drops = sockets.kernel_drops();
     assert!(drops > 0);

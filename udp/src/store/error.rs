@@ -32,7 +32,7 @@ pub enum StoreError {
         /// Path of the file.
         path: PathBuf,
         /// The attribute that differs: the cluster, the program or the processes.
-        what: &'static str,
+        attribute: &'static str,
         /// The value that the caller expected.
         expected: String,
         /// The value in the file.
@@ -43,7 +43,7 @@ pub enum StoreError {
         /// Path of the file.
         path: PathBuf,
         /// The first inconsistency found.
-        why: String,
+        reason: String,
     },
     /// An I/O operation failed.
     Io {
@@ -55,14 +55,14 @@ pub enum StoreError {
         message: String,
     },
     /// A process has run out of incarnation numbers.
-    Exhausted {
+    IncarnationsExhausted {
         /// Path of the file.
         path: PathBuf,
         /// The process.
         node: NodeId,
     },
     /// An earlier call failed, so the state of the file is unknown.
-    Failed {
+    Poisoned {
         /// Path of the file.
         path: PathBuf,
     },
@@ -74,12 +74,12 @@ impl fmt::Display for StoreError {
             StoreError::Missing { path } => write!(
                 f,
                 "{}: no stable storage found. If these nodes have never run, pass --fresh. Otherwise, specify the \
-                    path of their storage, or pass --lost if the protocol tolerates state loss",
+                    path of their storage, or pass --state-lost if the protocol tolerates state loss",
                 text::path(path)
             ),
             StoreError::Exists { path } => write!(
                 f,
-                "{0}: stable storage already exists. To resume from it, omit --fresh and --lost. To discard all \
+                "{0}: stable storage already exists. To resume from it, omit --fresh and --state-lost. To discard all \
                     state, remove it first: rm '{0}'",
                 text::path(path)
             ),
@@ -90,28 +90,28 @@ impl fmt::Display for StoreError {
             ),
             StoreError::OwnerMismatch {
                 path,
-                what,
+                attribute,
                 expected,
                 found,
             } => write!(
                 f,
-                "{}: this storage belongs to a different {what}: found {found}, expected {expected}. Specify the correct path",
+                "{}: this storage belongs to a different {attribute}: found {found}, expected {expected}. Specify the correct path",
                 text::path(path)
             ),
-            StoreError::Corrupted { path, why } => write!(
+            StoreError::Corrupted { path, reason } => write!(
                 f,
-                "{}: the storage is corrupt: {why}. Restore it from a backup. If there is no backup and the \
-                    protocol tolerates state loss, remove it and pass --lost",
+                "{}: the storage is corrupt: {reason}. Restore it from a backup. If there is no backup and the \
+                    protocol tolerates state loss, remove it and pass --state-lost",
                 text::path(path)
             ),
             StoreError::Io { path, message, .. } => write!(f, "{}: {message}", text::path(path)),
-            StoreError::Exhausted { path, node } => write!(
+            StoreError::IncarnationsExhausted { path, node } => write!(
                 f,
                 "{}: {node} has reached the maximum incarnation number, {}",
                 text::path(path),
                 u32::MAX
             ),
-            StoreError::Failed { path } => write!(
+            StoreError::Poisoned { path } => write!(
                 f,
                 "{}: an earlier error left the storage in an unknown state. Restart the node",
                 text::path(path)
@@ -129,7 +129,7 @@ pub(super) enum InternalError {
     Exists,
     InUse,
     OwnerMismatch {
-        what: &'static str,
+        attribute: &'static str,
         expected: String,
         found: String,
     },
@@ -141,8 +141,8 @@ pub(super) enum InternalError {
 pub(super) type InternalResult<T> = Result<T, InternalError>;
 
 impl InternalError {
-    pub(super) fn corrupted(why: &str) -> InternalError {
-        InternalError::Corrupted(why.to_owned())
+    pub(super) fn corrupted(reason: &str) -> InternalError {
+        InternalError::Corrupted(reason.to_owned())
     }
 
     /// Converts the error into a [`StoreError`] for `path`.
@@ -153,16 +153,16 @@ impl InternalError {
             InternalError::Exists => StoreError::Exists { path },
             InternalError::InUse => StoreError::InUse { path },
             InternalError::OwnerMismatch {
-                what,
+                attribute,
                 expected,
                 found,
             } => StoreError::OwnerMismatch {
                 path,
-                what,
+                attribute,
                 expected,
                 found,
             },
-            InternalError::Corrupted(why) => StoreError::Corrupted { path, why },
+            InternalError::Corrupted(reason) => StoreError::Corrupted { path, reason },
             InternalError::Io(error) => StoreError::Io {
                 path,
                 kind: error.kind(),
@@ -178,19 +178,19 @@ pub(super) fn owner_mismatch(expected: &Owner, found: &Owner) -> Option<Internal
         let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
         names.join(", ")
     };
-    let all = [
+    let attributes = [
         ("cluster", expected.1.clone(), found.1.clone()),
         ("program", expected.2.clone(), found.2.clone()),
         ("set of nodes", names(&expected.3), names(&found.3)),
     ];
-    let (what, expected, found) = all
+    let (attribute, expected, found) = attributes
         .into_iter()
         .find(|(_, expected, found)| expected != found)?;
-    let shown = |text: &str| format!("`{}`", text::sanitize(text));
+    let quote = |text: &str| format!("`{}`", text::sanitize(text));
     Some(InternalError::OwnerMismatch {
-        what,
-        expected: shown(&expected),
-        found: shown(&found),
+        attribute,
+        expected: quote(&expected),
+        found: quote(&found),
     })
 }
 

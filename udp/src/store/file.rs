@@ -34,13 +34,14 @@ pub(super) fn create(path: &Path) -> InternalResult<File> {
 
 /// Initializes a database in an empty file.
 pub(super) fn initialize(file: File) -> InternalResult<Database> {
-    // Wait for the lock, then let the backend take it; see `open`.
+    // Wait until the lock is available, then release it so that the backend can acquire it. See `open` for why both
+    // cannot hold it.
     lock(&file)?;
     file.unlock()?;
     with_backend(FileBackend::new(file)?)
 }
 
-/// Opens the database in the backend `bytes`, or creates one if the backend is empty.
+/// Opens the database in `backend`, or creates one if the backend is empty.
 pub(super) fn with_backend(bytes: impl StorageBackend) -> InternalResult<Database> {
     Ok(builder().create_with_backend(SyncOnResize(bytes))?)
 }
@@ -51,7 +52,7 @@ pub(super) fn with_backend(bytes: impl StorageBackend) -> InternalResult<Databas
 /// left unchanged.
 pub(super) fn open(
     path: &Path,
-    checked: impl Fn(&Database) -> InternalResult<()>,
+    validate: impl Fn(&Database) -> InternalResult<()>,
 ) -> InternalResult<Database> {
     let file = OpenOptions::new().read(true).write(true).open(path);
     let file = file.map_err(|error| match error.kind() {
@@ -59,28 +60,29 @@ pub(super) fn open(
         _ => InternalError::Io(error),
     })?;
     lock(&file)?;
-    let verified = verify(&file, checked);
-    // Release the lock explicitly: `verify` may leak a handle that shares it. The backend then locks
-    // the file itself, which Windows refuses even to the handle that already holds the lock.
+    let result = verify(&file, validate);
+    // Release the lock explicitly, because `verify` may leak a handle that shares it. The backend locks the file
+    // itself, and Windows rejects a second lock even from the handle that holds the first.
     file.unlock()?;
-    verified?;
+    result?;
     catch_corruption(|| with_backend(FileBackend::new(file)?))
 }
 
 /// Checks a locked database file without modifying it.
-fn verify(file: &File, checked: impl Fn(&Database) -> InternalResult<()>) -> InternalResult<()> {
+fn verify(file: &File, validate: impl Fn(&Database) -> InternalResult<()>) -> InternalResult<()> {
     validate_header(file)?;
-    // Locks are mandatory on Windows, so a handle that was opened separately could not read.
-    let aside = Overlay::of(file.try_clone()?)?;
+    // Clone the handle that holds the lock. Locks are mandatory on Windows, so a separately opened handle could not
+    // read the file.
+    let overlay = Overlay::new(file.try_clone()?)?;
     catch_corruption(|| {
-        let mut database = builder().create_with_backend(aside)?;
+        let mut database = builder().create_with_backend(overlay)?;
         // A successful repair after a crash is fine. Only unrepairable damage is an error.
         if let Err(error) = database.check_integrity() {
             // Dropping the database would attempt a commit and panic.
             std::mem::forget(database);
             return Err(error.into());
         }
-        checked(&database)
+        validate(&database)
     })
 }
 
@@ -111,11 +113,11 @@ fn builder() -> Builder {
 
 /// Locks the file, so that no other process modifies it during verification.
 ///
-/// Waits up to half a second, because a child process that is just starting still holds the locks of files that its
-/// parent has closed.
+/// Waits up to half a second for the lock. A child process inherits its parent's open files until it has started, so it
+/// can briefly hold the lock on a file that the parent has already closed.
 #[expect(
     clippy::disallowed_methods,
-    reason = "a store is opened before the loop begins"
+    reason = "the store is opened before the event loop starts, so sleeping is safe"
 )]
 fn lock(file: &File) -> InternalResult<()> {
     for _ in 0..50 {
@@ -140,17 +142,22 @@ fn validate_header(mut file: &File) -> InternalResult<()> {
     if len == 0 {
         return Err(InternalError::corrupted("the file is empty"));
     }
-    let mut head = [0; 32];
+    let mut header = [0; 32];
     if len < PAGE {
         return Err(InternalError::corrupted("the file is truncated"));
     }
     file.rewind()?;
-    file.read_exact(&mut head)?;
-    if !head.starts_with(MAGIC) {
+    file.read_exact(&mut header)?;
+    if !header.starts_with(MAGIC) {
         return Err(InternalError::corrupted("the file is not a database"));
     }
-    let number = |at: usize| {
-        let bytes = [head[at], head[at + 1], head[at + 2], head[at + 3]];
+    let number = |position: usize| {
+        let bytes = [
+            header[position],
+            header[position + 1],
+            header[position + 2],
+            header[position + 3],
+        ];
         u64::from(u32::from_le_bytes(bytes))
     };
     if (number(12), number(16), number(20)) != (PAGE, 0, REGION_PAGES) {
@@ -168,8 +175,8 @@ fn validate_header(mut file: &File) -> InternalResult<()> {
 
 /// A storage backend that syncs after every change of the file length.
 ///
-/// redb writes the new length to its header and syncs the header and the length together. If a crash persists only the
-/// header, redb considers the file truncated.
+/// When the file grows, redb writes the new length to its header and then syncs both changes together. If a crash
+/// persisted the header but not the new length, redb would consider the file truncated.
 #[derive(Debug)]
 struct SyncOnResize<B>(B);
 
@@ -204,7 +211,7 @@ impl<B: StorageBackend> StorageBackend for SyncOnResize<B> {
 #[derive(Debug)]
 struct Overlay {
     file: File,
-    changed: Mutex<OverlayChanges>,
+    changes: Mutex<OverlayChanges>,
 }
 
 /// The in-memory changes of an overlay.
@@ -219,27 +226,27 @@ struct OverlayChanges {
 const OVERLAY_PAGE_SIZE: u64 = 4096;
 
 impl Overlay {
-    fn of(file: File) -> io::Result<Overlay> {
+    fn new(file: File) -> io::Result<Overlay> {
         let len = file.metadata()?.len();
-        let changed = Mutex::new(OverlayChanges {
+        let changes = Mutex::new(OverlayChanges {
             len,
             pages: BTreeMap::new(),
         });
-        Ok(Overlay { file, changed })
+        Ok(Overlay { file, changes })
     }
 
     /// Locks the changes. Poisoning is ignored, because any panic rejects the whole file.
-    fn changed(&self) -> MutexGuard<'_, OverlayChanges> {
-        self.changed.lock().unwrap_or_else(PoisonError::into_inner)
+    fn changes(&self) -> MutexGuard<'_, OverlayChanges> {
+        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Reads a page from the underlying file, padded with zeros past the end.
     fn page(&self, number: u64) -> io::Result<Vec<u8>> {
-        let unit = usize::try_from(OVERLAY_PAGE_SIZE).expect("the page size fits in a usize");
-        let (mut file, mut page) = (&self.file, Vec::with_capacity(unit));
+        let page_size = usize::try_from(OVERLAY_PAGE_SIZE).expect("the page size fits in a usize");
+        let (mut file, mut page) = (&self.file, Vec::with_capacity(page_size));
         file.seek(SeekFrom::Start(number * OVERLAY_PAGE_SIZE))?;
         file.take(OVERLAY_PAGE_SIZE).read_to_end(&mut page)?;
-        page.resize(unit, 0);
+        page.resize(page_size, 0);
         Ok(page)
     }
 }
@@ -250,35 +257,39 @@ fn split_by_page(
     offset: u64,
     len: usize,
 ) -> impl Iterator<Item = (u64, std::ops::Range<usize>, std::ops::Range<usize>)> {
-    let unit = usize::try_from(OVERLAY_PAGE_SIZE).expect("a page fits");
-    let mut done = 0;
+    let page_size =
+        usize::try_from(OVERLAY_PAGE_SIZE).expect("the page size should fit in a usize");
+    let mut processed = 0;
     std::iter::from_fn(move || {
-        let at = offset + u64::try_from(done).expect("a length fits");
-        let start = usize::try_from(at % OVERLAY_PAGE_SIZE).expect("a page fits");
-        let count = (unit - start).min(len - done);
-        let part = (
-            at / OVERLAY_PAGE_SIZE,
+        let position =
+            offset + u64::try_from(processed).expect("the byte count should fit in a u64");
+        let start = usize::try_from(position % OVERLAY_PAGE_SIZE)
+            .expect("an offset within a page should fit in a usize");
+        let count = (page_size - start).min(len - processed);
+        let chunk = (
+            position / OVERLAY_PAGE_SIZE,
             start..start + count,
-            done..done + count,
+            processed..processed + count,
         );
-        done += count;
-        (count > 0).then_some(part)
+        processed += count;
+        (count > 0).then_some(chunk)
     })
 }
 
 impl StorageBackend for Overlay {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.changed().len)
+        Ok(self.changes().len)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let changed = self.changed();
-        let end = offset.checked_add(u64::try_from(out.len()).expect("a length fits"));
-        if end.is_none_or(|end| end > changed.len) {
+        let changes = self.changes();
+        let end = offset
+            .checked_add(u64::try_from(out.len()).expect("the buffer length should fit in a u64"));
+        if end.is_none_or(|end| end > changes.len) {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         for (number, in_page, in_buffer) in split_by_page(offset, out.len()) {
-            match changed.pages.get(&number) {
+            match changes.pages.get(&number) {
                 Some(page) => out[in_buffer].copy_from_slice(&page[in_page]),
                 None => out[in_buffer].copy_from_slice(&self.page(number)?[in_page]),
             }
@@ -287,7 +298,7 @@ impl StorageBackend for Overlay {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.changed().len = len;
+        self.changes().len = len;
         Ok(())
     }
 
@@ -296,9 +307,9 @@ impl StorageBackend for Overlay {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let mut changed = self.changed();
+        let mut changes = self.changes();
         for (number, in_page, in_buffer) in split_by_page(offset, data.len()) {
-            let page = match changed.pages.entry(number) {
+            let page = match changes.pages.entry(number) {
                 Entry::Occupied(page) => page.into_mut(),
                 Entry::Vacant(entry) => entry.insert(self.page(number)?),
             };

@@ -1,17 +1,17 @@
 //! Stable storage in an embedded database, with one file for all processes of an event loop.
 //!
 //! Each process has a snapshot and an ordered log of later writes. The file also records its cluster, program and
-//! processes, and each process's incarnation. A file that may not hold the last commit is rejected, because a process
-//! that has lost state is more dangerous than one that does not start.
+//! processes, and each process's incarnation. The store rejects a file that might be missing the last commit, because a
+//! process that has lost state is more dangerous than one that does not start.
 //!
 //! **Incarnation numbers are never reused**, even if the file is restored from an older copy. The next incarnation
 //! number is at least a value derived from the host's clock. If a number were reused, peers would mistake the new
 //! incarnation for the old one and drop its messages.
 //!
-//! **Each commit consists of two transactions**, and the second is empty. The database keeps two roots and falls back
-//! to the older one if the newer one fails its checksum, as it does after a crash during a commit. It cannot
-//! distinguish that case from bit rot, so it would silently lose the last commit. Once the second transaction is
-//! durable, both roots point to the same data.
+//! **Each commit consists of two transactions**, and the second is empty. The database keeps the roots of its last two
+//! transactions. If the newer root fails its checksum, the database assumes a crash during a commit and falls back to
+//! the older root. Bit rot in the newer root has the same effect, so it would silently undo the last commit. The empty
+//! transaction prevents this: once it is durable, both roots point to the same data.
 
 mod error;
 mod file;
@@ -40,11 +40,12 @@ use error::{InternalError, InternalResult};
 pub struct Store {
     path: PathBuf,
     database: Database,
-    rows: BTreeMap<NodeId, NodeMetadata>,
+    nodes: BTreeMap<NodeId, NodeMetadata>,
     /// Uncommitted writes, in order.
     pending: Vec<(NodeId, Vec<u8>)>,
-    failed: bool,
-    /// Lower bound on every incarnation number except a process's first.
+    is_poisoned: bool,
+    /// Lower bound on new incarnation numbers, derived from the wall clock. It does not apply to a process's first
+    /// incarnation, which is always 0.
     min_incarnation: u32,
 }
 
@@ -75,9 +76,9 @@ struct NodeMetadata {
     /// Lower bound on the next incarnation number, or 0 if the process has never started.
     next_incarnation: u32,
     /// Sequence number of the first write after the snapshot.
-    first: u64,
+    first_write: u64,
     /// Sequence number of the next write.
-    next: u64,
+    next_write: u64,
     has_snapshot: bool,
 }
 
@@ -105,24 +106,28 @@ impl Store {
         path: &Path,
         identity: &Identity,
         nodes: &[NodeId],
-        opening: OpenMode,
+        mode: OpenMode,
     ) -> Result<Store, StoreError> {
         let mut sorted = nodes.to_vec();
         sorted.sort();
         sorted.dedup();
-        assert_eq!(sorted.len(), nodes.len(), "a process is named once");
+        assert_eq!(
+            sorted.len(),
+            nodes.len(),
+            "the node list must not contain duplicates"
+        );
         let owner: Owner = (
             FORMAT,
             identity.cluster.clone(),
             identity.program.clone(),
             sorted,
         );
-        let opened = match opening {
-            OpenMode::Fresh => Store::fresh(path, &owner, 0),
-            OpenMode::Lost => Store::fresh(path, &owner, 1),
-            OpenMode::Existing => Store::existing(path, &owner),
+        let result = match mode {
+            OpenMode::Fresh => Store::create(path, &owner, 0),
+            OpenMode::Lost => Store::create(path, &owner, 1),
+            OpenMode::Existing => Store::open_existing(path, &owner),
         };
-        opened.map_err(|failure| failure.with_path(path))
+        result.map_err(|error| error.with_path(path))
     }
 
     /// Starts the next incarnation of a process. The incarnation number has never been used and is durable on return.
@@ -132,8 +137,11 @@ impl Store {
     /// # Errors
     /// Fails if the commit fails or the incarnation numbers are exhausted.
     pub fn begin_incarnation(&mut self, node: NodeId) -> Result<BootState, StoreError> {
-        let lives = self.begin_incarnations(&[node])?;
-        Ok(lives.into_iter().next().expect("a life was begun"))
+        let boot_states = self.begin_incarnations(&[node])?;
+        Ok(boot_states
+            .into_iter()
+            .next()
+            .expect("there should be one boot state per node"))
     }
 
     /// Starts the next incarnation of several processes in one commit.
@@ -143,24 +151,24 @@ impl Store {
     pub fn begin_incarnations(&mut self, nodes: &[NodeId]) -> Result<Vec<BootState>, StoreError> {
         let next = |node: &NodeId| match self.metadata(*node).next_incarnation {
             0 => 0,
-            least => least.max(self.min_incarnation),
+            lower_bound => lower_bound.max(self.min_incarnation),
         };
         let incarnations: Vec<u32> = nodes.iter().map(next).collect();
         for (node, incarnation) in nodes.iter().zip(&incarnations) {
             if incarnation.checked_add(1).is_none() {
                 let (path, node) = (self.path.clone(), *node);
-                return Err(StoreError::Exhausted { path, node });
+                return Err(StoreError::IncarnationsExhausted { path, node });
             }
         }
-        self.transact(|_, rows| {
+        self.transact(|_, metadata_by_node| {
             for (node, incarnation) in nodes.iter().zip(&incarnations) {
-                metadata_mut(rows, *node).next_incarnation = incarnation + 1;
+                metadata_mut(metadata_by_node, *node).next_incarnation = incarnation + 1;
             }
             Ok(())
         })?;
         let boot_state = |(node, incarnation): (&NodeId, u32)| {
             self.read(*node, incarnation)
-                .map_err(|failure| failure.with_path(&self.path))
+                .map_err(|error| error.with_path(&self.path))
         };
         nodes.iter().zip(incarnations).map(boot_state).collect()
     }
@@ -170,15 +178,18 @@ impl Store {
     /// # Errors
     /// Fails if the commit fails.
     pub fn record_incarnation(&mut self, node: NodeId, incarnation: u32) -> Result<(), StoreError> {
-        self.transact(|_, rows| {
-            metadata_mut(rows, node).next_incarnation = incarnation.saturating_add(1);
+        self.transact(|_, metadata_by_node| {
+            metadata_mut(metadata_by_node, node).next_incarnation = incarnation.saturating_add(1);
             Ok(())
         })
     }
 
     /// Buffers a write for a process. The write becomes durable with the next commit.
     pub fn write(&mut self, node: NodeId, bytes: &[u8]) {
-        assert!(self.rows.contains_key(&node), "{node} is not stored here");
+        assert!(
+            self.nodes.contains_key(&node),
+            "{node} does not belong to this store"
+        );
         self.pending.push((node, bytes.to_vec()));
     }
 
@@ -187,7 +198,7 @@ impl Store {
     /// # Errors
     /// Fails if the writes cannot be persisted.
     pub fn commit(&mut self) -> Result<(), StoreError> {
-        if self.pending.is_empty() && !self.failed {
+        if self.pending.is_empty() && !self.is_poisoned {
             return Ok(());
         }
         self.transact(|_, _| Ok(()))
@@ -195,10 +206,15 @@ impl Store {
 
     /// Returns the number of writes since the process's snapshot, including uncommitted ones.
     #[must_use]
-    pub fn writes(&self, node: NodeId) -> u64 {
-        let row = self.metadata(node);
-        let pending = self.pending.iter().filter(|(of, _)| *of == node).count();
-        row.next - row.first + u64::try_from(pending).expect("a count fits")
+    pub fn write_count(&self, node: NodeId) -> u64 {
+        let metadata = self.metadata(node);
+        let pending = self
+            .pending
+            .iter()
+            .filter(|(writer, _)| *writer == node)
+            .count();
+        metadata.next_write - metadata.first_write
+            + u64::try_from(pending).expect("the write count should fit in a u64")
     }
 
     /// Replaces all writes of a process, including uncommitted ones, with a snapshot. Durable on return.
@@ -206,10 +222,10 @@ impl Store {
     /// # Errors
     /// Fails if the commit fails.
     pub fn compact(&mut self, node: NodeId, snapshot: &[u8]) -> Result<(), StoreError> {
-        self.transact(|tables, rows| {
-            tables.delete_writes(node, metadata_mut(rows, node))?;
+        self.transact(|tables, metadata_by_node| {
+            tables.delete_writes(node, metadata_mut(metadata_by_node, node))?;
             tables.snapshots.insert(node.0, snapshot)?;
-            metadata_mut(rows, node).has_snapshot = true;
+            metadata_mut(metadata_by_node, node).has_snapshot = true;
             Ok(())
         })
     }
@@ -219,28 +235,29 @@ impl Store {
     /// # Errors
     /// Fails if the commit fails.
     pub fn erase(&mut self, node: NodeId) -> Result<(), StoreError> {
-        self.transact(|tables, rows| {
-            tables.delete_writes(node, metadata_mut(rows, node))?;
+        self.transact(|tables, metadata_by_node| {
+            tables.delete_writes(node, metadata_mut(metadata_by_node, node))?;
             tables.snapshots.remove(node.0)?;
-            metadata_mut(rows, node).has_snapshot = false;
+            metadata_mut(metadata_by_node, node).has_snapshot = false;
             Ok(())
         })
     }
 
     fn metadata(&self, node: NodeId) -> &NodeMetadata {
-        self.rows
+        self.nodes
             .get(&node)
-            .unwrap_or_else(|| panic!("{node} is not stored here"))
+            .unwrap_or_else(|| panic!("{node} does not belong to this store"))
     }
 
-    /// Creates a new file, with the given lower bound on each process's next incarnation number.
-    fn fresh(path: &Path, owner: &Owner, lives: u32) -> InternalResult<Store> {
+    /// Creates a new file. `next_incarnation` is the lower bound on each process's next incarnation number.
+    fn create(path: &Path, owner: &Owner, next_incarnation: u32) -> InternalResult<Store> {
         let file = file::create(path)?;
-        let filled = file::initialize(file)
-            .and_then(|database| Store::initialize(path, database, owner, lives));
-        let synced = filled.and_then(|store| file::sync_parent_directory(path).map(|()| store));
+        let initialized = file::initialize(file)
+            .and_then(|database| Store::initialize(path, database, owner, next_incarnation));
+        let synced =
+            initialized.and_then(|store| file::sync_parent_directory(path).map(|()| store));
         if synced.is_err() {
-            // The file was never used and would block the next attempt.
+            // Remove the incomplete file. If it remained, the next attempt to create the store would fail.
             let _ = fs::remove_file(path);
         }
         synced
@@ -253,44 +270,45 @@ impl Store {
         owner: &Owner,
         next_incarnation: u32,
     ) -> InternalResult<Store> {
-        let row = NodeMetadata {
+        let metadata = NodeMetadata {
             next_incarnation,
             ..NodeMetadata::default()
         };
-        let rows: BTreeMap<_, _> = owner.3.iter().map(|node| (*node, row)).collect();
-        let change = begin(&database)?;
+        let metadata_by_node: BTreeMap<_, _> =
+            owner.3.iter().map(|node| (*node, metadata)).collect();
+        let change = begin_durable_write(&database)?;
         {
             let mut meta = change.open_table(META)?;
             meta.insert(OWNER, encode(owner).as_slice())?;
-            let mut tables = Tables::of(&change)?;
-            for (node, row) in &rows {
-                tables.nodes.insert(node.0, row.to_tuple())?;
+            let mut tables = Tables::open(&change)?;
+            for (node, metadata) in &metadata_by_node {
+                tables.nodes.insert(node.0, metadata.to_tuple())?;
             }
         }
         change.commit()?;
         commit_empty(&database)?;
-        Ok(Store::from_database(path, database, rows))
+        Ok(Store::from_database(path, database, metadata_by_node))
     }
 
-    fn existing(path: &Path, owner: &Owner) -> InternalResult<Store> {
-        let database = file::open(path, |database| stored(database, owner).map(drop))?;
-        let rows = stored(&database, owner)?;
-        // A crash may have occurred between the two transactions of a commit.
+    fn open_existing(path: &Path, owner: &Owner) -> InternalResult<Store> {
+        let database = file::open(path, |database| load_metadata(database, owner).map(drop))?;
+        let metadata_by_node = load_metadata(&database, owner)?;
+        // A crash may have occurred between the two transactions of a commit, so repeat the second, empty one.
         commit_empty(&database)?;
-        Ok(Store::from_database(path, database, rows))
+        Ok(Store::from_database(path, database, metadata_by_node))
     }
 
     fn from_database(
         path: &Path,
         database: Database,
-        rows: BTreeMap<NodeId, NodeMetadata>,
+        metadata_by_node: BTreeMap<NodeId, NodeMetadata>,
     ) -> Store {
         Store {
             path: path.to_owned(),
             database,
-            rows,
+            nodes: metadata_by_node,
             pending: Vec::new(),
-            failed: false,
+            is_poisoned: false,
             min_incarnation: clock::min_incarnation(),
         }
     }
@@ -300,37 +318,42 @@ impl Store {
         &mut self,
         change: impl FnOnce(&mut Tables<'_>, &mut BTreeMap<NodeId, NodeMetadata>) -> InternalResult<()>,
     ) -> Result<(), StoreError> {
-        if self.failed {
-            return Err(StoreError::Failed {
+        if self.is_poisoned {
+            return Err(StoreError::Poisoned {
                 path: self.path.clone(),
             });
         }
-        self.failed = true;
-        let mut rows = self.rows.clone();
-        let done = self.commit_change(&mut rows, change);
-        done.map_err(|failure| failure.with_path(&self.path))?;
-        self.failed = false;
-        self.rows = rows;
+        self.is_poisoned = true;
+        let mut metadata_by_node = self.nodes.clone();
+        let result = self.commit_change(&mut metadata_by_node, change);
+        result.map_err(|error| error.with_path(&self.path))?;
+        self.is_poisoned = false;
+        self.nodes = metadata_by_node;
         self.pending.clear();
         Ok(())
     }
 
     fn commit_change(
         &self,
-        rows: &mut BTreeMap<NodeId, NodeMetadata>,
+        metadata_by_node: &mut BTreeMap<NodeId, NodeMetadata>,
         change: impl FnOnce(&mut Tables<'_>, &mut BTreeMap<NodeId, NodeMetadata>) -> InternalResult<()>,
     ) -> InternalResult<()> {
-        let transaction = begin(&self.database)?;
+        let transaction = begin_durable_write(&self.database)?;
         {
-            let mut tables = Tables::of(&transaction)?;
+            let mut tables = Tables::open(&transaction)?;
             for (node, bytes) in &self.pending {
-                let row = metadata_mut(rows, *node);
-                tables.writes.insert((node.0, row.next), bytes.as_slice())?;
-                row.next += 1;
+                let metadata = metadata_mut(metadata_by_node, *node);
+                tables
+                    .writes
+                    .insert((node.0, metadata.next_write), bytes.as_slice())?;
+                metadata.next_write += 1;
             }
-            change(&mut tables, rows)?;
-            for (node, row) in rows.iter().filter(|(node, row)| self.rows[node] != **row) {
-                tables.nodes.insert(node.0, row.to_tuple())?;
+            change(&mut tables, metadata_by_node)?;
+            for (node, metadata) in metadata_by_node
+                .iter()
+                .filter(|(node, metadata)| self.nodes[node] != **metadata)
+            {
+                tables.nodes.insert(node.0, metadata.to_tuple())?;
             }
         }
         transaction.commit()?;
@@ -343,9 +366,9 @@ impl Store {
         let snapshot = transaction.open_table(SNAPSHOTS)?.get(node.0)?;
         let snapshot = snapshot.map(|bytes| bytes.value().to_vec());
         let mut writes = Vec::new();
-        let row = self.metadata(node);
+        let metadata = self.metadata(node);
         let table = transaction.open_table(WRITES)?;
-        for entry in table.range((node.0, row.first)..(node.0, row.next))? {
+        for entry in table.range((node.0, metadata.first_write)..(node.0, metadata.next_write))? {
             writes.push(entry?.1.value().to_vec());
         }
         Ok(BootState {
@@ -361,8 +384,8 @@ impl NodeMetadata {
     fn to_tuple(self) -> (u32, u64, u64, bool) {
         (
             self.next_incarnation,
-            self.first,
-            self.next,
+            self.first_write,
+            self.next_write,
             self.has_snapshot,
         )
     }
@@ -376,7 +399,7 @@ struct Tables<'t> {
 }
 
 impl<'t> Tables<'t> {
-    fn of(transaction: &'t WriteTransaction) -> InternalResult<Tables<'t>> {
+    fn open(transaction: &'t WriteTransaction) -> InternalResult<Tables<'t>> {
         Ok(Tables {
             nodes: transaction.open_table(NODES)?,
             snapshots: transaction.open_table(SNAPSHOTS)?,
@@ -384,34 +407,43 @@ impl<'t> Tables<'t> {
         })
     }
 
-    fn delete_writes(&mut self, node: NodeId, row: &mut NodeMetadata) -> InternalResult<()> {
-        self.writes
-            .retain_in((node.0, row.first)..(node.0, row.next), |_, _| false)?;
-        row.first = row.next;
+    fn delete_writes(&mut self, node: NodeId, metadata: &mut NodeMetadata) -> InternalResult<()> {
+        self.writes.retain_in(
+            (node.0, metadata.first_write)..(node.0, metadata.next_write),
+            |_, _| false,
+        )?;
+        metadata.first_write = metadata.next_write;
         Ok(())
     }
 }
 
-fn metadata_mut(rows: &mut BTreeMap<NodeId, NodeMetadata>, node: NodeId) -> &mut NodeMetadata {
-    rows.get_mut(&node)
-        .unwrap_or_else(|| panic!("{node} is not stored here"))
+fn metadata_mut(
+    metadata_by_node: &mut BTreeMap<NodeId, NodeMetadata>,
+    node: NodeId,
+) -> &mut NodeMetadata {
+    metadata_by_node
+        .get_mut(&node)
+        .unwrap_or_else(|| panic!("{node} does not belong to this store"))
 }
 
-fn begin(database: &Database) -> InternalResult<WriteTransaction> {
+fn begin_durable_write(database: &Database) -> InternalResult<WriteTransaction> {
     let mut transaction = database.begin_write()?;
     transaction
         .set_durability(Durability::Immediate)
-        .expect("no savepoint forbids it");
+        .expect("setting the durability cannot fail without savepoints");
     Ok(transaction)
 }
 
 /// Commits an empty transaction, so that both database roots point to the same data.
 fn commit_empty(database: &Database) -> InternalResult<()> {
-    Ok(begin(database)?.commit()?)
+    Ok(begin_durable_write(database)?.commit()?)
 }
 
 /// Verifies that the file belongs to `owner` and is complete, and returns the metadata of each process.
-fn stored(database: &Database, owner: &Owner) -> InternalResult<BTreeMap<NodeId, NodeMetadata>> {
+fn load_metadata(
+    database: &Database,
+    owner: &Owner,
+) -> InternalResult<BTreeMap<NodeId, NodeMetadata>> {
     let transaction = database.begin_read()?;
     let meta = transaction.open_table(META)?.get(OWNER)?;
     let meta = meta.ok_or(InternalError::corrupted("the owner record is missing"))?;
@@ -419,42 +451,44 @@ fn stored(database: &Database, owner: &Owner) -> InternalResult<BTreeMap<NodeId,
     if let Some(mismatch) = error::owner_mismatch(owner, &found) {
         return Err(mismatch);
     }
-    let mut rows = BTreeMap::new();
+    let mut metadata_by_node = BTreeMap::new();
     for entry in transaction.open_table(NODES)?.iter()? {
-        let (node, row) = entry?;
-        let (next_incarnation, first, next, has_snapshot) = row.value();
-        let row = NodeMetadata {
+        let (node, metadata) = entry?;
+        let (next_incarnation, first_write, next_write, has_snapshot) = metadata.value();
+        let metadata = NodeMetadata {
             next_incarnation,
-            first,
-            next,
+            first_write,
+            next_write,
             has_snapshot,
         };
-        rows.insert(NodeId(node.value()), row);
+        metadata_by_node.insert(NodeId(node.value()), metadata);
     }
-    if !rows.keys().eq(&owner.3) {
+    if !metadata_by_node.keys().eq(&owner.3) {
         return Err(InternalError::corrupted("the node table is incomplete"));
     }
     let snapshots = transaction.open_table(SNAPSHOTS)?;
-    let mut held = Vec::new();
+    let mut snapshot_nodes = Vec::new();
     for entry in snapshots.iter()? {
-        held.push(NodeId(entry?.0.value()));
+        snapshot_nodes.push(NodeId(entry?.0.value()));
     }
-    let expected = rows.iter().filter(|(_, row)| row.has_snapshot);
-    if !expected.map(|(node, _)| *node).eq(held) {
+    let expected = metadata_by_node
+        .iter()
+        .filter(|(_, metadata)| metadata.has_snapshot);
+    if !expected.map(|(node, _)| *node).eq(snapshot_nodes) {
         return Err(InternalError::corrupted(
             "a snapshot is missing or unexpected",
         ));
     }
-    let mut numbers = rows
-        .iter()
-        .flat_map(|(node, row)| (row.first..row.next).map(|number| (node.0, number)));
+    let mut numbers = metadata_by_node.iter().flat_map(|(node, metadata)| {
+        (metadata.first_write..metadata.next_write).map(|number| (node.0, number))
+    });
     for entry in transaction.open_table(WRITES)?.iter()? {
         if numbers.next() != Some(entry?.0.value()) {
             return Err(InternalError::corrupted("a write is missing or unexpected"));
         }
     }
     match numbers.next() {
-        None => Ok(rows),
+        None => Ok(metadata_by_node),
         Some(_) => Err(InternalError::corrupted("the last writes are missing")),
     }
 }

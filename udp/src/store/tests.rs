@@ -22,15 +22,15 @@ fn identity() -> Identity {
 }
 
 /// Opens a store without the clock-based lower bound, so that incarnation numbers are consecutive.
-fn open(path: &Path, opening: OpenMode) -> Result<Store, StoreError> {
-    let store = Store::open(path, &identity(), &[N0, N1], opening)?;
+fn open(path: &Path, mode: OpenMode) -> Result<Store, StoreError> {
+    let store = Store::open(path, &identity(), &[N0, N1], mode)?;
     Ok(Store {
         min_incarnation: 0,
         ..store
     })
 }
 
-fn existing(path: &Path) -> Store {
+fn open_existing(path: &Path) -> Store {
     open(path, OpenMode::Existing).unwrap()
 }
 
@@ -41,7 +41,12 @@ fn temp_path() -> (tempfile::TempDir, PathBuf) {
     (directory, path)
 }
 
-fn life(node: NodeId, incarnation: u32, snapshot: Option<&str>, writes: &[&str]) -> BootState {
+fn boot_state(
+    node: NodeId,
+    incarnation: u32,
+    snapshot: Option<&str>,
+    writes: &[&str],
+) -> BootState {
     BootState {
         node,
         incarnation,
@@ -54,42 +59,54 @@ fn life(node: NodeId, incarnation: u32, snapshot: Option<&str>, writes: &[&str])
 fn persists_incarnations_snapshots_and_ordered_writes() {
     let (_directory, path) = temp_path();
     let mut store = open(&path, OpenMode::Fresh).unwrap();
-    assert_eq!(store.begin_incarnation(N0), Ok(life(N0, 0, None, &[])));
+    assert_eq!(
+        store.begin_incarnation(N0),
+        Ok(boot_state(N0, 0, None, &[]))
+    );
     store.write(N0, b"a");
     store.write(N1, b"x");
     store.write(N0, b"b");
     store.commit().unwrap();
     store.commit().unwrap();
     store.write(N0, b"lost");
-    assert_eq!((store.writes(N0), store.writes(N1)), (3, 1));
+    assert_eq!((store.write_count(N0), store.write_count(N1)), (3, 1));
     drop(store);
 
-    let mut store = existing(&path);
+    let mut store = open_existing(&path);
     assert_eq!(
         store.begin_incarnation(N0),
-        Ok(life(N0, 1, None, &["a", "b"]))
+        Ok(boot_state(N0, 1, None, &["a", "b"]))
     );
-    assert_eq!(store.begin_incarnation(N1), Ok(life(N1, 0, None, &["x"])));
+    assert_eq!(
+        store.begin_incarnation(N1),
+        Ok(boot_state(N1, 0, None, &["x"]))
+    );
     store.write(N0, b"c");
     store.compact(N0, b"abc").unwrap();
     store.write(N0, b"d");
     store.commit().unwrap();
-    assert_eq!(store.writes(N0), 1);
+    assert_eq!(store.write_count(N0), 1);
     drop(store);
 
-    let mut store = existing(&path);
+    let mut store = open_existing(&path);
     assert_eq!(
         store.begin_incarnation(N0),
-        Ok(life(N0, 2, Some("abc"), &["d"]))
+        Ok(boot_state(N0, 2, Some("abc"), &["d"]))
     );
     store.erase(N0).unwrap();
-    assert_eq!(store.begin_incarnation(N0), Ok(life(N0, 3, None, &[])));
+    assert_eq!(
+        store.begin_incarnation(N0),
+        Ok(boot_state(N0, 3, None, &[]))
+    );
     store.write(N0, b"e");
-    assert_eq!(store.begin_incarnation(N0), Ok(life(N0, 4, None, &["e"])));
+    assert_eq!(
+        store.begin_incarnation(N0),
+        Ok(boot_state(N0, 4, None, &["e"]))
+    );
     drop(store);
     assert_eq!(
-        existing(&path).begin_incarnation(N1),
-        Ok(life(N1, 1, None, &["x"]))
+        open_existing(&path).begin_incarnation(N1),
+        Ok(boot_state(N1, 1, None, &["x"]))
     );
 }
 
@@ -97,21 +114,29 @@ fn persists_incarnations_snapshots_and_ordered_writes() {
 #[test]
 fn incarnation_numbers_are_never_reused() {
     let (_directory, path) = temp_path();
-    let begin = |opening: OpenMode, now: u32| {
-        let mut store = open(&path, opening).unwrap();
+    let begin = |mode: OpenMode, now: u32| {
+        let mut store = open(&path, mode).unwrap();
         store.min_incarnation = now;
         store.begin_incarnation(N0).unwrap().incarnation
     };
     assert_eq!(begin(OpenMode::Fresh, 70), 0);
     let copy = fs::read(&path).unwrap();
     assert_eq!(begin(OpenMode::Existing, 80), 80);
-    assert_eq!(begin(OpenMode::Existing, 80), 81, "at the same time");
+    assert_eq!(
+        begin(OpenMode::Existing, 80),
+        81,
+        "the number should advance even if the clock does not"
+    );
     fs::write(&path, copy).unwrap();
     assert_eq!(begin(OpenMode::Existing, 90), 90);
-    assert_eq!(begin(OpenMode::Existing, 10), 91, "the clock went back");
+    assert_eq!(
+        begin(OpenMode::Existing, 10),
+        91,
+        "the number should advance even if the clock goes backward"
+    );
     fs::remove_file(&path).unwrap();
     assert_eq!(begin(OpenMode::Lost, 100), 100);
-    let mut store = existing(&path);
+    let mut store = open_existing(&path);
     store.record_incarnation(N0, 101).unwrap();
     assert_eq!(store.begin_incarnation(N0).unwrap().incarnation, 102);
 }
@@ -142,7 +167,7 @@ fn open_mode_must_match_file_existence() {
 fn store_with_different_owner_is_rejected() {
     let (_directory, path) = temp_path();
     drop(open(&path, OpenMode::Fresh).unwrap());
-    let with = |cluster: &str, program: &str, nodes: &[NodeId]| {
+    let open_error = |cluster: &str, program: &str, nodes: &[NodeId]| {
         let identity = Identity {
             cluster: cluster.to_owned(),
             program: program.to_owned(),
@@ -152,25 +177,25 @@ fn store_with_different_owner_is_rejected() {
             .to_string()
     };
     let program = "register/majority";
-    for (message, said) in [
+    for (message, expected) in [
         (
-            with("a\u{1b}b", program, &[N0, N1]),
+            open_error("a\u{1b}b", program, &[N0, N1]),
             "storage belongs to a different cluster: found `demo`, expected `a\\u{1b}b`",
         ),
         (
-            with("demo", "lease/clocks", &[N0, N1]),
+            open_error("demo", "lease/clocks", &[N0, N1]),
             "a different program: found `register/majority`, expected `lease/clocks`",
         ),
         (
-            with("demo", program, &[N0]),
+            open_error("demo", program, &[N0]),
             "a different set of nodes: found `n0, n1`, expected `n0`",
         ),
         (
-            with("demo", program, &[NodeId(2), N1, N0]),
+            open_error("demo", program, &[NodeId(2), N1, N0]),
             "a different set of nodes: found `n0, n1`, expected `n0, n1, n2`",
         ),
     ] {
-        assert!(message.contains(said), "{message}");
+        assert!(message.contains(expected), "{message}");
     }
     assert!(Store::open(&path, &identity(), &[N1, N0], OpenMode::Existing).is_ok());
 }
@@ -180,16 +205,19 @@ fn store_with_different_owner_is_rejected() {
 fn exhausted_or_failed_store_returns_errors() {
     let (_directory, path) = temp_path();
     let mut store = open(&path, OpenMode::Fresh).unwrap();
-    store.rows.get_mut(&N0).unwrap().next_incarnation = u32::MAX;
+    store.nodes.get_mut(&N0).unwrap().next_incarnation = u32::MAX;
     let node = N0;
-    let exhausted = StoreError::Exhausted {
+    let exhausted = StoreError::IncarnationsExhausted {
         path: path.clone(),
         node,
     };
     assert_eq!(store.begin_incarnation(N0), Err(exhausted));
-    assert_eq!(store.begin_incarnation(N1), Ok(life(N1, 0, None, &[])));
-    store.failed = true;
-    let failed = StoreError::Failed { path };
+    assert_eq!(
+        store.begin_incarnation(N1),
+        Ok(boot_state(N1, 0, None, &[]))
+    );
+    store.is_poisoned = true;
+    let failed = StoreError::Poisoned { path };
     assert_eq!(store.commit(), Err(failed.clone()));
     assert_eq!(store.erase(N0), Err(failed));
 }
@@ -199,15 +227,15 @@ const COMMITS: u32 = 10_000;
 
 /// The child process of the SIGKILL test. It does nothing unless the marker file exists.
 #[test]
-fn child_that_is_killed() {
+fn sigkill_test_child() {
     let path = Path::new("child.redb");
     if !Path::new("run-as-child").exists() {
         return;
     }
-    let mut store = existing(path);
-    let life = store.begin_incarnation(N0).unwrap();
+    let mut store = open_existing(path);
+    let initial_state = store.begin_incarnation(N0).unwrap();
     let mut out = std::io::stdout();
-    let mut number = u32::try_from(life.writes.len()).unwrap();
+    let mut number = u32::try_from(initial_state.writes.len()).unwrap();
     while number < COMMITS {
         store.write(N0, &number.to_le_bytes());
         store.write(N1, &number.to_le_bytes());
@@ -219,7 +247,7 @@ fn child_that_is_killed() {
 }
 
 #[test]
-fn a_child_process_that_is_starting_does_not_keep_the_store_locked() {
+fn starting_child_process_does_not_keep_store_locked() {
     let (_directory, path) = temp_path();
     fs::write(&path, [7; 8192]).unwrap();
     std::thread::scope(|scope| {
@@ -245,35 +273,34 @@ fn commits_survive_sigkill() {
     drop(open(&path, OpenMode::Fresh).unwrap());
     for round in 0..8_u32 {
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .args([
-                "--exact",
-                "store::tests::child_that_is_killed",
-                "--nocapture",
-            ])
+            .args(["--exact", "store::tests::sigkill_test_child", "--nocapture"])
             .current_dir(directory.path())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        let mut said = 0;
+        let mut last_reported = 0;
         let mut commits = 0;
         for line in BufReader::new(child.stdout.take().unwrap()).lines() {
             let line = line.unwrap();
             let Some(number) = line.strip_prefix("committed ") else {
                 continue;
             };
-            said = number.parse().unwrap();
+            last_reported = number.parse().unwrap();
             commits += 1;
             if commits == 3 + round {
                 child.kill().unwrap();
             }
         }
         child.wait().unwrap();
-        assert!(commits >= 3 + round, "round {round}: the child has failed");
-        let store = existing(&path);
+        assert!(
+            commits >= 3 + round,
+            "round {round}: the child exited before it was killed"
+        );
+        let store = open_existing(&path);
         assert_eq!(store.metadata(N0).next_incarnation, round + 1);
         let writes = store.read(N0, 0).unwrap().writes;
-        assert!((said..COMMITS).contains(&u32::try_from(writes.len()).unwrap()));
+        assert!((last_reported..COMMITS).contains(&u32::try_from(writes.len()).unwrap()));
         for (number, write) in (0_u32..).zip(&writes) {
             assert_eq!(*write, number.to_le_bytes());
         }
@@ -283,7 +310,7 @@ fn commits_survive_sigkill() {
 
 /// A copy of an open store's file contains the last commit, so no committed data is only in memory.
 #[test]
-fn a_copy_made_between_commits_is_complete() {
+fn copy_between_commits_is_complete() {
     let (directory, path) = temp_path();
     let copy = directory.path().join("copy.redb");
     let mut store = open(&path, OpenMode::Fresh).unwrap();
@@ -292,7 +319,7 @@ fn a_copy_made_between_commits_is_complete() {
         store.commit().unwrap();
         store.write(N1, b"not yet");
         fs::copy(&path, &copy).unwrap();
-        let writes = existing(&copy).read(N1, 0).unwrap().writes;
+        let writes = open_existing(&copy).read(N1, 0).unwrap().writes;
         assert_eq!(writes.last(), Some(&vec![number]));
         assert_eq!(writes.len(), usize::from(number) * 2 + 1);
     }
@@ -337,17 +364,18 @@ fn populated_store(path: &Path) -> (Store, BootState, BootState) {
 fn file_images() -> [(Vec<u8>, BootState, BootState); 2] {
     let (_directory, path) = temp_path();
     let (store, first, second) = populated_store(&path);
-    let left = fs::read(&path).unwrap();
+    let after_crash = fs::read(&path).unwrap();
     drop(store);
-    let closed = fs::read(&path).unwrap();
+    let after_shutdown = fs::read(&path).unwrap();
     [
-        (left, first.clone(), second.clone()),
-        (closed, first, second),
+        (after_crash, first.clone(), second.clone()),
+        (after_shutdown, first, second),
     ]
 }
 
-/// Opens a file with these contents. If it is rejected, checks that it is unchanged and returns `None`.
-fn reopened(path: &Path, bytes: &[u8]) -> Option<(BootState, BootState)> {
+/// Writes `bytes` to `path`, opens the store and returns its boot states. If the store rejects the file, checks that
+/// the file is unchanged and returns `None`.
+fn try_reopen(path: &Path, bytes: &[u8]) -> Option<(BootState, BootState)> {
     fs::write(path, bytes).unwrap();
     match open(path, OpenMode::Existing) {
         Ok(store) => {
@@ -369,7 +397,7 @@ fn reopened(path: &Path, bytes: &[u8]) -> Option<(BootState, BootState)> {
             assert!(error.to_string().len() < 600);
             assert!(
                 fs::read(path).unwrap() == bytes,
-                "a refused file is left alone"
+                "a rejected file should not be modified"
             );
             None
         }
@@ -381,7 +409,7 @@ fn truncated_file_is_rejected_or_intact() {
     let (_directory, path) = temp_path();
     for (bytes, first, second) in file_images() {
         assert_eq!(
-            reopened(&path, &bytes),
+            try_reopen(&path, &bytes),
             Some((first.clone(), second.clone()))
         );
         let lengths = [0, 1, 8, 9, 31, 32, 319, 320, 4095].into_iter();
@@ -391,7 +419,7 @@ fn truncated_file_is_rejected_or_intact() {
             .chain(bytes.len() - 3..bytes.len());
         let mut rejected = 0;
         for length in lengths {
-            match reopened(&path, &bytes[..length]) {
+            match try_reopen(&path, &bytes[..length]) {
                 None => rejected += 1,
                 Some(boot_states) => {
                     assert_eq!(boot_states, (first.clone(), second.clone()), "{length}")
@@ -413,26 +441,26 @@ fn corrupted_file_is_rejected_or_intact_exhaustive() {
     check_bit_rot(1);
 }
 
-/// Corrupts the file at one in `every` of these positions: each header bit without a checksum, and sampled bytes
-/// throughout the file.
-fn check_bit_rot(every: usize) {
+/// Corrupts the file at every `stride`th candidate position. The candidates are all header bits that have no checksum,
+/// and a sample of the remaining bytes.
+fn check_bit_rot(stride: usize) {
     let (_directory, path) = temp_path();
     for (bytes, first, second) in file_images() {
-        let bare = (0..32).flat_map(|at| (0..8).map(move |bit| (at, 1 << bit)));
-        let roots = (32..320).step_by(3).map(|at| (at, 1 << (at % 8)));
-        let used = (320..bytes.len()).filter(|at| bytes[*at] != 0);
-        let used = used.step_by(397).map(|at| (at, 0x55));
+        let header_bits = (0..32).flat_map(|index| (0..8).map(move |bit| (index, 1 << bit)));
+        let roots = (32..320).step_by(3).map(|index| (index, 1 << (index % 8)));
+        let used = (320..bytes.len()).filter(|index| bytes[*index] != 0);
+        let used = used.step_by(397).map(|index| (index, 0x55));
         let mut rejected = 0;
-        for (at, mask) in bare.chain(roots).chain(used).step_by(every) {
+        for (index, mask) in header_bits.chain(roots).chain(used).step_by(stride) {
             let mut corrupted = bytes.clone();
-            corrupted[at] ^= mask;
-            match reopened(&path, &corrupted) {
+            corrupted[index] ^= mask;
+            match try_reopen(&path, &corrupted) {
                 None => rejected += 1,
                 Some(boot_states) => {
                     assert_eq!(
                         boot_states,
                         (first.clone(), second.clone()),
-                        "byte {at}, {mask:#x}"
+                        "byte {index}, {mask:#x}"
                     );
                 }
             }
@@ -459,8 +487,8 @@ struct Recorder {
 }
 
 impl Recorder {
-    fn record(&self, operations: FileOperation) {
-        self.operations.lock().unwrap().push(operations);
+    fn record(&self, operation: FileOperation) {
+        self.operations.lock().unwrap().push(operation);
     }
 }
 
@@ -489,19 +517,19 @@ impl StorageBackend for Recorder {
     }
 }
 
-/// Returns a possible disk state after a power failure. All operations before the last sync survive. After it, each
-/// written sector and each resize survives independently.
+/// Returns a possible disk state after a power failure. All operations before the last sync survive. For each sector
+/// write and each resize after that sync, `survives` decides whether it is kept.
 fn after_power_failure(
     operations: &[FileOperation],
     mut survives: impl FnMut() -> bool,
 ) -> Vec<u8> {
     let synced = operations
         .iter()
-        .rposition(|operations| matches!(operations, FileOperation::Sync));
+        .rposition(|operation| matches!(operation, FileOperation::Sync));
     let mut disk = Vec::new();
-    for (at, operations) in operations.iter().enumerate() {
-        let is_synced = Some(at) < synced;
-        match operations {
+    for (index, operation) in operations.iter().enumerate() {
+        let is_synced = Some(index) < synced;
+        match operation {
             FileOperation::Length(len) => {
                 if is_synced || survives() {
                     disk.resize(usize::try_from(*len).unwrap(), 0);
@@ -528,17 +556,17 @@ fn after_power_failure(
 /// all completed commits. An interrupted commit must be atomic.
 #[test]
 fn commits_survive_power_failure() {
-    power_failures(4);
+    check_power_failures(4);
 }
 
 #[test]
-#[ignore = "release suite: a power failure after each thing that the database asks for"]
+#[ignore = "release suite: a power failure after every file operation"]
 fn commits_survive_power_failure_exhaustive() {
-    power_failures(1);
+    check_power_failures(1);
 }
 
-/// Simulates a power failure after one in `every` file operations.
-fn power_failures(every: usize) {
+/// Simulates a power failure after every `stride`th file operation.
+fn check_power_failures(stride: usize) {
     let (_directory, path) = temp_path();
     let recorder = Recorder::default();
     let owner: Owner = (FORMAT, identity().cluster, identity().program, vec![N0, N1]);
@@ -559,21 +587,21 @@ fn power_failures(every: usize) {
     // Closing the database truncates unused space.
     drop(store);
     let operations = recorder.operations.lock().unwrap().clone();
-    let began = operations
+    let first_commit = operations
         .iter()
-        .position(|operations| matches!(operations, FileOperation::Committed(0)))
+        .position(|operation| matches!(operation, FileOperation::Committed(0)))
         .unwrap();
-    let mut random = ChaCha8Rng::seed_from_u64(1);
-    for end in (began..operations.len()).step_by(every) {
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    for end in (first_commit..operations.len()).step_by(stride) {
         // None, some or all of the unsynced data survives.
-        let share = [0.0, 0.5, 0.5, 1.0].choose(&mut random).unwrap();
-        let survives = || random.random_bool(*share);
+        let survival_probability = [0.0, 0.5, 0.5, 1.0].choose(&mut rng).unwrap();
+        let survives = || rng.random_bool(*survival_probability);
         let disk = after_power_failure(&operations[..end], survives);
         fs::write(&path, disk).unwrap();
         let committed = operations[..end]
             .iter()
             .rev()
-            .find_map(|operations| match operations {
+            .find_map(|operation| match operation {
                 FileOperation::Committed(number) => Some(*number),
                 _ => None,
             });
@@ -583,7 +611,7 @@ fn power_failures(every: usize) {
         let writes = store.read(N0, 0).unwrap().writes;
         assert!(
             writes.len() == committed || writes.len() == committed + 1,
-            "{end}: {} of {committed}",
+            "power failure at operation {end}: found {} writes, but {committed} were committed",
             writes.len()
         );
         for (number, write) in (0_u8..).zip(&writes) {

@@ -23,7 +23,7 @@ const LABEL: &[u8] = b"stormglass datagram 1";
 /// proves that a member sent the datagram to this node. Neither mode detects a replayed datagram.
 #[derive(Clone)]
 pub struct Cluster {
-    public: Hmac<Sha256>,
+    public_mac: Hmac<Sha256>,
     keys: Option<Keyring>,
 }
 
@@ -31,16 +31,17 @@ impl Cluster {
     /// Returns the cluster with this name, without authentication.
     #[must_use]
     pub fn new(name: &str) -> Cluster {
-        let mut derive = keyed(LABEL);
-        derive.update(name.as_bytes());
-        let key = derive.finalize().into_bytes();
+        let mut kdf = new_hmac(LABEL);
+        kdf.update(name.as_bytes());
+        let key = kdf.finalize().into_bytes();
         Cluster {
-            public: keyed(&key),
+            public_mac: new_hmac(&key),
             keys: None,
         }
     }
 
-    /// Authenticates all datagrams as the owner of `keys`, whose id must be below 65,535.
+    /// Enables authentication. All datagrams are then signed as the node that owns `keys`, whose id must be below
+    /// 65,535.
     #[must_use]
     pub fn with_keys(mut self, keys: Keyring) -> Cluster {
         self.keys = Some(keys);
@@ -53,7 +54,8 @@ impl Cluster {
         self.keys.is_some()
     }
 
-    /// Returns the signer field of the header: the owner's id plus one, or zero without keys.
+    /// Returns the signer field of the header. This is the id of the keyring's owner plus one, or zero if datagrams are
+    /// not authenticated.
     #[must_use]
     pub fn signer(&self) -> [u8; 2] {
         let id = |keys: &Keyring| u16::try_from(keys.owner().0).ok()?.checked_add(1);
@@ -67,7 +69,7 @@ impl Cluster {
         mac.finalize().into_bytes().first_chunk().copied()
     }
 
-    /// Verifies the tag of `bytes` in constant time. `signer` is the field of their header.
+    /// Verifies the tag of `bytes` in constant time. `signer` is the signer field from the datagram header.
     #[must_use]
     pub fn verify(&self, bytes: &[u8], signer: [u8; 2], tag: &Tag) -> bool {
         let from = u16::from_le_bytes(signer).checked_sub(1);
@@ -81,9 +83,9 @@ impl Cluster {
         key: impl FnOnce(&Keyring) -> Option<[u8; 32]>,
     ) -> Option<Hmac<Sha256>> {
         let mac = match &self.keys {
-            // Authenticated links use the same keys under a different label.
-            Some(keys) => keyed(&key(keys)?).chain_update(LABEL),
-            None => self.public.clone(),
+            // Authenticated links use the same keys, so add `LABEL` to keep datagram tags distinct from theirs.
+            Some(keys) => new_hmac(&key(keys)?).chain_update(LABEL),
+            None => self.public_mac.clone(),
         };
         Some(mac.chain_update(bytes))
     }
@@ -96,6 +98,6 @@ impl fmt::Debug for Cluster {
     }
 }
 
-fn keyed(key: &[u8]) -> Hmac<Sha256> {
+fn new_hmac(key: &[u8]) -> Hmac<Sha256> {
     <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC takes keys of any length")
 }

@@ -5,9 +5,10 @@ use core::fmt;
 use sim_core::kernel::time::SimTime;
 
 use super::frame::Frame;
-use super::reassembly::{Part, ReassemblyTable};
+use super::reassembly::{Fragment, ReassemblyTable};
 use super::{
-    Bounds, Cluster, Counts, DATAGRAM_MAX, DATAGRAM_MIN, FRAMES_MAX, HEADER, Message, TAG_LEN,
+    Cluster, DATAGRAM_MAX, DATAGRAM_MIN, DecoderStats, FRAMES_MAX, HEADER, Message, TAG_LEN,
+    WireLimits,
 };
 
 /// Typical size in bytes of a frame with a short message. Used to estimate the number of frames in a datagram.
@@ -17,7 +18,7 @@ const TYPICAL_FRAME_LEN: usize = 80;
 #[derive(Debug)]
 pub struct Decoder {
     cluster: Cluster,
-    counts: Counts,
+    stats: DecoderStats,
     fragments: ReassemblyTable,
     /// Reusable buffer for message bodies.
     body: Vec<u8>,
@@ -31,13 +32,13 @@ pub enum RejectReason {
     /// Longer than [`DATAGRAM_MAX`].
     TooLong,
     /// The first byte is not the magic byte.
-    Magic,
+    BadMagic,
     /// Unsupported format version.
-    Version,
+    BadVersion,
     /// The header names a signer, but this node has no keys.
-    Flags,
+    UnexpectedSigner,
     /// Corrupted, forged, or from another cluster.
-    Tag,
+    BadTag,
     /// The tag is valid, but the frames cannot be decoded.
     Malformed,
     /// The tag is valid, but there are more than [`FRAMES_MAX`] frames.
@@ -52,21 +53,21 @@ struct DecodedFrame<'a> {
 
 enum Content<'a> {
     Whole(&'a [u8]),
-    Part(Part<'a>),
+    Fragment(Fragment<'a>),
 }
 
 impl Decoder {
     /// Creates a decoder for the datagrams of `cluster`.
     ///
     /// # Panics
-    /// Panics if [`Bounds::validation_error`] reports an error.
+    /// Panics if [`WireLimits::validation_error`] reports an error.
     #[must_use]
-    pub fn new(cluster: &Cluster, bounds: &Bounds) -> Decoder {
-        bounds.assert_valid();
+    pub fn new(cluster: &Cluster, limits: &WireLimits) -> Decoder {
+        limits.assert_valid();
         Decoder {
             cluster: cluster.clone(),
-            counts: Counts::default(),
-            fragments: ReassemblyTable::new(*bounds),
+            stats: DecoderStats::default(),
+            fragments: ReassemblyTable::new(*limits),
             body: Vec::new(),
         }
     }
@@ -82,34 +83,34 @@ impl Decoder {
         now: SimTime,
         mut deliver: impl FnMut(&Message),
     ) -> Result<(), RejectReason> {
-        self.counts.datagrams += 1;
+        self.stats.datagrams += 1;
         let frames = match self.check(datagram).and_then(decode_frames) {
             Ok(frames) => frames,
             Err(reason) => {
-                self.counts.record_rejection(reason);
+                self.stats.record_rejection(reason);
                 return Err(reason);
             }
         };
-        self.counts.opened += 1;
+        self.stats.accepted += 1;
         self.expire(now);
         for DecodedFrame {
             mut message,
             content,
         } in frames
         {
-            self.counts.frames += 1;
+            self.stats.frames += 1;
             message.body = core::mem::take(&mut self.body);
             message.body.clear();
             let complete = match content {
                 Content::Whole(body) => {
-                    self.counts.whole += 1;
+                    self.stats.whole_messages += 1;
                     message.body.extend_from_slice(body);
                     true
                 }
-                Content::Part(part) => {
-                    self.counts.parts += 1;
+                Content::Fragment(fragment) => {
+                    self.stats.fragments += 1;
                     self.fragments
-                        .add(&mut message, part, now, &mut self.counts)
+                        .add(&mut message, fragment, now, &mut self.stats)
                 }
             };
             if complete {
@@ -120,20 +121,20 @@ impl Decoder {
         Ok(())
     }
 
-    /// Discards incomplete messages whose reassembly has timed out. Decoding also does this, so call it only while the
-    /// socket is idle.
+    /// Discards incomplete messages whose reassembly has timed out. [`Decoder::decode`] also discards them, so an
+    /// explicit call is needed only while the socket is idle.
     pub fn expire(&mut self, now: SimTime) {
-        self.fragments.expire(now, &mut self.counts);
+        self.fragments.expire(now, &mut self.stats);
     }
 
     /// Returns the decoder's counters.
     #[must_use]
-    pub fn counts(&self) -> &Counts {
-        &self.counts
+    pub fn stats(&self) -> &DecoderStats {
+        &self.stats
     }
 
     /// Returns the memory usage of the reassembly table in bytes, including overhead. It never exceeds
-    /// [`Bounds::table_bytes_max`].
+    /// [`WireLimits::table_bytes_max`].
     #[must_use]
     pub fn table_bytes(&self) -> u64 {
         self.fragments.bytes()
@@ -148,20 +149,20 @@ impl Decoder {
             return Err(RejectReason::TooLong);
         }
         if datagram[0] != HEADER[0] {
-            return Err(RejectReason::Magic);
+            return Err(RejectReason::BadMagic);
         }
         if datagram[1] != HEADER[1] {
-            return Err(RejectReason::Version);
+            return Err(RejectReason::BadVersion);
         }
         let signer = [datagram[2], datagram[3]];
         if signer != HEADER[2..] && !self.cluster.is_authenticated() {
-            return Err(RejectReason::Flags);
+            return Err(RejectReason::UnexpectedSigner);
         }
         match datagram.split_last_chunk::<TAG_LEN>() {
             Some((bytes, tag)) if self.cluster.verify(bytes, signer, tag) => {
                 Ok(&bytes[HEADER.len()..])
             }
-            _ => Err(RejectReason::Tag),
+            _ => Err(RejectReason::BadTag),
         }
     }
 }
@@ -175,23 +176,23 @@ fn decode_frames(mut bytes: &[u8]) -> Result<Vec<DecodedFrame<'_>>, RejectReason
             return Err(RejectReason::TooManyFrames);
         }
         let (frame, rest) = Frame::decode(bytes).ok_or(RejectReason::Malformed)?;
-        let (head, content) = match frame {
-            Frame::Whole { head, body } => (head, Content::Whole(body)),
-            Frame::Part {
-                head,
+        let (header, content) = match frame {
+            Frame::Whole { header, body } => (header, Content::Whole(body)),
+            Frame::Fragment {
+                header,
                 total,
                 offset,
                 bytes,
             } => {
-                let part = Part {
+                let fragment = Fragment {
                     total,
                     offset,
                     bytes,
                 };
-                (head, Content::Part(part))
+                (header, Content::Fragment(fragment))
             }
         };
-        let message = head.message().ok_or(RejectReason::Malformed)?;
+        let message = header.to_message().ok_or(RejectReason::Malformed)?;
         frames.push(DecodedFrame { message, content });
         bytes = rest;
     }
@@ -203,10 +204,10 @@ impl fmt::Display for RejectReason {
         f.write_str(match self {
             RejectReason::TooShort => "datagram too short",
             RejectReason::TooLong => "datagram too long",
-            RejectReason::Magic => "not a Stormglass datagram",
-            RejectReason::Version => "unsupported wire format version",
-            RejectReason::Flags => "authenticated, but this node has no keys",
-            RejectReason::Tag => "corrupted, forged, or from another cluster",
+            RejectReason::BadMagic => "not a Stormglass datagram",
+            RejectReason::BadVersion => "unsupported wire format version",
+            RejectReason::UnexpectedSigner => "authenticated, but this node has no keys",
+            RejectReason::BadTag => "corrupted, forged, or from another cluster",
             RejectReason::Malformed => "malformed frames",
             RejectReason::TooManyFrames => "too many frames",
         })

@@ -6,7 +6,8 @@ use sim_core::kernel::id::NodeId;
 
 use super::frame::{Frame, FrameHeader};
 use super::{
-    Bounds, Cluster, DATAGRAM_MAX, FRAGMENT_MIN, FRAMES_MAX, HEADER, Message, Recipients, TAG_LEN,
+    Cluster, DATAGRAM_MAX, FRAGMENT_MIN, FRAMES_MAX, HEADER, Message, Recipients, TAG_LEN,
+    WireLimits,
 };
 
 /// Offset of the tag in a datagram of maximum size.
@@ -34,8 +35,8 @@ pub struct Encoder {
 pub enum TooLarge {
     /// The body exceeds the configured limit.
     Body,
-    /// The encoded receiver list is too long. The limit is about 500 receivers, or 4,096 if their ids are dense. An
-    /// authenticated datagram allows only one receiver.
+    /// The encoded receiver list is too long. The limit is about 500 receivers, or up to 4,096 if their ids are
+    /// consecutive. An authenticated datagram allows only one receiver.
     Receivers,
 }
 
@@ -43,16 +44,16 @@ impl Encoder {
     /// Creates an encoder for the datagrams of `cluster`.
     ///
     /// # Panics
-    /// Panics if [`Bounds::validation_error`] reports an error.
+    /// Panics if [`WireLimits::validation_error`] reports an error.
     #[must_use]
-    pub fn new(cluster: &Cluster, bounds: &Bounds) -> Encoder {
-        bounds.assert_valid();
+    pub fn new(cluster: &Cluster, limits: &WireLimits) -> Encoder {
+        limits.assert_valid();
         let mut buffer = [0; DATAGRAM_MAX];
         buffer[..HEADER.len()].copy_from_slice(&HEADER);
         buffer[2..HEADER.len()].copy_from_slice(&cluster.signer());
         Encoder {
             cluster: cluster.clone(),
-            message_bytes_max: bounds.message_bytes_max as usize,
+            message_bytes_max: limits.message_bytes_max as usize,
             buffer,
             end: HEADER.len(),
             frames: 0,
@@ -84,9 +85,9 @@ impl Encoder {
         }
         // Move the list out of `self` while the frame header borrows it.
         let mut receivers = core::mem::take(&mut self.receivers);
-        let result = match FrameHeader::of(message, &mut receivers) {
-            Some(head) => {
-                self.write_frames(head, &message.body, &mut sink);
+        let result = match FrameHeader::from_message(message, &mut receivers) {
+            Some(header) => {
+                self.write_frames(header, &message.body, &mut sink);
                 Ok(())
             }
             None => Err(TooLarge::Receivers),
@@ -109,8 +110,8 @@ impl Encoder {
         self.frames = 0;
     }
 
-    fn write_frames(&mut self, head: FrameHeader<'_>, body: &[u8], sink: &mut impl FnMut(&[u8])) {
-        let whole = Frame::Whole { head, body };
+    fn write_frames(&mut self, header: FrameHeader<'_>, body: &[u8], sink: &mut impl FnMut(&[u8])) {
+        let whole = Frame::Whole { header, body };
         if self.try_add_frame(&whole) {
             return;
         }
@@ -118,23 +119,28 @@ impl Encoder {
         if self.try_add_frame(&whole) {
             return;
         }
-        let size = |length: usize| u32::try_from(length).expect("bodies are below 1 MiB");
-        let total = size(body.len());
+        let to_u32 = |length: usize| {
+            u32::try_from(length).expect("a body of at most 1 MiB should fit in a u32")
+        };
+        let total = to_u32(body.len());
         let mut offset = 0;
         while offset < body.len() {
             self.flush(&mut *sink);
-            let part = |bytes| Frame::Part {
-                head,
+            let fragment = |bytes| Frame::Fragment {
+                header,
                 total,
-                offset: size(offset),
+                offset: to_u32(offset),
                 bytes,
             };
             // Reserve a second byte for the fragment's varint length prefix.
-            let available = FRAMES_END - self.end - part(&[]).size() - 1;
-            assert!(available >= FRAGMENT_MIN, "a head is short");
+            let available = FRAMES_END - self.end - fragment(&[]).size() - 1;
+            assert!(
+                available >= FRAGMENT_MIN,
+                "the frame header should leave room for a fragment of minimum size"
+            );
             let end = body.len().min(offset + available);
-            let added = self.try_add_frame(&part(&body[offset..end]));
-            assert!(added, "a part was cut to fit");
+            let added = self.try_add_frame(&fragment(&body[offset..end]));
+            assert!(added, "the fragment should fit in the remaining space");
             offset = end;
         }
     }

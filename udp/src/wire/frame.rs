@@ -17,14 +17,14 @@ pub enum Frame<'a> {
     /// A whole message.
     Whole {
         #[serde(borrow)]
-        head: FrameHeader<'a>,
+        header: FrameHeader<'a>,
         #[serde(serialize_with = "as_bytes")]
         body: &'a [u8],
     },
     /// A fragment: the `bytes` at `offset` in a body of `total` bytes.
-    Part {
+    Fragment {
         #[serde(borrow)]
-        head: FrameHeader<'a>,
+        header: FrameHeader<'a>,
         total: u32,
         offset: u32,
         #[serde(serialize_with = "as_bytes")]
@@ -52,9 +52,9 @@ pub struct FrameHeader<'a> {
 enum Receivers<'a> {
     One(NodeId),
     /// Delta encoding: the first id, then the number of ids skipped before each following one.
-    Gaps(#[serde(serialize_with = "as_bytes")] &'a [u8]),
+    Deltas(#[serde(serialize_with = "as_bytes")] &'a [u8]),
     /// A bitmap with one bit per process, starting at `first`, least significant bit first.
-    Bits {
+    Bitmap {
         first: u32,
         #[serde(serialize_with = "as_bytes")]
         bits: &'a [u8],
@@ -67,13 +67,15 @@ impl<'a> Frame<'a> {
         postcard::take_from_bytes(bytes).ok()
     }
 
-    /// Encodes the frame at the start of `buffer` and returns its length, or `None` if it does not fit. The buffer may
-    /// be overwritten in either case.
+    /// Encodes the frame at the start of `buffer` and returns its length. Returns `None` if the frame does not fit, in
+    /// which case `buffer` may still have been modified.
     pub fn write(&self, buffer: &mut [u8]) -> Option<usize> {
         match postcard::to_slice(self, buffer) {
             Ok(written) => Some(written.len()),
             Err(postcard::Error::SerializeBufferFull) => None,
-            Err(error) => unreachable!("a frame can be encoded: {error}"),
+            Err(error) => {
+                unreachable!("encoding a frame can fail only if the buffer is full: {error}")
+            }
         }
     }
 
@@ -89,10 +91,10 @@ impl<'a> FrameHeader<'a> {
     ///
     /// # Panics
     /// Panics if the receiver list is empty or not in ascending order.
-    pub fn of(message: &Message, list: &'a mut Vec<u8>) -> Option<FrameHeader<'a>> {
+    pub fn from_message(message: &Message, list: &'a mut Vec<u8>) -> Option<FrameHeader<'a>> {
         let to = match &message.to {
             Recipients::One(to) => Receivers::One(*to),
-            Recipients::Many(many) => Receivers::list(many, list)?,
+            Recipients::Many(nodes) => Receivers::encode_list(nodes, list)?,
         };
         Some(FrameHeader {
             from: message.from,
@@ -107,10 +109,10 @@ impl<'a> FrameHeader<'a> {
     }
 
     /// Returns a message with this header and an empty body, or `None` if the receiver list is invalid.
-    pub fn message(&self) -> Option<Message> {
+    pub fn to_message(self) -> Option<Message> {
         Some(Message {
             from: self.from,
-            to: self.to.read()?,
+            to: self.to.decode()?,
             incarnation: self.incarnation,
             number: self.number,
             event: self.event,
@@ -123,76 +125,77 @@ impl<'a> FrameHeader<'a> {
 }
 
 impl<'a> Receivers<'a> {
-    fn list(many: &[NodeId], list: &'a mut Vec<u8>) -> Option<Receivers<'a>> {
-        let (Some(NodeId(first)), Some(NodeId(last))) = (many.first(), many.last()) else {
-            panic!("a message has a receiver");
+    fn encode_list(nodes: &[NodeId], list: &'a mut Vec<u8>) -> Option<Receivers<'a>> {
+        let (Some(NodeId(first)), Some(NodeId(last))) = (nodes.first(), nodes.last()) else {
+            panic!("a message must have at least one receiver");
         };
         assert!(
-            many.is_sorted_by(|a, b| a < b),
-            "receivers are in ascending order, each once"
+            nodes.is_sorted_by(|a, b| a < b),
+            "receivers must be distinct and in ascending order"
         );
         list.clear();
         let bits = ((last - first) / 8 + 1) as usize;
-        // Each gap takes at least one byte, so the bitmap is no larger in this case.
-        if bits <= many.len() {
+        // Delta encoding takes at least one byte per receiver. Use the bitmap if it is no larger than that.
+        if bits <= nodes.len() {
             if bits > RECEIVERS_BYTES_MAX {
                 return None;
             }
             list.resize(bits, 0);
-            for NodeId(id) in many {
+            for NodeId(id) in nodes {
                 let bit_index = id - first;
                 list[(bit_index / 8) as usize] |= 1 << (bit_index % 8);
             }
-            return Some(Receivers::Bits {
+            return Some(Receivers::Bitmap {
                 first: *first,
                 bits: list,
             });
         }
         let mut next = 0;
-        for NodeId(id) in many {
+        for NodeId(id) in nodes {
             let mut buffer = [0; 5];
-            let gap = postcard::to_slice(&(id - next), &mut buffer).expect("5 bytes hold any u32");
+            let gap = postcard::to_slice(&(id - next), &mut buffer)
+                .expect("a u32 varint should fit in 5 bytes");
             list.extend_from_slice(gap);
             if list.len() > RECEIVERS_BYTES_MAX {
                 return None;
             }
             next = id.saturating_add(1);
         }
-        Some(Receivers::Gaps(list))
+        Some(Receivers::Deltas(list))
     }
 
-    fn read(&self) -> Option<Recipients> {
-        let many: Vec<NodeId> = match *self {
+    fn decode(&self) -> Option<Recipients> {
+        let nodes: Vec<NodeId> = match *self {
             Receivers::One(to) => return Some(Recipients::One(to)),
             // The encoder never produces a longer list, and the reassembly table's memory bound relies on this limit.
-            Receivers::Gaps(bytes) | Receivers::Bits { bits: bytes, .. }
+            Receivers::Deltas(bytes) | Receivers::Bitmap { bits: bytes, .. }
                 if bytes.len() > RECEIVERS_BYTES_MAX =>
             {
                 return None;
             }
-            Receivers::Gaps(mut gaps) => {
-                let mut many = Vec::with_capacity(gaps.len());
+            Receivers::Deltas(mut gaps) => {
+                let mut nodes = Vec::with_capacity(gaps.len());
                 let mut next = Some(0_u32);
                 while !gaps.is_empty() {
                     let (gap, rest) = postcard::take_from_bytes::<u32>(gaps).ok()?;
                     let id = next?.checked_add(gap)?;
-                    many.push(NodeId(id));
+                    nodes.push(NodeId(id));
                     next = id.checked_add(1);
                     gaps = rest;
                 }
-                many
+                nodes
             }
-            Receivers::Bits { first, bits } => {
-                let mut many = Vec::with_capacity(bits.len() * 8);
-                for (at, byte) in (0_u32..).step_by(8).zip(bits) {
+            Receivers::Bitmap { first, bits } => {
+                let mut nodes = Vec::with_capacity(bits.len() * 8);
+                for (first_bit, byte) in (0_u32..).step_by(8).zip(bits) {
                     for bit in (0..8).filter(|bit| byte >> bit & 1 == 1) {
-                        many.push(NodeId(first.checked_add(at + bit)?));
+                        nodes.push(NodeId(first.checked_add(first_bit + bit)?));
                     }
                 }
-                many
+                nodes
             }
         };
-        (!many.is_empty()).then_some(Recipients::Many(many))
+        (!nodes.is_empty()).then_some(Recipients::Many(nodes))
     }
 }
 

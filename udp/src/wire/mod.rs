@@ -9,23 +9,23 @@
 //! fragmented message is delivered completely or not at all. The module uses no sockets or clocks: the caller supplies
 //! the current time.
 
-mod bounds;
 mod cluster;
-mod counts;
 mod decoder;
 mod encoder;
 mod frame;
+mod limits;
 mod message;
 mod reassembly;
+mod stats;
 #[cfg(test)]
 mod tests;
 
-pub use bounds::Bounds;
 pub use cluster::{Cluster, TAG_LEN, Tag};
-pub use counts::Counts;
 pub use decoder::{Decoder, RejectReason};
 pub use encoder::{Encoder, TooLarge};
+pub use limits::WireLimits;
 pub use message::{Message, Recipients};
+pub use stats::DecoderStats;
 
 /// Maximum datagram size, in bytes of UDP payload.
 pub const DATAGRAM_MAX: usize = 1_200;

@@ -26,7 +26,7 @@ fn cluster() -> Cluster {
     Cluster::new("test")
 }
 
-fn at(ms: u64) -> SimTime {
+fn millis(ms: u64) -> SimTime {
     SimTime::ZERO.after(SimDuration::from_millis(ms))
 }
 
@@ -38,14 +38,14 @@ fn message(number: u64, length: usize) -> Message {
         number,
         event: 300,
         depth: 4,
-        sent: at(1_500),
+        sent: millis(1_500),
         delay: SimDuration::from_micros(250),
         body: bytes(number, length),
     }
 }
 
 fn encode_all(messages: &[Message]) -> Vec<Vec<u8>> {
-    let mut encoder = Encoder::new(&cluster(), &Bounds::STANDARD);
+    let mut encoder = Encoder::new(&cluster(), &WireLimits::DEFAULT);
     let mut datagrams = Vec::new();
     for message in messages {
         encoder
@@ -76,51 +76,52 @@ fn append_tag(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// Builds a datagram with one fragment that covers `offset..end` of the body and claims a total length of `total`.
-fn part(of: &Message, offset: usize, end: usize, total: usize) -> Vec<u8> {
+/// Builds a datagram with one fragment of `message`. The fragment covers `offset..end` of the body and claims a total
+/// length of `total`.
+fn fragment_datagram(message: &Message, offset: usize, end: usize, total: usize) -> Vec<u8> {
     let mut list = Vec::new();
-    tagged_datagram(&[Frame::Part {
-        head: FrameHeader::of(of, &mut list).unwrap(),
+    tagged_datagram(&[Frame::Fragment {
+        header: FrameHeader::from_message(message, &mut list).unwrap(),
         total: u32::try_from(total).unwrap(),
         offset: u32::try_from(offset).unwrap(),
-        bytes: &of.body[offset..end],
+        bytes: &message.body[offset..end],
     }])
 }
 
 /// A decoder whose counter invariants are checked after every datagram.
 struct CheckedDecoder {
     decoder: Decoder,
-    bounds: Bounds,
+    limits: WireLimits,
     messages: Vec<Message>,
 }
 
 impl CheckedDecoder {
-    fn new(bounds: Bounds) -> CheckedDecoder {
+    fn new(limits: WireLimits) -> CheckedDecoder {
         CheckedDecoder {
-            decoder: Decoder::new(&cluster(), &bounds),
-            bounds,
+            decoder: Decoder::new(&cluster(), &limits),
+            limits,
             messages: Vec::new(),
         }
     }
 
-    fn open(&mut self, datagram: &[u8], now: SimTime) -> Result<(), RejectReason> {
+    fn decode(&mut self, datagram: &[u8], now: SimTime) -> Result<(), RejectReason> {
         let messages = &mut self.messages;
         let result = self
             .decoder
             .decode(datagram, now, |message| messages.push(message.clone()));
-        let counts = self.counts();
-        assert_eq!(counts.violated_invariant(), None, "{counts:?}");
-        assert_eq!(counts.messages(), self.messages.len() as u64);
-        assert!(self.decoder.table_bytes() <= self.bounds.table_bytes_max);
+        let stats = self.counts();
+        assert_eq!(stats.violated_invariant(), None, "{stats:?}");
+        assert_eq!(stats.messages(), self.messages.len() as u64);
+        assert!(self.decoder.table_bytes() <= self.limits.table_bytes_max);
         result
     }
 
-    fn counts(&self) -> Counts {
-        *self.decoder.counts()
+    fn counts(&self) -> DecoderStats {
+        *self.decoder.stats()
     }
 }
 
-fn to() -> impl Strategy<Value = Recipients> {
+fn any_recipients() -> impl Strategy<Value = Recipients> {
     prop_oneof![
         (0..3_u32).prop_map(|id| Recipients::One(NodeId(id))),
         proptest::collection::btree_set(0..40_u32, 1..20)
@@ -132,7 +133,7 @@ fn to() -> impl Strategy<Value = Recipients> {
 
 fn any_message() -> impl Strategy<Value = Message> {
     let length = prop_oneof![4 => 0..300_usize, 2 => 1_000..1_300_usize, 2 => 0..70_000_usize];
-    let small = (0..3_u32, to(), 0..2_u32, any::<u32>());
+    let small = (0..3_u32, any_recipients(), 0..2_u32, any::<u32>());
     let large = (any::<u64>(), any::<u64>(), any::<u64>(), any::<u64>());
     (small, large, length).prop_map(|(small, large, length)| Message {
         from: NodeId(small.0),
@@ -149,13 +150,13 @@ fn any_message() -> impl Strategy<Value = Message> {
 
 /// Encodes and decodes numbered messages. Each datagram is delivered `copies` times, in an order shuffled by `seed`.
 fn exchange(messages: &[Message], copies: usize, seed: Option<u64>) -> Result<(), TestCaseError> {
-    let mut encoder = Encoder::new(&cluster(), &Bounds::STANDARD);
+    let mut encoder = Encoder::new(&cluster(), &WireLimits::DEFAULT);
     let mut datagrams: Vec<Vec<u8>> = Vec::new();
     let mut sent = BTreeMap::new();
     for message in messages {
         let before = datagrams.len();
         let pushed = encoder.push(message, |bytes| datagrams.push(bytes.to_vec()));
-        if message.body.len() > Bounds::STANDARD.message_bytes_max as usize {
+        if message.body.len() > WireLimits::DEFAULT.message_bytes_max as usize {
             prop_assert_eq!(pushed, Err(TooLarge::Body));
             prop_assert_eq!(datagrams.len(), before);
             continue;
@@ -171,10 +172,10 @@ fn exchange(messages: &[Message], copies: usize, seed: Option<u64>) -> Result<()
     if let Some(seed) = seed {
         all.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
     }
-    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
     for datagram in &all {
         prop_assert!(datagram.len() <= DATAGRAM_MAX);
-        prop_assert_eq!(checked.open(datagram, at(0)), Ok(()));
+        prop_assert_eq!(checked.decode(datagram, millis(0)), Ok(()));
     }
     let mut delivered: BTreeMap<u64, usize> = BTreeMap::new();
     for message in &checked.messages {
@@ -184,16 +185,16 @@ fn exchange(messages: &[Message], copies: usize, seed: Option<u64>) -> Result<()
     for (number, times) in &delivered {
         prop_assert!(
             *times == 1 || *times == copies,
-            "{number} came {times} times"
+            "message {number} was delivered {times} times"
         );
         if sent[number].body.len() > DATAGRAM_MAX {
-            prop_assert_eq!(*times, 1, "it was split");
+            prop_assert_eq!(*times, 1, "a fragmented message should be delivered once");
         }
     }
     // At most 4 messages are incomplete at a time, so none is evicted.
     prop_assert_eq!(checked.counts().evicted, 0);
     prop_assert_eq!(delivered.len(), sent.len());
-    prop_assert_eq!(checked.counts().unfinished, 0);
+    prop_assert_eq!(checked.counts().incomplete, 0);
     if seed.is_none() && copies == 1 {
         let order: Vec<u64> = checked
             .messages
@@ -239,9 +240,9 @@ proptest! {
         let mut datagrams = encode_all(&messages);
         datagrams.extend_from_within(..);
         datagrams.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
-        let mut checked = CheckedDecoder::new(Bounds::STANDARD);
+        let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
         for datagram in &datagrams {
-            prop_assert_eq!(checked.open(datagram, at(0)), Ok(()));
+            prop_assert_eq!(checked.decode(datagram, millis(0)), Ok(()));
         }
         let mut delivered: Vec<u64> = checked.messages.iter().map(|message| message.number).collect();
         for message in &checked.messages {
@@ -295,12 +296,12 @@ fn encoding_matches_version_1_test_vector() {
 fn large_groups_fit() {
     let mut message = message(1, 3_000);
     message.to = Recipients::Many((7..7 + 4_096).map(NodeId).collect());
-    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
     for datagram in encode_all(&[message.clone()]) {
-        checked.open(&datagram, at(0)).unwrap();
+        checked.decode(&datagram, millis(0)).unwrap();
     }
     assert_eq!(checked.messages, [message.clone()]);
-    let mut encoder = Encoder::new(&cluster(), &Bounds::STANDARD);
+    let mut encoder = Encoder::new(&cluster(), &WireLimits::DEFAULT);
     for too_many in [
         (0..4_097).map(NodeId).collect::<Vec<_>>(),
         (0..400).map(|n| NodeId(n * 1_000)).collect(),
@@ -315,125 +316,125 @@ fn large_groups_fit() {
 // A body at the limit is accepted. A body one byte longer is rejected, and nothing is sent.
 #[test]
 fn oversized_body_is_rejected() {
-    let mut encoder = Encoder::new(&cluster(), &Bounds::STANDARD);
+    let mut encoder = Encoder::new(&cluster(), &WireLimits::DEFAULT);
     let pushed = encoder.push(&message(0, (64 << 10) + 1), |_| unreachable!());
     assert_eq!(pushed, Err(TooLarge::Body));
     encoder.flush(|_| unreachable!());
     assert_eq!(encoder.push(&message(0, 64 << 10), |_| ()), Ok(()));
 
-    let large = Bounds {
-        message_bytes_max: Bounds::MESSAGE_LIMIT,
+    let large = WireLimits {
+        message_bytes_max: WireLimits::MESSAGE_LIMIT,
         pair_bytes_max: 4 << 20,
-        ..Bounds::STANDARD
+        ..WireLimits::DEFAULT
     };
     let mut encoder = Encoder::new(&cluster(), &large);
     let mut checked = CheckedDecoder::new(large);
-    let mut small = CheckedDecoder::new(Bounds::STANDARD);
+    let mut small = CheckedDecoder::new(WireLimits::DEFAULT);
     let longest = message(0, 1 << 20);
     encoder
         .push(&longest, |bytes| {
-            checked.open(bytes, at(0)).unwrap();
-            small.open(bytes, at(0)).unwrap();
+            checked.decode(bytes, millis(0)).unwrap();
+            small.decode(bytes, millis(0)).unwrap();
         })
         .unwrap();
-    encoder.flush(|bytes| checked.open(bytes, at(0)).unwrap());
+    encoder.flush(|bytes| checked.decode(bytes, millis(0)).unwrap());
     assert_eq!(checked.messages, [longest]);
-    assert_eq!(small.counts().parts_too_large, small.counts().parts);
+    assert_eq!(small.counts().fragments_too_large, small.counts().fragments);
     assert_eq!(small.decoder.table_bytes(), 0);
 }
 
 #[test]
 fn invalid_limits_are_reported() {
-    assert_eq!(Bounds::STANDARD.validation_error(), None);
-    for broken in [
-        Bounds {
+    assert_eq!(WireLimits::DEFAULT.validation_error(), None);
+    for invalid in [
+        WireLimits {
             message_bytes_max: 1_199,
-            ..Bounds::STANDARD
+            ..WireLimits::DEFAULT
         },
-        Bounds {
+        WireLimits {
             message_bytes_max: (1 << 20) + 1,
-            ..Bounds::STANDARD
+            ..WireLimits::DEFAULT
         },
-        Bounds {
-            unfinished_max: 0,
-            ..Bounds::STANDARD
+        WireLimits {
+            incomplete_max: 0,
+            ..WireLimits::DEFAULT
         },
-        Bounds {
+        WireLimits {
             pairs_max: 0,
-            ..Bounds::STANDARD
+            ..WireLimits::DEFAULT
         },
-        Bounds {
+        WireLimits {
             pair_bytes_max: 65_535,
-            ..Bounds::STANDARD
+            ..WireLimits::DEFAULT
         },
-        Bounds {
+        WireLimits {
             table_bytes_max: (256 << 10) - 1,
-            ..Bounds::STANDARD
+            ..WireLimits::DEFAULT
         },
     ] {
-        assert!(broken.validation_error().is_some(), "{broken:?}");
+        assert!(invalid.validation_error().is_some(), "{invalid:?}");
     }
 }
 
 // Each check has its own counter, and only the first failed check is counted.
 #[test]
 fn first_failed_check_determines_reject_reason() {
-    let good = encode_all(&[message(1, 10)]).remove(0);
-    let changed = |index: usize| {
-        let mut bytes = good.clone();
+    let valid = encode_all(&[message(1, 10)]).remove(0);
+    let corrupt_byte = |index: usize| {
+        let mut bytes = valid.clone();
         bytes[index] ^= 0x80;
         bytes
     };
-    let mut short = changed(0);
+    let mut short = corrupt_byte(0);
     short.truncate(20);
-    let mut long = changed(0);
+    let mut long = corrupt_byte(0);
     long.resize(1_201, 0);
     let mut list = Vec::new();
     let small = message(1, 0);
-    let head = FrameHeader::of(&small, &mut list).unwrap();
-    let many_frames = [Frame::Whole { head, body: &[] }; FRAMES_MAX + 1];
+    let header = FrameHeader::from_message(&small, &mut list).unwrap();
+    let many_frames = [Frame::Whole { header, body: &[] }; FRAMES_MAX + 1];
     let mut foreign = Vec::new();
-    let mut encoder = Encoder::new(&Cluster::new("other"), &Bounds::STANDARD);
+    let mut encoder = Encoder::new(&Cluster::new("other"), &WireLimits::DEFAULT);
     encoder.push(&message(1, 10), |_| ()).unwrap();
     encoder.flush(|bytes| foreign = bytes.to_vec());
-    let mut half = untagged_datagram(&many_frames[..2]);
-    half.push(0);
+    let mut truncated_frame = untagged_datagram(&many_frames[..2]);
+    truncated_frame.push(0);
     let cases = [
         (Vec::new(), RejectReason::TooShort),
         (short, RejectReason::TooShort),
         (long, RejectReason::TooLong),
-        (changed(0), RejectReason::Magic),
-        (changed(1), RejectReason::Version),
-        (changed(2), RejectReason::Flags),
-        (changed(3), RejectReason::Flags),
-        (changed(4), RejectReason::Tag),
-        (foreign, RejectReason::Tag),
-        (append_tag(half), RejectReason::Malformed),
+        (corrupt_byte(0), RejectReason::BadMagic),
+        (corrupt_byte(1), RejectReason::BadVersion),
+        (corrupt_byte(2), RejectReason::UnexpectedSigner),
+        (corrupt_byte(3), RejectReason::UnexpectedSigner),
+        (corrupt_byte(4), RejectReason::BadTag),
+        (foreign, RejectReason::BadTag),
+        (append_tag(truncated_frame), RejectReason::Malformed),
         (tagged_datagram(&many_frames), RejectReason::TooManyFrames),
     ];
-    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
-    for (datagram, why) in &cases {
-        assert_eq!(checked.open(datagram, at(0)), Err(*why));
+    let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
+    for (datagram, reason) in &cases {
+        assert_eq!(checked.decode(datagram, millis(0)), Err(*reason));
     }
-    let counts = checked.counts();
-    let expected = Counts {
+    let stats = checked.counts();
+    let expected = DecoderStats {
         datagrams: 11,
         too_short: 2,
         too_long: 1,
         bad_magic: 1,
         bad_version: 1,
-        bad_flags: 2,
+        unexpected_signer: 2,
         bad_tag: 2,
         malformed: 1,
         too_many_frames: 1,
-        ..Counts::default()
+        ..DecoderStats::default()
     };
-    assert_eq!(counts, expected);
+    assert_eq!(stats, expected);
     assert_eq!(
-        checked.open(&tagged_datagram(&many_frames[1..]), at(0)),
+        checked.decode(&tagged_datagram(&many_frames[1..]), millis(0)),
         Ok(())
     );
-    assert_eq!(checked.counts().whole, 64);
+    assert_eq!(checked.counts().whole_messages, 64);
 }
 
 // The encoder never produces receiver lists that are empty, too long or past the maximum id.
@@ -448,7 +449,7 @@ fn invalid_receiver_lists_are_malformed() {
         append_tag(frame)
     };
     let last = [2, 0xff, 0xff, 0xff, 0xff, 0x0f];
-    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
     for (datagram, result) in [
         (list(&[1], 512, 0), Ok(())),
         (list(&[1], 513, 0), Err(RejectReason::Malformed)),
@@ -461,7 +462,7 @@ fn invalid_receiver_lists_are_malformed() {
         (list(&last, 1, 2), Err(RejectReason::Malformed)),
         (list(&[3], 1, 1), Err(RejectReason::Malformed)),
     ] {
-        assert_eq!(checked.open(&datagram, at(0)), result);
+        assert_eq!(checked.decode(&datagram, millis(0)), result);
     }
     assert_eq!(
         checked.messages[2].to,
@@ -473,12 +474,12 @@ fn invalid_receiver_lists_are_malformed() {
 #[test]
 fn encoder_respects_frame_limit() {
     let mut tiny = message(0, 0);
-    (tiny.event, tiny.sent, tiny.delay) = (0, at(0), SimDuration::ZERO);
+    (tiny.event, tiny.sent, tiny.delay) = (0, millis(0), SimDuration::ZERO);
     let datagrams = encode_all(&vec![tiny; FRAMES_MAX + 1]);
     assert_eq!(datagrams.len(), 2);
-    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
     for datagram in &datagrams {
-        checked.open(datagram, at(0)).unwrap();
+        checked.decode(datagram, millis(0)).unwrap();
     }
     assert_eq!(checked.messages.len(), FRAMES_MAX + 1);
 }
@@ -503,33 +504,33 @@ fn samples() -> (Vec<Message>, Vec<Vec<u8>>) {
 #[test]
 fn corrupted_datagrams_are_rejected() {
     let (messages, datagrams) = samples();
-    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
+    let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
     for datagram in &datagrams {
         for length in 0..datagram.len() {
-            assert!(checked.open(&datagram[..length], at(0)).is_err());
+            assert!(checked.decode(&datagram[..length], millis(0)).is_err());
         }
         for bit in 0..datagram.len() * 8 {
             let mut bytes = datagram.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
-            assert!(checked.open(&bytes, at(0)).is_err());
+            assert!(checked.decode(&bytes, millis(0)).is_err());
         }
     }
-    let mut random = ChaCha8Rng::seed_from_u64(7);
+    let mut rng = ChaCha8Rng::seed_from_u64(7);
     for _ in 0..20_000 {
-        let mut bytes = datagrams.choose(&mut random).unwrap().clone();
-        mutate(&mut bytes, &mut random);
-        let opened = checked.open(&bytes, at(0)).is_ok();
-        assert_eq!(opened, datagrams.contains(&bytes));
+        let mut bytes = datagrams.choose(&mut rng).unwrap().clone();
+        mutate(&mut bytes, &mut rng);
+        let is_accepted = checked.decode(&bytes, millis(0)).is_ok();
+        assert_eq!(is_accepted, datagrams.contains(&bytes));
     }
     for length in 0..=1_500 {
         for _ in 0..4 {
             let mut bytes = vec![0; length];
-            random.fill_bytes(&mut bytes);
-            assert!(checked.open(&bytes, at(0)).is_err());
+            rng.fill_bytes(&mut bytes);
+            assert!(checked.decode(&bytes, millis(0)).is_err());
             if let Some(header) = bytes.first_chunk_mut() {
                 *header = HEADER;
             }
-            assert!(checked.open(&bytes, at(0)).is_err());
+            assert!(checked.decode(&bytes, millis(0)).is_err());
         }
     }
     assert!(
@@ -545,124 +546,175 @@ fn corrupted_datagrams_are_rejected() {
 #[test]
 fn garbage_with_valid_tag_is_tolerated() {
     let (_, datagrams) = samples();
-    let tight = Bounds {
+    let small_limits = WireLimits {
         message_bytes_max: 4_000,
-        unfinished_max: 2,
-        finished_max: 1,
+        incomplete_max: 2,
+        completed_max: 1,
         pair_bytes_max: 5_000,
         pairs_max: 3,
         table_bytes_max: 140_000,
         reassembly_timeout: SimDuration::from_millis(50),
     };
-    let mut random = ChaCha8Rng::seed_from_u64(8);
-    for bounds in [tight, Bounds::STANDARD] {
-        let mut checked = CheckedDecoder::new(bounds);
+    let mut rng = ChaCha8Rng::seed_from_u64(8);
+    for limits in [small_limits, WireLimits::DEFAULT] {
+        let mut checked = CheckedDecoder::new(limits);
         for round in 0..20_000 {
-            let mut bytes = datagrams.choose(&mut random).unwrap().clone();
+            let mut bytes = datagrams.choose(&mut rng).unwrap().clone();
             bytes.truncate(bytes.len() - TAG_LEN);
             // Frame headers and fragment offsets are at the start of the datagram.
             let front = bytes.len().min(60);
-            for _ in 0..random.random_range(1..=3) {
-                let index = random.random_range(HEADER.len()..front);
-                bytes[index] ^= 1 << random.random_range(0..8);
+            for _ in 0..rng.random_range(1..=3) {
+                let index = rng.random_range(HEADER.len()..front);
+                bytes[index] ^= 1 << rng.random_range(0..8);
             }
-            let _ = checked.open(&append_tag(bytes), at(round / 4));
+            let _ = checked.decode(&append_tag(bytes), millis(round / 4));
         }
         for length in 5..=1_184 {
             let mut bytes = vec![0; length];
-            random.fill_bytes(&mut bytes);
+            rng.fill_bytes(&mut bytes);
             bytes[..4].copy_from_slice(&HEADER);
             bytes[4] &= 1;
-            let _ = checked.open(&append_tag(bytes), at(6_000));
+            let _ = checked.decode(&append_tag(bytes), millis(6_000));
         }
-        let counts = checked.counts();
-        assert!(counts.malformed > 100 && counts.opened > 100, "{counts:?}");
-        assert!(counts.parts_misplaced > 0 && counts.parts_contradicting > 0);
-        assert!(counts.evicted > 0);
+        let stats = checked.counts();
+        assert!(stats.malformed > 100 && stats.accepted > 100, "{stats:?}");
+        assert!(stats.fragments_invalid > 0 && stats.fragments_conflicting > 0);
+        assert!(stats.evicted > 0);
     }
 }
 
 /// Randomly flips bits, replaces or inserts bytes, truncates, or repeats a suffix.
-fn mutate(bytes: &mut Vec<u8>, random: &mut ChaCha8Rng) {
-    for _ in 0..random.random_range(1..=4) {
-        let index = random.random_range(0..bytes.len());
-        match random.random_range(0..6) {
-            0 => bytes[index] = random.random(),
+fn mutate(bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
+    for _ in 0..rng.random_range(1..=4) {
+        let index = rng.random_range(0..bytes.len());
+        match rng.random_range(0..6) {
+            0 => bytes[index] = rng.random(),
             1 => bytes.truncate(index.max(1)),
             2 => bytes.extend_from_within(index..),
-            3 => bytes.insert(index, random.random()),
-            _ => bytes[index] ^= 1 << random.random_range(0..8),
+            3 => bytes.insert(index, rng.random()),
+            _ => bytes[index] ^= 1 << rng.random_range(0..8),
         }
     }
 }
 
-// Conflicting fragments are dropped, and the message is reassembled from those that arrived first.
+// Conflicting fragments are dropped, and the message is reassembled from the fragments that arrived first.
 #[test]
 fn conflicting_fragments_are_dropped() {
     let sent = message(1, 3_000);
     let mut other = message(1, 3_000);
     other.body = message(2, 3_000).body;
-    let mut head = sent.clone();
-    head.depth += 1;
-    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
-    let mut open = |bytes: Vec<u8>| {
-        checked.open(&bytes, at(0)).unwrap();
+    let mut other_header = sent.clone();
+    other_header.depth += 1;
+    let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
+    let mut decode = |bytes: Vec<u8>| {
+        checked.decode(&bytes, millis(0)).unwrap();
         checked.counts()
     };
-    open(part(&sent, 1_000, 2_000, 3_000));
-    assert_eq!(open(part(&sent, 1_000, 2_000, 3_000)).parts_repeated, 1);
-    assert_eq!(open(part(&other, 1_000, 2_000, 3_000)).parts_overlapping, 1);
-    assert_eq!(open(part(&sent, 999, 1_600, 3_000)).parts_overlapping, 2);
-    assert_eq!(open(part(&sent, 1_999, 3_000, 3_000)).parts_overlapping, 3);
-    assert_eq!(open(part(&sent, 400, 1_001, 3_000)).parts_overlapping, 4);
-    assert_eq!(open(part(&sent, 0, 1_000, 3_001)).parts_contradicting, 1);
-    assert_eq!(open(part(&head, 0, 1_000, 3_000)).parts_contradicting, 2);
-    assert_eq!(open(part(&sent, 0, 511, 3_000)).parts_misplaced, 1);
-    assert_eq!(open(part(&sent, 0, 0, 3_000)).parts_misplaced, 2);
-    assert_eq!(open(part(&sent, 0, 0, 0)).parts_misplaced, 3);
-    assert_eq!(open(part(&sent, 2_000, 3_000, 2_999)).parts_misplaced, 4);
-    assert_eq!(open(part(&sent, 0, 1_000, 65_537)).parts_too_large, 1);
-    let counts = open(part(&sent, 2_000, 3_000, 3_000));
-    assert_eq!((counts.parts_waiting, counts.joined), (2, 0));
-    let counts = open(part(&sent, 0, 1_000, 3_000));
-    assert_eq!((counts.parts_waiting, counts.joined), (0, 1));
-    assert_eq!(open(part(&sent, 0, 1_000, 3_000)).parts_late, 1);
+    decode(fragment_datagram(&sent, 1_000, 2_000, 3_000));
+    assert_eq!(
+        decode(fragment_datagram(&sent, 1_000, 2_000, 3_000)).fragments_duplicate,
+        1
+    );
+    assert_eq!(
+        decode(fragment_datagram(&other, 1_000, 2_000, 3_000)).fragments_overlapping,
+        1
+    );
+    assert_eq!(
+        decode(fragment_datagram(&sent, 999, 1_600, 3_000)).fragments_overlapping,
+        2
+    );
+    assert_eq!(
+        decode(fragment_datagram(&sent, 1_999, 3_000, 3_000)).fragments_overlapping,
+        3
+    );
+    assert_eq!(
+        decode(fragment_datagram(&sent, 400, 1_001, 3_000)).fragments_overlapping,
+        4
+    );
+    assert_eq!(
+        decode(fragment_datagram(&sent, 0, 1_000, 3_001)).fragments_conflicting,
+        1
+    );
+    assert_eq!(
+        decode(fragment_datagram(&other_header, 0, 1_000, 3_000)).fragments_conflicting,
+        2
+    );
+    assert_eq!(
+        decode(fragment_datagram(&sent, 0, 511, 3_000)).fragments_invalid,
+        1
+    );
+    assert_eq!(
+        decode(fragment_datagram(&sent, 0, 0, 3_000)).fragments_invalid,
+        2
+    );
+    assert_eq!(
+        decode(fragment_datagram(&sent, 0, 0, 0)).fragments_invalid,
+        3
+    );
+    assert_eq!(
+        decode(fragment_datagram(&sent, 2_000, 3_000, 2_999)).fragments_invalid,
+        4
+    );
+    assert_eq!(
+        decode(fragment_datagram(&sent, 0, 1_000, 65_537)).fragments_too_large,
+        1
+    );
+    let stats = decode(fragment_datagram(&sent, 2_000, 3_000, 3_000));
+    assert_eq!((stats.fragments_buffered, stats.reassembled), (2, 0));
+    let stats = decode(fragment_datagram(&sent, 0, 1_000, 3_000));
+    assert_eq!((stats.fragments_buffered, stats.reassembled), (0, 1));
+    assert_eq!(
+        decode(fragment_datagram(&sent, 0, 1_000, 3_000)).fragments_late,
+        1
+    );
     assert_eq!(checked.messages, [sent]);
 }
 
-// A pair's fifth incomplete message evicts its oldest. Equal sequence numbers in other pairs or incarnations do not
-// collide.
+// The fifth incomplete message of a sender-receiver pair evicts that pair's oldest message. Messages with the same
+// sequence number do not collide if they belong to different pairs or incarnations.
 #[test]
 fn oldest_incomplete_message_is_evicted() {
-    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
-    let mut stranger = message(0, 3_000);
-    stranger.to = Recipients::One(NodeId(9));
+    let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
+    let mut other_receiver = message(0, 3_000);
+    other_receiver.to = Recipients::One(NodeId(9));
     checked
-        .open(&part(&stranger, 0, 1_000, 3_000), at(0))
+        .decode(
+            &fragment_datagram(&other_receiver, 0, 1_000, 3_000),
+            millis(0),
+        )
         .unwrap();
     for number in 0..5 {
-        let first = part(&message(number, 2_000), 0, 1_000, 2_000);
-        checked.open(&first, at(number)).unwrap();
+        let first = fragment_datagram(&message(number, 2_000), 0, 1_000, 2_000);
+        checked.decode(&first, millis(number)).unwrap();
     }
     assert_eq!(checked.counts().evicted, 1);
     let mut restarted = message(4, 2_000);
     restarted.incarnation = 1;
     checked
-        .open(&part(&restarted, 0, 1_000, 2_000), at(9))
+        .decode(&fragment_datagram(&restarted, 0, 1_000, 2_000), millis(9))
         .unwrap();
     assert_eq!(checked.counts().evicted, 2);
     for number in 2..5 {
-        let last = part(&message(number, 2_000), 1_000, 2_000, 2_000);
-        checked.open(&last, at(9)).unwrap();
+        let last = fragment_datagram(&message(number, 2_000), 1_000, 2_000, 2_000);
+        checked.decode(&last, millis(9)).unwrap();
     }
     checked
-        .open(&part(&restarted, 1_000, 2_000, 2_000), at(9))
+        .decode(
+            &fragment_datagram(&restarted, 1_000, 2_000, 2_000),
+            millis(9),
+        )
         .unwrap();
     checked
-        .open(&part(&stranger, 1_000, 2_000, 3_000), at(9))
+        .decode(
+            &fragment_datagram(&other_receiver, 1_000, 2_000, 3_000),
+            millis(9),
+        )
         .unwrap();
     checked
-        .open(&part(&stranger, 2_000, 3_000, 3_000), at(9))
+        .decode(
+            &fragment_datagram(&other_receiver, 2_000, 3_000, 3_000),
+            millis(9),
+        )
         .unwrap();
     let delivered: Vec<u64> = checked
         .messages
@@ -670,72 +722,79 @@ fn oldest_incomplete_message_is_evicted() {
         .map(|message| message.number)
         .collect();
     assert_eq!(delivered, [2, 3, 4, 4, 0]);
-    let counts = checked.counts();
-    assert_eq!((counts.parts_evicted, counts.parts_waiting), (2, 0));
+    let stats = checked.counts();
+    assert_eq!((stats.fragments_evicted, stats.fragments_buffered), (2, 0));
 }
 
-// With long messages, the byte limit of a pair applies before its message limit.
+// If messages are long, a sender-receiver pair reaches `pair_bytes_max` before it reaches `incomplete_max`.
 #[test]
-fn bytes_of_a_pair_are_bounded() {
-    let bounds = Bounds {
+fn per_pair_byte_limit_is_enforced() {
+    let limits = WireLimits {
         message_bytes_max: 4_000,
         pair_bytes_max: 5_000,
-        ..Bounds::STANDARD
+        ..WireLimits::DEFAULT
     };
-    let mut checked = CheckedDecoder::new(bounds);
+    let mut checked = CheckedDecoder::new(limits);
     let messages: Vec<Message> = (0..3).map(|number| message(number, 3_000)).collect();
     for (offset, last) in [(0, 3), (1_000, 2)] {
         for sent in &messages[..last] {
-            let bytes = part(sent, offset, offset + 1_000, 3_000);
-            checked.open(&bytes, at(0)).unwrap();
+            let bytes = fragment_datagram(sent, offset, offset + 1_000, 3_000);
+            checked.decode(&bytes, millis(0)).unwrap();
         }
     }
     // Three first fragments and two second fragments reach the byte limit exactly.
-    assert_eq!(checked.counts().parts_waiting, 5);
+    assert_eq!(checked.counts().fragments_buffered, 5);
     checked
-        .open(&part(&messages[2], 1_000, 1_001, 1_001), at(0))
+        .decode(
+            &fragment_datagram(&messages[2], 1_000, 1_001, 1_001),
+            millis(0),
+        )
         .unwrap();
-    assert_eq!(checked.counts().parts_contradicting, 1);
+    assert_eq!(checked.counts().fragments_conflicting, 1);
     checked
-        .open(&part(&messages[2], 1_000, 2_000, 3_000), at(0))
+        .decode(
+            &fragment_datagram(&messages[2], 1_000, 2_000, 3_000),
+            millis(0),
+        )
         .unwrap();
-    let counts = checked.counts();
-    assert_eq!((counts.evicted, counts.parts_evicted), (1, 2));
+    let stats = checked.counts();
+    assert_eq!((stats.evicted, stats.fragments_evicted), (1, 2));
     for sent in &messages[1..] {
         checked
-            .open(&part(sent, 2_000, 3_000, 3_000), at(0))
+            .decode(&fragment_datagram(sent, 2_000, 3_000, 3_000), millis(0))
             .unwrap();
     }
     assert_eq!(checked.messages, messages[1..]);
 }
 
-// A message expires one nanosecond after the five-second timeout. So does the id of a completed message.
+// An incomplete message expires one nanosecond after the five-second timeout. The id of a completed message expires at
+// the same age.
 #[test]
 fn incomplete_messages_expire() {
     let sent = message(1, 2_000);
-    let first = part(&sent, 0, 1_000, 2_000);
-    let last = part(&sent, 1_000, 2_000, 2_000);
-    let mut checked = CheckedDecoder::new(Bounds::STANDARD);
-    checked.open(&first, at(1)).unwrap();
-    checked.open(&last, at(5_001)).unwrap();
-    assert_eq!(checked.counts().joined, 1);
-    checked.open(&first, at(5_001)).unwrap();
-    assert_eq!(checked.counts().parts_late, 1);
+    let first = fragment_datagram(&sent, 0, 1_000, 2_000);
+    let last = fragment_datagram(&sent, 1_000, 2_000, 2_000);
+    let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
+    checked.decode(&first, millis(1)).unwrap();
+    checked.decode(&last, millis(5_001)).unwrap();
+    assert_eq!(checked.counts().reassembled, 1);
+    checked.decode(&first, millis(5_001)).unwrap();
+    assert_eq!(checked.counts().fragments_late, 1);
 
-    let late = at(5_001).after(SimDuration::from_nanos(1));
-    checked.open(&first, late).unwrap();
-    assert_eq!(checked.counts().unfinished, 1);
-    checked.open(&last, at(20_000)).unwrap();
-    let counts = checked.counts();
-    assert_eq!((counts.expired, counts.parts_expired), (1, 1));
-    assert_eq!((counts.unfinished, counts.joined), (1, 1));
-    checked.decoder.expire(at(40_000));
-    let counts = checked.counts();
-    assert_eq!((counts.expired, counts.violated_invariant()), (2, None));
+    let late = millis(5_001).after(SimDuration::from_nanos(1));
+    checked.decode(&first, late).unwrap();
+    assert_eq!(checked.counts().incomplete, 1);
+    checked.decode(&last, millis(20_000)).unwrap();
+    let stats = checked.counts();
+    assert_eq!((stats.expired, stats.fragments_expired), (1, 1));
+    assert_eq!((stats.incomplete, stats.reassembled), (1, 1));
+    checked.decoder.expire(millis(40_000));
+    let stats = checked.counts();
+    assert_eq!((stats.expired, stats.violated_invariant()), (2, None));
     assert_eq!(checked.decoder.table_bytes(), 0);
     // Nothing expires when the clock steps backward.
-    checked.open(&first, at(40_000)).unwrap();
-    checked.open(&last, at(1)).unwrap();
+    checked.decode(&first, millis(40_000)).unwrap();
+    checked.decode(&last, millis(1)).unwrap();
     assert_eq!(checked.messages, [sent.clone(), sent]);
 }
 
@@ -743,95 +802,100 @@ fn incomplete_messages_expire() {
 // delivered.
 #[test]
 fn fragment_flood_uses_bounded_memory() {
-    let bounds = Bounds {
+    let limits = WireLimits {
         table_bytes_max: 2 << 20,
-        ..Bounds::STANDARD
+        ..WireLimits::DEFAULT
     };
-    let mut checked = CheckedDecoder::new(bounds);
+    let mut checked = CheckedDecoder::new(limits);
     let mut flood = message(0, 1_000);
     for number in 0..20_000_u32 {
         flood.from = NodeId(number % 1_000 + 10);
         flood.number = u64::from(number);
         checked
-            .open(&part(&flood, 0, 1_000, 65_536), at(0))
+            .decode(&fragment_datagram(&flood, 0, 1_000, 65_536), millis(0))
             .unwrap();
     }
-    let counts = checked.counts();
-    assert!((900..1_000).contains(&counts.unfinished), "{counts:?}");
-    assert_eq!(counts.unfinished + counts.evicted, 20_000);
+    let stats = checked.counts();
+    assert!((900..1_000).contains(&stats.incomplete), "{stats:?}");
+    assert_eq!(stats.incomplete + stats.evicted, 20_000);
     // Second fragments also count toward the limit.
     for number in 19_000..20_000_u32 {
         flood.from = NodeId(number % 1_000 + 10);
         flood.number = u64::from(number);
         flood.body = vec![0; 2_000];
-        let second = part(&flood, 1_000, 2_000, 65_536);
-        checked.open(&second, at(0)).unwrap();
+        let second = fragment_datagram(&flood, 1_000, 2_000, 65_536);
+        checked.decode(&second, millis(0)).unwrap();
     }
-    let honest = message(1, 60_000);
-    for datagram in encode_all(std::slice::from_ref(&honest)) {
-        checked.open(&datagram, at(0)).unwrap();
+    let legitimate = message(1, 60_000);
+    for datagram in encode_all(std::slice::from_ref(&legitimate)) {
+        checked.decode(&datagram, millis(0)).unwrap();
     }
-    assert_eq!(checked.messages, [honest]);
+    assert_eq!(checked.messages, [legitimate]);
 
     // With enough memory, the limit on the number of pairs applies.
-    let bounds = Bounds {
+    let limits = WireLimits {
         pairs_max: 500,
-        ..Bounds::STANDARD
+        ..WireLimits::DEFAULT
     };
-    let mut checked = CheckedDecoder::new(bounds);
+    let mut checked = CheckedDecoder::new(limits);
     for number in 0..600_u32 {
         flood.from = NodeId(number);
-        let first = part(&flood, 0, 1_000, 65_536);
-        checked.open(&first, at(0)).unwrap();
+        let first = fragment_datagram(&flood, 0, 1_000, 65_536);
+        checked.decode(&first, millis(0)).unwrap();
     }
-    assert_eq!(checked.counts().unfinished, 500);
+    assert_eq!(checked.counts().incomplete, 500);
 
     // Flood the smallest allowed table with multicasts, whose receiver lists also use memory.
-    let bounds = Bounds {
+    let limits = WireLimits {
         table_bytes_max: 256 << 10,
-        ..Bounds::STANDARD
+        ..WireLimits::DEFAULT
     };
-    let mut checked = CheckedDecoder::new(bounds);
+    let mut checked = CheckedDecoder::new(limits);
     for number in 0..2_000_u32 {
         flood.to = Recipients::Many((number..number + 4_096).map(NodeId).collect());
         flood.number = u64::from(number);
-        checked.open(&part(&flood, 0, 600, 65_536), at(0)).unwrap();
+        checked
+            .decode(&fragment_datagram(&flood, 0, 600, 65_536), millis(0))
+            .unwrap();
     }
     assert!(checked.counts().evicted > 1_900);
 }
 
 #[test]
-fn only_members_can_send_to_a_node_with_keys() {
+fn authenticated_node_accepts_only_members() {
     let member = |seed, node| cluster().with_keys(Keyring::from_seed(seed, NodeId(node)));
-    let open = |sender: Cluster, receiver: Cluster| {
-        let mut encoder = Encoder::new(&sender, &Bounds::STANDARD);
-        let mut decoder = Decoder::new(&receiver, &Bounds::STANDARD);
+    let decode = |sender: Cluster, receiver: Cluster| {
+        let mut encoder = Encoder::new(&sender, &WireLimits::DEFAULT);
+        let mut decoder = Decoder::new(&receiver, &WireLimits::DEFAULT);
         let mut result = None;
         encoder.push(&message(1, 8), |_| ()).unwrap();
-        encoder.flush(|datagram| result = Some(decoder.decode(datagram, at(0), |_| ())));
+        encoder.flush(|datagram| result = Some(decoder.decode(datagram, millis(0), |_| ())));
         result.unwrap()
     };
     // The message is from node 1 to node 2.
-    assert_eq!(open(member(7, 1), member(7, 2)), Ok(()));
+    assert_eq!(decode(member(7, 1), member(7, 2)), Ok(()));
     assert_eq!(
-        open(cluster(), member(7, 2)),
-        Err(RejectReason::Tag),
-        "no keys"
+        decode(cluster(), member(7, 2)),
+        Err(RejectReason::BadTag),
+        "a sender without keys should be rejected"
     );
     assert_eq!(
-        open(member(8, 1), member(7, 2)),
-        Err(RejectReason::Tag),
-        "other keys"
+        decode(member(8, 1), member(7, 2)),
+        Err(RejectReason::BadTag),
+        "a sender with other keys should be rejected"
     );
     assert_eq!(
-        open(member(7, 1), member(7, 3)),
-        Err(RejectReason::Tag),
-        "redirected"
+        decode(member(7, 1), member(7, 3)),
+        Err(RejectReason::BadTag),
+        "a redirected datagram should be rejected"
     );
     assert_eq!(
-        open(member(7, 1), member(7, 1)),
-        Err(RejectReason::Tag),
-        "reflected"
+        decode(member(7, 1), member(7, 1)),
+        Err(RejectReason::BadTag),
+        "a reflected datagram should be rejected"
     );
-    assert_eq!(open(member(7, 1), cluster()), Err(RejectReason::Flags));
+    assert_eq!(
+        decode(member(7, 1), cluster()),
+        Err(RejectReason::UnexpectedSigner)
+    );
 }

@@ -13,14 +13,15 @@ pub fn all() -> Vec<(&'static str, Chart)> {
     ]
 }
 
-/// Returns a line chart with error bars, theoretical and fitted curves, and a zero that the log axis must omit.
+/// Returns a line chart with error bars, theoretical curves and a fitted curve. One point is zero, which the log axis
+/// must omit.
 pub fn messages() -> Chart {
-    let ns = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0];
-    let line = |name: &str, theory: &str, cost: fn(f64) -> f64, spread: f64| {
-        let points = ns.iter().enumerate().map(|(index, n)| {
-            let wave = if index % 2 == 0 { 1.0 } else { -1.0 };
-            let y = cost(*n) * (1.0 + wave * spread / 4.0);
-            let (low, high) = (y * (1.0 - spread), y * (1.0 + spread));
+    let sizes = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0];
+    let line = |name: &str, theory: &str, cost: fn(f64) -> f64, relative_error: f64| {
+        let points = sizes.iter().enumerate().map(|(index, n)| {
+            let sign = if index % 2 == 0 { 1.0 } else { -1.0 };
+            let y = cost(*n) * (1.0 + sign * relative_error / 4.0);
+            let (low, high) = (y * (1.0 - relative_error), y * (1.0 + relative_error));
             Point {
                 x: *n,
                 y,
@@ -28,10 +29,10 @@ pub fn messages() -> Chart {
                 high,
             }
         });
-        let theory_points = ns.iter().map(|n| (*n, cost(*n))).collect();
+        let theory_points = sizes.iter().map(|n| (*n, cost(*n))).collect();
         Series::new(name, Shape::Line, points.collect()).with_theory(theory, theory_points)
     };
-    let mut lossy = line("push gossip, 20 % loss", "n·log₂ n", |n| n * 3.5, 0.2);
+    let mut lossy = line("push gossip, 20% loss", "n·log₂ n", |n| n * 3.5, 0.2);
     lossy.theory = None;
     lossy.points.insert(0, Point::exact(2.0, 0.0));
     let eager = line("eager", "n·(n−1)", |n| n * (n - 1.0), 0.0);
@@ -45,10 +46,10 @@ pub fn messages() -> Chart {
     );
     let best_effort = line("best effort", "n−1", |n| n - 1.0, 0.05);
     Chart {
-        subtitle: "one multicast, no faults, 20 seeds a point; bars: 95 % confidence".to_owned(),
+        subtitle: "one multicast, no faults, 20 seeds per point; error bars: 95% CI".to_owned(),
         ..Chart::from_series(
-            "Messages against group size",
-            Axis::log("nodes n").with_ticks(ns.to_vec()),
+            "Messages vs. cluster size",
+            Axis::log("cluster size n").with_ticks(sizes.to_vec()),
             Axis::log("messages"),
             vec![bracha, eager, lossy, best_effort],
         )
@@ -58,17 +59,17 @@ pub fn messages() -> Chart {
 /// Returns the CDFs of three latency distributions.
 pub fn latencies() -> Chart {
     let samples = |median: f64, tail: f64| -> Vec<f64> {
-        let share = |index: u32| f64::from(index) / 60.0;
+        let fraction = |index: u32| f64::from(index) / 60.0;
         (1..60)
-            .map(|index| 1e6 * (median + tail * share(index) / (1.02 - share(index))))
+            .map(|index| 1e6 * (median + tail * fraction(index) / (1.02 - fraction(index))))
             .collect()
     };
     Chart {
-        subtitle: "59 deliveries each, log-normal delays".to_owned(),
+        subtitle: "59 deliveries per protocol, log-normal delays".to_owned(),
         ..Chart::from_series(
-            "Latency of delivery",
+            "Delivery latency",
             Axis::linear("latency").with_unit(Unit::Nanoseconds),
-            Axis::linear("deliveries at most so late")
+            Axis::linear("cumulative fraction of deliveries")
                 .with_unit(Unit::Fraction)
                 .with_range(0.0, 1.0),
             vec![
@@ -82,13 +83,13 @@ pub fn latencies() -> Chart {
 
 /// Returns curves over time with confidence bands.
 pub fn infection() -> Chart {
-    let curve = |name: &str, fanout: f64, spread: f64| {
+    let curve = |name: &str, fanout: f64, relative_error: f64| {
         let mut infected = 1.0;
         let mut points = vec![Point::exact(0.0, 1.0)];
         for round in 1..=16 {
             infected +=
                 fanout * infected * (1.0 - infected / 1000.0) / (1.0 + fanout * infected / 1000.0);
-            let band = spread * infected * (1.0 - infected / 1000.0);
+            let band = relative_error * infected * (1.0 - infected / 1000.0);
             points.push(Point {
                 x: f64::from(round),
                 y: infected,
@@ -99,9 +100,9 @@ pub fn infection() -> Chart {
         Series::new(name, Shape::Curve, points)
     };
     Chart {
-        subtitle: "1000 nodes; bands: 95 % confidence of the mean over 50 seeds".to_owned(),
+        subtitle: "1000 nodes; bands: 95% CI of the mean over 50 seeds".to_owned(),
         ..Chart::from_series(
-            "Spread of one rumour",
+            "Gossip dissemination of one message",
             Axis::linear("round"),
             Axis::linear("infected nodes"),
             vec![
@@ -116,24 +117,24 @@ pub fn infection() -> Chart {
 /// Returns a chart of latency against throughput, with points connected in order of offered load. Its legend is too
 /// wide to fit beside the plot.
 pub fn load() -> Chart {
-    let line = |name: &str, most: f64, base: f64| {
+    let line = |name: &str, capacity: f64, base: f64| {
         let points = (1..=9).map(|step| {
             let offered = f64::from(step) / 8.0;
-            let done = most * (offered - 0.06 * offered * offered * offered);
-            let wait = base / (1.12 - offered.min(1.0)) + 40.0 * (offered - 1.0).max(0.0);
+            let throughput = capacity * (offered - 0.06 * offered * offered * offered);
+            let latency = base / (1.12 - offered.min(1.0)) + 40.0 * (offered - 1.0).max(0.0);
             Point {
-                x: done,
-                y: 1e6 * wait,
-                low: 0.93e6 * wait,
-                high: 1.07e6 * wait,
+                x: throughput,
+                y: 1e6 * latency,
+                low: 0.93e6 * latency,
+                high: 1.07e6 * latency,
             }
         });
         Series::new(name, Shape::Line, points.collect())
     };
     Chart::from_series(
-        "A server that is asked for more than it can do",
+        "Latency vs. throughput under overload",
         Axis::linear("throughput").with_unit(Unit::Named("calls/s".to_owned())),
-        Axis::linear("99th percentile of call latency").with_unit(Unit::Nanoseconds),
+        Axis::linear("p99 call latency").with_unit(Unit::Nanoseconds),
         vec![
             line(
                 "one server, retries after 50 ms, unbounded queue",
@@ -141,11 +142,11 @@ pub fn load() -> Chart {
                 2.0,
             ),
             line(
-                "one server, retries with back-off, queue of 64",
+                "one server, retries with backoff, queue limit of 64",
                 14_500.0,
                 2.5,
             ),
-            line("two servers behind a balancer, back-off", 27_000.0, 3.0),
+            line("two servers with a load balancer, backoff", 27_000.0, 3.0),
         ],
     )
 }
@@ -154,20 +155,20 @@ pub fn load() -> Chart {
 pub fn heat() -> Chart {
     let losses = [0.0, 0.05, 0.1, 0.2, 0.3, 0.4, 0.5];
     let fanouts = [1.0, 2.0, 3.0, 4.0, 6.0, 8.0];
-    let reached = |fanout: f64, loss: f64| {
-        let mut share = 0.9;
+    let coverage = |fanout: f64, loss: f64| {
+        let mut fraction = 0.9;
         for _ in 0..30 {
-            let missed = fanout * (1.0 - loss) * share;
-            share = 1.0 - 1.0 / (1.0 + missed * (1.0 + missed / 2.0 * (1.0 + missed / 3.0)));
+            let missed = fanout * (1.0 - loss) * fraction;
+            fraction = 1.0 - 1.0 / (1.0 + missed * (1.0 + missed / 2.0 * (1.0 + missed / 3.0)));
         }
-        share
+        fraction
     };
     let mut values: Vec<Vec<Option<f64>>> = fanouts
         .iter()
         .map(|fanout| {
             losses
                 .iter()
-                .map(|loss| Some(reached(*fanout, *loss)))
+                .map(|loss| Some(coverage(*fanout, *loss)))
                 .collect()
         })
         .collect();
@@ -176,7 +177,7 @@ pub fn heat() -> Chart {
         scale: Scale::Linear,
         ..Axis::linear("nodes reached").with_unit(Unit::Fraction)
     };
-    let heat = HeatMap {
+    let heat_map = HeatMap {
         columns: losses.iter().map(|loss| format!("{loss}")).collect(),
         rows: fanouts.iter().map(|fanout| format!("{fanout}")).collect(),
         values,
@@ -185,10 +186,10 @@ pub fn heat() -> Chart {
     Chart {
         subtitle: "push gossip, 1000 nodes, mean of 20 seeds".to_owned(),
         ..Chart::from_heat_map(
-            "How many nodes a rumour reaches",
+            "Gossip coverage by loss rate and fanout",
             Axis::linear("loss"),
             Axis::linear("fanout"),
-            heat,
+            heat_map,
         )
     }
 }

@@ -7,16 +7,19 @@ use std::{env, fs, io, path::PathBuf};
 use viz::Theme;
 
 fn main() -> io::Result<()> {
-    let folder = PathBuf::from(env::args().nth(1).unwrap_or_else(|| "gallery".to_owned()));
-    fs::create_dir_all(&folder)?;
+    let directory = PathBuf::from(env::args().nth(1).unwrap_or_else(|| "gallery".to_owned()));
+    fs::create_dir_all(&directory)?;
     for (name, chart) in charts::all() {
-        fs::write(folder.join(format!("{name}.svg")), chart.svg(Theme::Light))?;
         fs::write(
-            folder.join(format!("{name}.png")),
+            directory.join(format!("{name}.svg")),
+            chart.svg(Theme::Light),
+        )?;
+        fs::write(
+            directory.join(format!("{name}.png")),
             chart.png(Theme::Light, 2),
         )?;
         fs::write(
-            folder.join(format!("{name}-dark.png")),
+            directory.join(format!("{name}-dark.png")),
             chart.png(Theme::Dark, 2),
         )?;
     }

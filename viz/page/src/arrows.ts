@@ -13,12 +13,12 @@ export class Arrows {
     this.earliest = new Int32Array(Math.ceil(run.count / BLOCK));
   }
 
-  /** Returns the end events of up to `most` arrows that overlap the events from `first` to `last`. */
-  across(first: number, last: number, most: number): number[] {
+  /** Returns the end events of up to `limit` arrows that overlap the events from `first` to `last`. */
+  overlapping(first: number, last: number, limit: number): number[] {
     const { run } = this;
     const found: number[] = [];
-    const end = Math.min(run.count, last + run.reach + 1);
-    for (let i = first; i < end && found.length < most;) {
+    const end = Math.min(run.count, last + run.maxArrowLength + 1);
+    for (let i = first; i < end && found.length < limit;) {
       if (i > last && i % BLOCK === 0 && this.earliestOf(i / BLOCK) > last) {
         i += BLOCK;
         continue;
@@ -33,9 +33,9 @@ export class Arrows {
     const { run, earliest } = this;
     if (earliest[block] !== 0) return earliest[block];
     const end = Math.min(run.count, (block + 1) * BLOCK);
-    let least = run.count;
-    for (let i = block * BLOCK; i < end; i++) if (isArrow(run, i)) least = Math.min(least, run.cause[i]);
-    return (earliest[block] = least);
+    let minStart = run.count;
+    for (let i = block * BLOCK; i < end; i++) if (isArrow(run, i)) minStart = Math.min(minStart, run.cause[i]);
+    return (earliest[block] = minStart);
   }
 }
 

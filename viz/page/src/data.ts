@@ -7,7 +7,7 @@ export interface Result {
   scenario: string;
   variant: string | null;
   /** The scenario's description. May be missing or empty. */
-  about?: string;
+  description?: string;
   /** The seed, as a string because it may exceed the precision of a JavaScript number. */
   seed: string;
   params: Record<string, unknown>;
@@ -17,25 +17,25 @@ export interface Result {
   protocol_brief?: string;
   links: string;
   verdict: string;
-  ended: string;
-  properties: Finding[];
-  faults: { id: string; what: string; fired: number; line: number | null }[];
+  stop_reason: string;
+  properties: AssertionResult[];
+  faults: { id: string; description: string; fired: number; line: number | null }[];
   metrics: Record<string, unknown>;
   fingerprint: string;
-  again: string;
+  reproduce: string;
 }
 
 /** An assertion and its result. */
-export interface Finding {
+export interface AssertionResult {
   expect: string;
   kind: string;
   name: string;
   number: string;
   /** A one-sentence description. Missing or empty if the assertion has no name of its own. */
-  meaning?: string;
+  definition?: string;
   verdict: Status;
-  meant_to_break: boolean;
-  fine: boolean;
+  expects_violation: boolean;
+  as_expected: boolean;
   detail: string;
   line: number;
   violation: Violation | null;
@@ -43,47 +43,47 @@ export interface Finding {
 
 /** A property violation and its explanation. */
 export interface Violation {
-  what: string;
+  message: string;
   since_event: number;
   since_ns: number;
   nodes: number[];
-  why: { event: number | null; text: string; cause: string | null; line: number | null }[];
+  explanation: { event: number | null; text: string; cause: string | null; line: number | null }[];
 }
 
 /** All data of a run except its events. */
-export interface About {
+export interface Metadata {
   result: Result;
   kinds: string[];
-  fates: string[];
-  texts: string[];
+  drop_reasons: string[];
+  strings: string[];
   faults: string[];
   events: number;
   /** Bytes per value in each column. */
   widths: number[];
-  left_out: number;
-  lights: Stood[];
-  states: State[];
+  unrecorded_events: number;
+  status_changes: StatusChange[];
+  states: StateChange[];
   /** Network partitions. Missing if there are none. */
-  splits?: Split[];
+  partitions?: Partition[];
   /** The role of each node, such as `broker`. Missing if all nodes have the same role. */
   roles?: string[];
-  courses?: Course[];
+  metrics?: MetricSeries[];
   /** The first event that is absent from the other run in the viewer. */
-  parts: number | null;
+  diverges_at: number | null;
 }
 
 /** The final or intermediate status of an assertion. */
 export type Status = "held" | "violated" | "pending" | "not_exercised";
 
 /** A change in an assertion's status at an event. */
-export interface Stood {
+export interface StatusChange {
   event: number;
-  sentence: string;
+  assertion: string;
   status: Status;
 }
 
 /** A change in a node's state at an event. */
-export interface State {
+export interface StateChange {
   event: number;
   node: number;
   /** A line diff from the previous state. Each step keeps, deletes and inserts lines. Lines after the last step are kept. */
@@ -91,16 +91,16 @@ export interface State {
 }
 
 /** A time series of a metric. */
-export interface Course {
+export interface MetricSeries {
   name: string;
-  /** `ns`, `bytes`, `share`, or a custom unit. */
+  /** `ns`, `bytes`, `fraction`, or a custom unit. */
   unit: string;
   /** Pairs of virtual time in nanoseconds and value. The value is null if there were no samples. */
   points: [number, number | null][];
 }
 
 /** A network partition. Nodes in different groups cannot communicate. */
-export interface Split {
+export interface Partition {
   /** Index into `faults`. */
   fault: number;
   /** The group of each node, or null for a node that can reach all others. Empty if there are no groups. */
@@ -126,41 +126,41 @@ export interface Columns {
   msg: Column;
   peer: Column;
   fault: Column;
-  fate: Column;
+  dropReason: Column;
   /** Timer duration, in nanoseconds. */
-  span: Column;
+  duration: Column;
 }
 
 /** The order of the columns in the stream. */
-const ORDER: (keyof Columns)[] = ["id", "at", "cause", "node", "kind", "text", "msg", "peer", "fault", "fate", "span"];
+const COLUMN_ORDER: (keyof Columns)[] = ["id", "at", "cause", "node", "kind", "text", "msg", "peer", "fault", "dropReason", "duration"];
 /** The delta-encoded columns. */
-const GROWING = ["id", "at"];
+const DELTA_ENCODED = ["id", "at"];
 /** Typed array constructors, keyed by bytes per value. */
 const ARRAYS: Record<number, new (bytes: ArrayBufferLike) => Column> = { 1: Int8Array, 2: Int16Array, 4: Int32Array, 8: Float64Array };
 
 /** Decodes the contents of one script element. */
-export async function read(base64: string): Promise<{ about: About; columns: Columns }> {
+export async function decode(base64: string): Promise<{ metadata: Metadata; columns: Columns }> {
   const { writable, readable } = new DecompressionStream("deflate");
   const writer = writable.getWriter();
   // The reader below reports decompression errors.
-  Promise.all([writer.write(bytes(base64)), writer.close()]).catch(() => {});
-  const parts: Uint8Array[] = [];
+  Promise.all([writer.write(decodeBase64(base64)), writer.close()]).catch(() => {});
+  const chunks: Uint8Array[] = [];
   let length = 0;
   const reader = readable.getReader();
-  for (let part = await reader.read(); !part.done; part = await reader.read()) {
-    parts.push(part.value);
-    length += part.value.length;
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    chunks.push(chunk.value);
+    length += chunk.value.length;
   }
   const all = new Uint8Array(length);
-  let place = 0;
-  for (const part of parts) {
-    all.set(part, place);
-    place += part.length;
+  let offset = 0;
+  for (const chunk of chunks) {
+    all.set(chunk, offset);
+    offset += chunk.length;
   }
   return unpack(all);
 }
 
-function bytes(base64: string): Uint8Array<ArrayBuffer> {
+function decodeBase64(base64: string): Uint8Array<ArrayBuffer> {
   const native = Uint8Array as unknown as { fromBase64?(text: string): Uint8Array<ArrayBuffer> };
   if (native.fromBase64) return native.fromBase64(base64);
   const text = atob(base64);
@@ -170,22 +170,22 @@ function bytes(base64: string): Uint8Array<ArrayBuffer> {
 }
 
 /** Parses the JSON document and the columns from the decompressed bytes. */
-export function unpack(all: Uint8Array): { about: About; columns: Columns } {
+export function unpack(all: Uint8Array): { metadata: Metadata; columns: Columns } {
   const length = new DataView(all.buffer, all.byteOffset).getUint32(0, true);
-  const about: About = JSON.parse(new TextDecoder().decode(all.subarray(4, 4 + length)));
-  let place = 4 + length;
-  const columns = ORDER.map((name, order) => {
-    const end = place + about.events * about.widths[order];
-    const column = new ARRAYS[about.widths[order]](all.buffer.slice(all.byteOffset + place, all.byteOffset + end));
-    place = end;
-    return [name, GROWING.includes(name) ? summed(column) : column];
+  const metadata: Metadata = JSON.parse(new TextDecoder().decode(all.subarray(4, 4 + length)));
+  let offset = 4 + length;
+  const columns = COLUMN_ORDER.map((name, order) => {
+    const end = offset + metadata.events * metadata.widths[order];
+    const column = new ARRAYS[metadata.widths[order]](all.buffer.slice(all.byteOffset + offset, all.byteOffset + end));
+    offset = end;
+    return [name, DELTA_ENCODED.includes(name) ? prefixSums(column) : column];
   });
-  if (place !== all.length) throw new Error("the embedded trace data is corrupt");
-  return { about, columns: Object.fromEntries(columns) };
+  if (offset !== all.length) throw new Error("the embedded trace data is corrupt");
+  return { metadata, columns: Object.fromEntries(columns) };
 }
 
 /** Returns the prefix sums of a delta-encoded column. */
-function summed(column: Column): Float64Array {
+function prefixSums(column: Column): Float64Array {
   const all = new Float64Array(column.length);
   let sum = 0;
   for (let i = 0; i < all.length; i++) all[i] = sum += column[i];

@@ -7,7 +7,7 @@ type Options = { class?: string; title?: string; on?: Record<string, (event: Eve
 export function el<K extends keyof HTMLElementTagNameMap>(tag: K, options: Options = {}, ...children: Child[]): HTMLElementTagNameMap[K] {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(options)) {
-    if (name === "on") for (const [type, act] of Object.entries(options.on ?? {})) element.addEventListener(type, act);
+    if (name === "on") for (const [type, listener] of Object.entries(options.on ?? {})) element.addEventListener(type, listener);
     else if (name.startsWith("aria-")) element.setAttribute(name, String(value));
     else if (value !== undefined && value !== false) element.setAttribute(name, value === true ? "" : String(value));
   }
@@ -16,14 +16,14 @@ export function el<K extends keyof HTMLElementTagNameMap>(tag: K, options: Optio
 }
 
 /** Returns the first descendant that matches a selector. Throws if there is none. */
-export function within<T extends HTMLElement>(place: HTMLElement, selector: string): T {
-  const found = place.querySelector<T>(selector);
+export function querySelector<T extends HTMLElement>(parent: HTMLElement, selector: string): T {
+  const found = parent.querySelector<T>(selector);
   if (!found) throw new Error(`the page has no ${selector}`);
   return found;
 }
 
 /** Returns the element with this ID. Throws if there is none. */
-export function the<T extends HTMLElement>(id: string): T {
+export function byId<T extends HTMLElement>(id: string): T {
   const found = document.getElementById(id);
   if (!found) throw new Error(`the page has no ${id}`);
   return found as T;

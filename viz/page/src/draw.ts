@@ -2,20 +2,20 @@
 
 import { type Arrows, isArrow } from "./arrows.ts";
 import type { Lanes } from "./lanes.ts";
-import type { Lit } from "./light.ts";
+import type { Highlights } from "./highlight.ts";
 import { type Rows, eventsOf } from "./rows.ts";
 import { NONE, type Run } from "./run.ts";
-import { boxes, wall } from "./splits.ts";
+import { drawPartition, partitionBoundary } from "./partitions.ts";
 
 /** Maximum number of arrows per frame. More would be indistinguishable. */
 const ARROWS_MAX = 3000;
 /** Drop reasons that occur in transit. These drops are drawn between the lanes. */
-const ON_THE_WAY = ["lost", "corrupted", "overflow", "cut", "refused", "no channel"];
+const IN_TRANSIT_DROPS = ["lost", "corrupted", "overflow", "partitioned", "forgery_rejected", "no channel"];
 
 /** Colors, keyed by their names in the style sheet. */
-export type Inks = Record<"paper" | "text" | "muted" | "faint" | "grid" | "accent" | "bad" | "good" | "unsure" | "shade" | "known" | "wrong", string>
+export type Palette = Record<"paper" | "text" | "muted" | "faint" | "grid" | "accent" | "bad" | "good" | "unsure" | "shade" | "known" | "wrong", string>
   /** Colors of partition groups. */
-  & { sides: string[] };
+  & { groups: string[] };
 
 /** All inputs for drawing a frame. */
 export interface Scene {
@@ -24,10 +24,10 @@ export interface Scene {
   lanes: Lanes;
   arrows: Arrows;
   /** The highlighted events, if any. */
-  lit: Lit | null;
+  highlights: Highlights | null;
   selected: number;
   /** The assertion whose violation is explained. */
-  sentence: string;
+  assertionText: string;
   /** Base row height, followed by the viewport's offset and height, in pixels. */
   line: number;
   offset: number;
@@ -35,68 +35,68 @@ export interface Scene {
   /** Position of the first lane, followed by the lane width, in pixels. */
   left: number;
   lane: number;
-  inks: Inks;
+  palette: Palette;
 }
 
 /** Returns the position of an event, in pixels. */
-export function at(scene: Scene, event: number): { x: number; y: number } {
+export function positionOf(scene: Scene, event: number): { x: number; y: number } {
   const { run, rows, line, offset } = scene;
-  const row = Math.min(rows.line[event], rows.event.length - 1);
+  const row = Math.min(rows.rowOf[event], rows.event.length - 1);
   const [x, peer] = [laneX(scene, run.node[event]), laneX(scene, run.peer[event])];
   const kind = run.kindOf(event);
-  const away = kind === "hold" || kind === "duplicate" || kind === "corrupt"
-    || kind === "drop" && ON_THE_WAY.includes(run.about.fates[run.fate[event]]);
-  const split = away && x !== peer ? run.splitOf(run.fault[event]) : undefined;
+  const isInTransit = kind === "hold" || kind === "duplicate" || kind === "corrupt"
+    || kind === "drop" && IN_TRANSIT_DROPS.includes(run.metadata.drop_reasons[run.dropReason[event]]);
+  const partition = isInTransit && x !== peer ? run.partitionOf(run.fault[event]) : undefined;
   const { lanes, left, lane } = scene;
   return {
-    x: split ? left + lane * wall(lanes, split, lanes.of[run.node[event]], lanes.of[run.peer[event]]) : away ? (x + peer) / 2 : x,
+    x: partition ? left + lane * partitionBoundary(lanes, partition, lanes.laneOf[run.node[event]], lanes.laneOf[run.peer[event]]) : isInTransit ? (x + peer) / 2 : x,
     y: (rows.top[row] + 0.5) * line - offset,
   };
 }
 
 /** Returns the x coordinate of the center of a node's lane. */
 function laneX(scene: Scene, node: number): number {
-  const lane = node === NONE ? 0 : scene.lanes.of[node];
+  const lane = node === NONE ? 0 : scene.lanes.laneOf[node];
   return scene.left + (lane + 0.5) * scene.lane;
 }
 
 /** Draws the rows from `first` to `last`. */
-export function draw(ink: CanvasRenderingContext2D, scene: Scene, first: number, last: number): void {
-  const { run, rows, lanes, inks } = scene;
+export function draw(ctx: CanvasRenderingContext2D, scene: Scene, first: number, last: number): void {
+  const { run, rows, lanes, palette } = scene;
   if (rows.event.length === 0) return;
   const [from, to] = [rows.first[first], last + 1 < rows.first.length ? rows.first[last + 1] - 1 : run.count - 1];
-  shades(ink, scene, from, to);
-  ink.lineWidth = 1;
-  ink.strokeStyle = inks.grid;
+  drawFaults(ctx, scene, from, to);
+  ctx.lineWidth = 1;
+  ctx.strokeStyle = palette.grid;
   const end = Math.min(scene.height, bottom(scene));
   lanes.node.forEach((_, lane) => {
     const x = Math.round(scene.left + (lane + 0.5) * scene.lane) + 0.5;
-    line(ink, x, 0, x, end);
-    if (end < scene.height) line(ink, x - 4, end, x + 4, end);
+    drawLine(ctx, x, 0, x, end);
+    if (end < scene.height) drawLine(ctx, x - 4, end, x + 4, end);
   });
-  trouble(ink, scene, from, to);
-  downs(ink, scene, from, to);
-  const ends = scene.arrows.across(from, to, ARROWS_MAX);
-  const isLit = (event: number) => scene.lit === null || scene.lit[event] !== 0;
+  drawUnmetIntervals(ctx, scene, from, to);
+  drawDowntime(ctx, scene, from, to);
+  const ends = scene.arrows.overlapping(from, to, ARROWS_MAX);
+  const isHighlighted = (event: number) => scene.highlights === null || scene.highlights[event] !== 0;
   // Draw highlighted items last, so that they are on top.
-  for (const lit of scene.lit === null ? [true] : [false, true]) {
+  for (const highlights of scene.highlights === null ? [true] : [false, true]) {
     for (const end of ends) {
-      if ((isLit(end) && isLit(run.cause[end])) === lit) arrow(ink, scene, end, lit);
+      if ((isHighlighted(end) && isHighlighted(run.cause[end])) === highlights) drawArrow(ctx, scene, end, highlights);
     }
   }
-  if (scene.lit !== null) steps(ink, scene, first, last);
-  for (const lit of scene.lit === null ? [true] : [false, true]) {
+  if (scene.highlights !== null) drawLocalSteps(ctx, scene, first, last);
+  for (const highlights of scene.highlights === null ? [true] : [false, true]) {
     for (let row = first; row <= last; row++) {
       const event = rows.event[row];
-      if (event === NONE) fold(ink, scene, row);
-      else if (isRowLit(scene.lit, rows, row) === lit) sign(ink, scene, event, lit);
+      if (event === NONE) drawCollapsedRow(ctx, scene, row);
+      else if (isRowHighlighted(scene.highlights, rows, row) === highlights) drawMarker(ctx, scene, event, highlights);
     }
   }
 }
 
 /** Returns true if the row contains a highlighted event or there is no highlight. */
-export function isRowLit(lit: Lit | null, rows: Rows, row: number): boolean {
-  return lit === null || lit[rows.event[row]] !== 0 || eventsOf(rows, row).some((event) => lit[event] !== 0);
+export function isRowHighlighted(highlights: Highlights | null, rows: Rows, row: number): boolean {
+  return highlights === null || highlights[rows.event[row]] !== 0 || eventsOf(rows, row).some((event) => highlights[event] !== 0);
 }
 
 /** Returns the y coordinate of the end of the run. */
@@ -105,179 +105,179 @@ function bottom({ rows, line, offset }: Scene): number {
 }
 
 /** Draws bars beside the timestamps for the intervals in which the explained property was pending or violated. */
-function trouble(ink: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
-  for (const span of scene.run.standing.trouble(scene.sentence)) {
-    if (span.from > to || span.to < from) continue;
-    const top = at(scene, span.from).y;
-    const end = span.to < scene.run.count ? at(scene, span.to).y : bottom(scene);
-    ink.fillStyle = span.status === "violated" ? scene.inks.bad : scene.inks.unsure;
-    ink.fillRect(scene.left - 6, top, 3, end - top);
+function drawUnmetIntervals(ctx: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
+  for (const interval of scene.run.history.unmetIntervals(scene.assertionText)) {
+    if (interval.from > to || interval.to < from) continue;
+    const top = positionOf(scene, interval.from).y;
+    const end = interval.to < scene.run.count ? positionOf(scene, interval.to).y : bottom(scene);
+    ctx.fillStyle = interval.status === "violated" ? scene.palette.bad : scene.palette.unsure;
+    ctx.fillRect(scene.left - 6, top, 3, end - top);
   }
 }
 
-function line(ink: CanvasRenderingContext2D, x: number, y: number, toX: number, toY: number): void {
-  ink.beginPath();
-  ink.moveTo(x, y);
-  ink.lineTo(toX, toY);
-  ink.stroke();
+function drawLine(ctx: CanvasRenderingContext2D, x: number, y: number, toX: number, toY: number): void {
+  ctx.beginPath();
+  ctx.moveTo(x, y);
+  ctx.lineTo(toX, toY);
+  ctx.stroke();
 }
 
 /** Shades the duration of each fault, on one lane or on all lanes. */
-function shades(ink: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
+function drawFaults(ctx: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
   const { run, lanes } = scene;
-  for (const span of run.spans) {
-    if (span.down || span.from > to || span.to < from) continue;
-    const top = at(scene, span.from).y;
-    const end = span.to < run.count ? at(scene, span.to).y : bottom(scene);
-    const split = run.splitOf(span.fault);
-    if (split) {
-      boxes(ink, scene, split, top, end);
+  for (const interval of run.intervals) {
+    if (interval.down || interval.from > to || interval.to < from) continue;
+    const top = positionOf(scene, interval.from).y;
+    const end = interval.to < run.count ? positionOf(scene, interval.to).y : bottom(scene);
+    const partition = run.partitionOf(interval.fault);
+    if (partition) {
+      drawPartition(ctx, scene, partition, top, end);
       continue;
     }
-    ink.fillStyle = scene.inks.shade;
-    const wide = span.node === NONE;
-    const x = wide ? scene.left : laneX(scene, span.node) - scene.lane / 2;
-    ink.fillRect(x, top, wide ? lanes.node.length * scene.lane : scene.lane, end - top);
+    ctx.fillStyle = scene.palette.shade;
+    const wide = interval.node === NONE;
+    const x = wide ? scene.left : laneX(scene, interval.node) - scene.lane / 2;
+    ctx.fillRect(x, top, wide ? lanes.node.length * scene.lane : scene.lane, end - top);
   }
 }
 
 /** Draws a node's lane as a dotted line while the node is down. */
-function downs(ink: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
-  const { run, lanes, inks } = scene;
-  for (const span of run.spans) {
-    if (!span.down || span.from > to || span.to < from || lanes.node[lanes.of[span.node]] === NONE) continue;
-    const x = Math.round(laneX(scene, span.node)) + 0.5;
-    const top = Math.max(-10, at(scene, span.from).y);
-    const end = Math.min(scene.height, span.to < run.count ? at(scene, span.to).y : bottom(scene));
-    ink.strokeStyle = inks.paper;
-    ink.lineWidth = 3;
-    line(ink, x, top, x, end);
-    ink.strokeStyle = inks.bad;
-    ink.lineWidth = 1;
-    ink.setLineDash([1, 5]);
-    line(ink, x, top, x, end);
-    ink.setLineDash([]);
+function drawDowntime(ctx: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
+  const { run, lanes, palette } = scene;
+  for (const interval of run.intervals) {
+    if (!interval.down || interval.from > to || interval.to < from || lanes.node[lanes.laneOf[interval.node]] === NONE) continue;
+    const x = Math.round(laneX(scene, interval.node)) + 0.5;
+    const top = Math.max(-10, positionOf(scene, interval.from).y);
+    const end = Math.min(scene.height, interval.to < run.count ? positionOf(scene, interval.to).y : bottom(scene));
+    ctx.strokeStyle = palette.paper;
+    ctx.lineWidth = 3;
+    drawLine(ctx, x, top, x, end);
+    ctx.strokeStyle = palette.bad;
+    ctx.lineWidth = 1;
+    ctx.setLineDash([1, 5]);
+    drawLine(ctx, x, top, x, end);
+    ctx.setLineDash([]);
   }
 }
 
 /** Draws a message from its send event to its outcome. */
-function arrow(ink: CanvasRenderingContext2D, scene: Scene, end: number, lit: boolean): void {
-  const { run, rows, inks } = scene;
+function drawArrow(ctx: CanvasRenderingContext2D, scene: Scene, end: number, highlights: boolean): void {
+  const { run, rows, palette } = scene;
   const start = run.cause[end];
-  if (rows.own[start] === 0 && rows.own[end] === 0) return;
-  const [a, b] = [at(scene, start), at(scene, end)];
+  if (rows.visible[start] === 0 && rows.visible[end] === 0) return;
+  const [a, b] = [positionOf(scene, start), positionOf(scene, end)];
   const arrives = run.kindOf(end) === "recv";
-  const cut = run.splitOf(run.fault[end]) !== undefined && !arrives;
-  ink.strokeStyle = !lit ? inks.faint : cut ? inks.unsure : scene.lit === null ? inks.muted : inks.accent;
-  ink.lineWidth = lit && scene.lit !== null ? 1.75 : 1;
-  if (!arrives) ink.setLineDash([4, 3]);
+  const isPartitioned = run.partitionOf(run.fault[end]) !== undefined && !arrives;
+  ctx.strokeStyle = !highlights ? palette.faint : isPartitioned ? palette.unsure : scene.highlights === null ? palette.muted : palette.accent;
+  ctx.lineWidth = highlights && scene.highlights !== null ? 1.75 : 1;
+  if (!arrives) ctx.setLineDash([4, 3]);
   if (Math.abs(a.x - b.x) < 1) {
     // The sender and receiver are the same node or share a lane.
     const bow = Math.min(14, scene.lane / 3);
-    ink.beginPath();
-    ink.moveTo(a.x, a.y);
-    ink.bezierCurveTo(a.x + bow, a.y, b.x + bow, b.y, b.x, b.y);
-    ink.stroke();
+    ctx.beginPath();
+    ctx.moveTo(a.x, a.y);
+    ctx.bezierCurveTo(a.x + bow, a.y, b.x + bow, b.y, b.x, b.y);
+    ctx.stroke();
   } else {
-    line(ink, a.x, a.y, b.x, b.y);
+    drawLine(ctx, a.x, a.y, b.x, b.y);
   }
-  ink.setLineDash([]);
-  if (arrives && scene.line > 6 && Math.abs(a.x - b.x) >= 1) head(ink, a, b);
+  ctx.setLineDash([]);
+  if (arrives && scene.line > 6 && Math.abs(a.x - b.x) >= 1) drawArrowhead(ctx, a, b);
 }
 
 /** Draws an arrowhead just before the marker of the receive event. */
-function head(ink: CanvasRenderingContext2D, a: { x: number; y: number }, b: { x: number; y: number }): void {
+function drawArrowhead(ctx: CanvasRenderingContext2D, a: { x: number; y: number }, b: { x: number; y: number }): void {
   const angle = Math.atan2(b.y - a.y, b.x - a.x);
   const tip = { x: b.x - 3 * Math.cos(angle), y: b.y - 3 * Math.sin(angle) };
-  ink.fillStyle = ink.strokeStyle;
-  ink.beginPath();
-  ink.moveTo(tip.x, tip.y);
+  ctx.fillStyle = ctx.strokeStyle;
+  ctx.beginPath();
+  ctx.moveTo(tip.x, tip.y);
   for (const side of [-0.4, 0.4]) {
-    ink.lineTo(tip.x - 8 * Math.cos(angle + side), tip.y - 8 * Math.sin(angle + side));
+    ctx.lineTo(tip.x - 8 * Math.cos(angle + side), tip.y - 8 * Math.sin(angle + side));
   }
-  ink.fill();
+  ctx.fill();
 }
 
 /** Connects highlighted causes and effects within a lane. */
-function steps(ink: CanvasRenderingContext2D, scene: Scene, first: number, last: number): void {
-  const { run, rows, lit } = scene;
-  ink.strokeStyle = scene.inks.accent;
-  ink.lineWidth = 1.75;
+function drawLocalSteps(ctx: CanvasRenderingContext2D, scene: Scene, first: number, last: number): void {
+  const { run, rows, highlights } = scene;
+  ctx.strokeStyle = scene.palette.accent;
+  ctx.lineWidth = 1.75;
   for (let row = first; row <= last; row++) {
     for (const event of rows.event[row] === NONE ? [] : eventsOf(rows, row)) {
-      if (!lit?.[event]) continue;
+      if (!highlights?.[event]) continue;
       for (const other of [run.cause[event], ...run.effects(event)]) {
-        if (other === NONE || !lit[other] || run.node[other] !== run.node[event] || isArrow(run, Math.max(other, event))) continue;
-        const [a, b] = [at(scene, other), at(scene, event)];
-        line(ink, b.x, a.y, b.x, b.y);
+        if (other === NONE || !highlights[other] || run.node[other] !== run.node[event] || isArrow(run, Math.max(other, event))) continue;
+        const [a, b] = [positionOf(scene, other), positionOf(scene, event)];
+        drawLine(ctx, b.x, a.y, b.x, b.y);
       }
     }
   }
 }
 
 /** Draws an event's marker. The shape identifies the event type without relying on color. */
-function sign(ink: CanvasRenderingContext2D, scene: Scene, event: number, lit: boolean): void {
-  const { run, inks } = scene;
-  const { x, y } = at(scene, event);
+function drawMarker(ctx: CanvasRenderingContext2D, scene: Scene, event: number, highlights: boolean): void {
+  const { run, palette } = scene;
+  const { x, y } = positionOf(scene, event);
   const size = Math.min(4, Math.max(1, scene.line / 5));
-  const colour = (strong: string) => (lit ? strong : inks.faint);
+  const color = (strong: string) => (highlights ? strong : palette.faint);
   const disc = (radius: number, fill: string, edge: string) => {
-    ink.beginPath();
-    ink.arc(x, y, radius, 0, 2 * Math.PI);
-    ink.fillStyle = fill;
-    ink.fill();
-    ink.strokeStyle = edge;
-    ink.lineWidth = Math.min(1.5, size / 2);
-    ink.stroke();
+    ctx.beginPath();
+    ctx.arc(x, y, radius, 0, 2 * Math.PI);
+    ctx.fillStyle = fill;
+    ctx.fill();
+    ctx.strokeStyle = edge;
+    ctx.lineWidth = Math.min(1.5, size / 2);
+    ctx.stroke();
   };
   const cross = (radius: number, stroke: string, width: number) => {
-    ink.strokeStyle = stroke;
-    ink.lineWidth = width;
-    line(ink, x - radius, y - radius, x + radius, y + radius);
-    line(ink, x - radius, y + radius, x + radius, y - radius);
+    ctx.strokeStyle = stroke;
+    ctx.lineWidth = width;
+    drawLine(ctx, x - radius, y - radius, x + radius, y + radius);
+    drawLine(ctx, x - radius, y + radius, x + radius, y - radius);
   };
   if (run.node[event] === NONE) {
     // The partition's boxes already show this event.
-    if (run.splitOf(run.fault[event])) return;
-    ink.strokeStyle = colour(inks.unsure);
-    ink.lineWidth = 1.5;
-    line(ink, scene.left, y, scene.left + scene.lanes.node.length * scene.lane, y);
+    if (run.partitionOf(run.fault[event])) return;
+    ctx.strokeStyle = color(palette.unsure);
+    ctx.lineWidth = 1.5;
+    drawLine(ctx, scene.left, y, scene.left + scene.lanes.node.length * scene.lane, y);
     return;
   }
   switch (run.kindOf(event)) {
-    case "deliver": return disc(1.1 * size, colour(inks.good), colour(inks.good));
-    case "request": return disc(size, inks.paper, colour(inks.text));
+    case "deliver": return disc(1.1 * size, color(palette.good), color(palette.good));
+    case "request": return disc(size, palette.paper, color(palette.text));
     case "crash":
-    case "away":
-    case "panic": return cross(1.4 * size, colour(inks.bad), 0.6 * size);
+    case "absent":
+    case "panic": return cross(1.4 * size, color(palette.bad), 0.6 * size);
     case "recover":
-    case "join": return disc(size, inks.paper, colour(inks.bad));
+    case "join": return disc(size, palette.paper, color(palette.bad));
     case "drop":
-    case "skip": return cross(0.9 * size, colour(inks.unsure), size / 2);
+    case "skip": return cross(0.9 * size, color(palette.unsure), size / 2);
     case "fault":
-    case "over":
+    case "fault_end":
     case "hold":
     case "corrupt":
-    case "duplicate": return disc(0.75 * size, colour(inks.unsure), colour(inks.unsure));
+    case "duplicate": return disc(0.75 * size, color(palette.unsure), color(palette.unsure));
     case "send":
-    case "recv": return disc(0.45 * size, colour(inks.text), colour(inks.text));
+    case "recv": return disc(0.45 * size, color(palette.text), color(palette.text));
     default: {
-      ink.strokeStyle = colour(inks.muted);
-      ink.lineWidth = 1.5;
-      line(ink, x - size, y, x + size, y);
+      ctx.strokeStyle = color(palette.muted);
+      ctx.lineWidth = 1.5;
+      drawLine(ctx, x - size, y, x + size, y);
     }
   }
 }
 
 /** Draws a break in the lanes for a row of collapsed events. */
-function fold(ink: CanvasRenderingContext2D, scene: Scene, row: number): void {
-  const { rows, lanes, inks } = scene;
+function drawCollapsedRow(ctx: CanvasRenderingContext2D, scene: Scene, row: number): void {
+  const { rows, lanes, palette } = scene;
   const y = (rows.top[row] + 0.5) * scene.line - scene.offset;
   lanes.node.forEach((_, lane) => {
     const x = Math.round(scene.left + (lane + 0.5) * scene.lane);
-    ink.fillStyle = inks.paper;
-    ink.fillRect(x - 3, y - scene.line / 3, 7, (scene.line * 2) / 3);
-    ink.fillStyle = inks.muted;
-    for (const step of [-4, 0, 4]) ink.fillRect(x - 0.5, y + step - 0.5, 1.5, 1.5);
+    ctx.fillStyle = palette.paper;
+    ctx.fillRect(x - 3, y - scene.line / 3, 7, (scene.line * 2) / 3);
+    ctx.fillStyle = palette.muted;
+    for (const step of [-4, 0, 4]) ctx.fillRect(x - 0.5, y + step - 0.5, 1.5, 1.5);
   });
 }

@@ -10,7 +10,7 @@ export interface Lanes {
   /** The node of each lane, or `NONE` for the shared lane, which comes last. */
   node: number[];
   /** The lane of each node. */
-  of: Int32Array;
+  laneOf: Int32Array;
   /** Number of nodes in the shared lane. */
   others: number;
 }
@@ -18,24 +18,24 @@ export interface Lanes {
 /** Creates one lane per given node, plus a shared lane for any other nodes. */
 export function lanes(run: Run, nodes: number[]): Lanes {
   const others = run.nodes - nodes.length;
-  const of = new Int32Array(run.nodes).fill(nodes.length);
-  nodes.forEach((node, lane) => (of[node] = lane));
-  return { node: others > 0 ? [...nodes, NONE] : nodes, of, others };
+  const laneOf = new Int32Array(run.nodes).fill(nodes.length);
+  nodes.forEach((node, lane) => (laneOf[node] = lane));
+  return { node: others > 0 ? [...nodes, NONE] : nodes, laneOf, others };
 }
 
 /**
- * Returns the initially visible nodes. Small runs show all nodes. Larger runs take nodes from `matter` in order, then the earliest active
+ * Returns the initially visible nodes. Small runs show all nodes. Larger runs take nodes from `preferred` in order, then the earliest active
  * nodes. Crashing or being absent does not count as activity.
  */
-export function chosen(run: Run, matter: Iterable<number>): number[] {
+export function initialNodes(run: Run, preferred: Iterable<number>): number[] {
   if (run.nodes <= LANES_MAX) return Array.from({ length: run.nodes }, (_, node) => node);
-  const some = new Set<number>();
-  const take = (node: number) => node !== NONE && some.size < LANES_MAX / 2 && some.add(node);
-  for (const node of matter) take(node);
+  const selected = new Set<number>();
+  const take = (node: number) => node !== NONE && selected.size < LANES_MAX / 2 && selected.add(node);
+  for (const node of preferred) take(node);
   const { node } = run;
-  const isDone = run.about.kinds.map((kind) => kind !== "crash" && kind !== "away");
-  for (let event = 0; event < run.count && some.size < LANES_MAX / 2; event++) if (isDone[run.kind[event]]) take(node[event]);
-  return [...some].sort((a, b) => a - b);
+  const isActivity = run.metadata.kinds.map((kind) => kind !== "crash" && kind !== "absent");
+  for (let event = 0; event < run.count && selected.size < LANES_MAX / 2; event++) if (isActivity[run.kind[event]]) take(node[event]);
+  return [...selected].sort((a, b) => a - b);
 }
 
 /** Parses a node list such as `0, 2, 5-8`, ignoring invalid entries. */

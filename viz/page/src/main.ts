@@ -1,14 +1,14 @@
 // Entry point: decodes the embedded runs and displays them.
 
-import { read } from "./data.ts";
-import { the } from "./dom.ts";
+import { decode } from "./data.ts";
+import { byId } from "./dom.ts";
 import { Page } from "./page.ts";
 import { Run } from "./run.ts";
 
 async function open(): Promise<void> {
   const start = performance.now();
   const data = [...document.querySelectorAll("script.run")].map((element) => element.textContent ?? "");
-  const runs = (await Promise.all(data.map(read))).map((one) => new Run(one));
+  const runs = (await Promise.all(data.map(decode))).map((decoded) => new Run(decoded));
   document.title = `${runs[0].result.scenario} – Stormglass`;
   new Page(runs);
   document.body.dataset.took = String(performance.now() - start);
@@ -17,6 +17,6 @@ async function open(): Promise<void> {
 }
 
 open().catch((error: unknown) => {
-  the("note").textContent = `Failed to load the trace: ${error instanceof Error ? error.message : error}`;
-  the("note").hidden = false;
+  byId("note").textContent = `Failed to load the trace: ${error instanceof Error ? error.message : error}`;
+  byId("note").hidden = false;
 });

@@ -3,30 +3,30 @@
 
 /** A line of the tree and the contents of its brackets. */
 interface Branch {
-  /** The text before the opening bracket, such as `seen: Seen`, or the entire line if it has no bracket. */
+  /** The text before the opening bracket, such as `seen: SeenSet`, or the entire line if it has no bracket. */
   head: string;
   /** The opening bracket, or an empty string. */
   open: string;
-  inner: Branch[];
+  children: Branch[];
 }
 
 const CLOSE: Record<string, string> = { "{": "}", "(": ")", "[": "]", "": "" };
 /** Types that compose layers and have no state of their own. */
-const COMBINED = ["Stack", "Byzantine", "Pair", "Built", "Assumed", "Routed", "Carrying", "Beside"];
+const COMPOSITE_TYPES = ["Stack", "Byzantine", "AssumedLink", "RoutingLayer", "Beside"];
 /** Fields of those types whose names are omitted. */
-const PLACES = ["upper", "lower", "honest", "link", "frame"];
+const LAYER_FIELDS = ["upper", "lower", "honest", "link", "frame"];
 /** Wrapper types that are replaced by their inner value. */
-const WRAPPED = ["Some", "Left", "Right", "Text", "Body", "Records", "Seen", "One", "Estimate"];
+const WRAPPER_TYPES = ["Some", "Left", "Right", "Text", "MessageBody", "ReceiverState", "SeenSet", "One", "RttEstimator"];
 /** Maximum length of a branch that is printed on one line. */
-const LINE = 56;
+const LINE_MAX = 56;
 
 /** Returns the outline of a state, with one line per item. */
 export function outline(state: string): string {
   const lines = state.split("\n");
   const out: string[] = [];
   for (let i = 0; i < lines.length;) {
-    const { branch, next } = grow(lines, i);
-    const parts = simple(branch);
+    const { branch, next } = parseBranch(lines, i);
+    const parts = simplify(branch);
     const onDisk = lines[i].startsWith("disk ");
     if (onDisk && parts.length > 0) out.push("on disk");
     for (const part of parts) print(part, onDisk ? "  " : "", out);
@@ -36,62 +36,62 @@ export function outline(state: string): string {
 }
 
 /** Parses the branch at line `start`. Returns the branch and the index of the next line. */
-function grow(lines: string[], start: number): { branch: Branch; next: number } {
+function parseBranch(lines: string[], start: number): { branch: Branch; next: number } {
   let line = lines[start].trim().replace(/,$/, "");
   let next = start + 1;
   for (;;) {
     const open = /[{([]$/.exec(line)?.[0] ?? "";
-    const branch: Branch = { head: open ? line.slice(0, -1).trimEnd() : line, open, inner: [] };
+    const branch: Branch = { head: open ? line.slice(0, -1).trimEnd() : line, open, children: [] };
     if (!open) return { branch, next };
     while (next < lines.length && !/^[})\]]/.test(lines[next].trim())) {
-      const inner = grow(lines, next);
-      branch.inner.push(inner.branch);
-      next = inner.next;
+      const children = parseBranch(lines, next);
+      branch.children.push(children.branch);
+      next = children.next;
     }
     const rest = (lines[next++] ?? "").trim().slice(1).replace(/,$/, "");
     if (!rest) return { branch, next };
     // The branch was a map key, and its value follows.
-    line = simple(branch).map(flat).join(", ") + rest;
+    line = simplify(branch).map(formatInline).join(", ") + rest;
   }
 }
 
 /** Removes wrappers. Returns several branches for a composite layer, and none for a branch without content. */
-function simple(branch: Branch): Branch[] {
+function simplify(branch: Branch): Branch[] {
   const [, name, type] = /^(?:disk |(\w+): )?(.*)$/s.exec(branch.head) as unknown as [string, string | undefined, string];
   if (/^PhantomData|^\(\)$/.test(type)) return [];
-  const inner = branch.inner.flatMap(simple);
-  if (COMBINED.includes(type)) return inner.filter((part) => !/^(attack|flooding): None$/.test(part.head));
-  const label = name === undefined || PLACES.includes(name) ? "" : `${name}: `;
-  if (!branch.open) return [{ ...branch, head: label + value(type) }];
-  if (type === "NodeId") return [{ head: `${label}n${inner[0].head}`, open: "", inner: [] }];
-  if (type === "LocalTime" || type === "Span" || type === "SimTime") return [{ head: label + time(inner[0].head), open: "", inner: [] }];
-  if (WRAPPED.includes(type) && inner.length === 1) return [{ ...inner[0], head: label + inner[0].head }];
-  if (inner.length === 0 && branch.inner.length > 0) return [];
+  const children = branch.children.flatMap(simplify);
+  if (COMPOSITE_TYPES.includes(type)) return children.filter((part) => !/^(attack|flooding): None$/.test(part.head));
+  const label = name === undefined || LAYER_FIELDS.includes(name) ? "" : `${name}: `;
+  if (!branch.open) return [{ ...branch, head: label + formatScalar(type) }];
+  if (type === "NodeId") return [{ head: `${label}n${children[0].head}`, open: "", children: [] }];
+  if (type === "LocalTime" || type === "SimDuration" || type === "SimTime") return [{ head: label + formatTime(children[0].head), open: "", children: [] }];
+  if (WRAPPER_TYPES.includes(type) && children.length === 1) return [{ ...children[0], head: label + children[0].head }];
+  if (children.length === 0 && branch.children.length > 0) return [];
   // Omit the type of a named field.
-  return [{ head: label && branch.open === "{" ? label.trimEnd() : label + type, open: branch.open, inner }];
+  return [{ head: label && branch.open === "{" ? label.trimEnd() : label + type, open: branch.open, children }];
 }
 
 /** Formats a scalar. The maximum integer means "never" and is shown as infinity. */
-function value(text: string): string {
+function formatScalar(text: string): string {
   return text.replace(/^(9223372036854775807|18446744073709551615)$/, "∞");
 }
 
-function time(nanoseconds: string): string {
+function formatTime(nanoseconds: string): string {
   return /^\d+$/.test(nanoseconds) ? `${Number(nanoseconds) / 1e6} ms` : nanoseconds;
 }
 
 /** Formats a branch on one line. */
-function flat({ head, open, inner }: Branch): string {
+function formatInline({ head, open, children }: Branch): string {
   const space = head.endsWith(":") ? " " : "";
-  return `${head}${space}${open}${inner.map(flat).join(", ")}${CLOSE[open]}`;
+  return `${head}${space}${open}${children.map(formatInline).join(", ")}${CLOSE[open]}`;
 }
 
 function print(branch: Branch, indent: string, out: string[]): void {
-  const line = flat(branch);
-  if (!branch.open || line.length + indent.length <= LINE || branch.inner.length === 0) {
+  const line = formatInline(branch);
+  if (!branch.open || line.length + indent.length <= LINE_MAX || branch.children.length === 0) {
     out.push(indent + line);
     return;
   }
   out.push(indent + (branch.head.replace(/:$/, "") || "·"));
-  for (const part of branch.inner) print(part, `${indent}  `, out);
+  for (const part of branch.children) print(part, `${indent}  `, out);
 }

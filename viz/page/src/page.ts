@@ -1,63 +1,63 @@
 // The viewer's controller. User actions update the view state, and everything on screen is derived from that state.
 
-import { Diagram, type Shown } from "./diagram.ts";
-import { el, the, within } from "./dom.ts";
+import { Diagram, type DiagramContent } from "./diagram.ts";
+import { el, byId, querySelector } from "./dom.ts";
 import { type Lanes, lanes } from "./lanes.ts";
-import { type Light, type Lit, around, since, story } from "./light.ts";
-import { type Link, parse } from "./link.ts";
+import { type HighlightMode, type Highlights, highlightRelated, violationStart, highlightViolation } from "./highlight.ts";
+import { type Link, parseLink } from "./link.ts";
 import * as panel from "./panel.ts";
 import { rows } from "./rows.ts";
 import { NONE, type Run } from "./run.ts";
-import { Survey } from "./survey.ts";
-import * as tools from "./tools.ts";
-import { type View, ZOOM, begin, fromLink, toLink } from "./view.ts";
-import { many, sentence } from "./words.ts";
+import { OverviewWidget } from "./overview_widget.ts";
+import * as toolbar from "./toolbar.ts";
+import { type View, ZOOM, initialView, fromLink, toLink } from "./view.ts";
+import { formatCount, describeAsText } from "./describe.ts";
 
 /** Maximum number of collapsed events that one click expands. */
-const UNFOLD = 200;
+const EXPAND_MAX = 200;
 /** Minimum width for two side-by-side diagrams, in pixels. */
-const BESIDE_MIN = 860;
+const SIDE_BY_SIDE_WIDTH_MIN = 860;
 
 /** The visible part of a run and its event count. */
-type Sight = Shown & { seen: number; view: View };
+type VisibleRun = DiagramContent & { visibleCount: number; view: View };
 
 /** A viewer for one or more runs. Two runs appear side by side if they fit; user actions apply to the active run. */
 export class Page {
   /** One diagram, or two when comparing two runs. */
   private readonly diagrams: Diagram[];
-  private isBeside = false;
-  private readonly survey: Survey;
+  private isSideBySide = false;
+  private readonly overview: OverviewWidget;
   /** The initial view of each run. `views` holds the current ones. */
-  private readonly plain: View[];
+  private readonly initialViews: View[];
   private readonly views: View[];
   /** Per-run flags for the events that the user has expanded. */
-  private readonly open: Uint8Array[];
-  private readonly sights: Sight[] = [];
+  private readonly expanded: Uint8Array[];
+  private readonly visibleCache: VisibleRun[] = [];
   private view: View;
 
   constructor(private readonly runs: Run[]) {
-    this.plain = runs.map(begin);
-    this.views = [...this.plain];
-    this.open = runs.map((run) => new Uint8Array(run.count));
+    this.initialViews = runs.map(initialView);
+    this.views = [...this.initialViews];
+    this.expanded = runs.map((run) => new Uint8Array(run.count));
     this.view = this.views[0];
     // Never collapse the divergence point.
-    runs.forEach((run, place) => this.parting(run) !== NONE && (this.open[place][this.parting(run)] = 1));
-    const places = [the("diagrams").children[0] as HTMLElement];
+    runs.forEach((run, index) => this.divergence(run) !== NONE && (this.expanded[index][this.divergence(run)] = 1));
+    const elements = [byId("diagrams").children[0] as HTMLElement];
     if (runs.length === 2) {
-      places.push(places[0].cloneNode(true) as HTMLElement);
-      the("diagrams").append(places[1]);
-      within(places[1], ".scroll").setAttribute("aria-label", "Events of the other run");
+      elements.push(elements[0].cloneNode(true) as HTMLElement);
+      byId("diagrams").append(elements[1]);
+      querySelector(elements[1], ".scroll").setAttribute("aria-label", "Events of the other run");
     }
-    this.diagrams = places.map((place, number) => new Diagram(place, number === 0 ? "" : "other-", this.actsOf(number)));
-    this.survey = new Survey(() => this.diagram, (node) => this.addLane(node));
-    new ResizeObserver(() => this.arrange()).observe(the("diagrams"));
+    this.diagrams = elements.map((element, number) => new Diagram(element, number === 0 ? "" : "other-", this.actionsFor(number)));
+    this.overview = new OverviewWidget(() => this.diagram, (node) => this.addLane(node));
+    new ResizeObserver(() => this.arrange()).observe(byId("diagrams"));
     this.arrange();
-    tools.listen(() => this.run, () => this.view, (change) => this.change(change));
-    the("out").addEventListener("click", () => this.zoom(-1));
-    the("in").addEventListener("click", () => this.zoom(1));
-    if (location.hash) this.follow(parse(location.hash));
+    toolbar.listen(() => this.run, () => this.view, (change) => this.change(change));
+    byId("out").addEventListener("click", () => this.zoom(-1));
+    byId("in").addEventListener("click", () => this.zoom(1));
+    if (location.hash) this.follow(parseLink(location.hash));
     else this.start();
-    addEventListener("hashchange", () => this.follow(parse(location.hash)));
+    addEventListener("hashchange", () => this.follow(parseLink(location.hash)));
     document.addEventListener("keydown", (key) => this.key(key));
   }
 
@@ -65,86 +65,86 @@ export class Page {
     return this.runs[this.view.run];
   }
 
-  private get sight(): Sight {
-    return this.see(this.view);
+  private get visible(): VisibleRun {
+    return this.visibleFor(this.view);
   }
 
   private get diagram(): Diagram {
-    return this.diagrams[this.isBeside ? this.view.run : 0];
+    return this.diagrams[this.isSideBySide ? this.view.run : 0];
   }
 
   /** Returns a diagram's callbacks, which apply to the run in that diagram. */
-  private actsOf(place: number) {
-    const turn = () => {
-      if (this.isBeside) this.view = this.views[place];
+  private actionsFor(index: number) {
+    const activate = () => {
+      if (this.isSideBySide) this.view = this.views[index];
     };
     return {
       select: (event: number) => {
-        turn();
+        activate();
         this.select(event);
       },
-      unfold: (row: number) => {
-        turn();
-        this.unfold(row);
+      expand: (row: number) => {
+        activate();
+        this.expand(row);
       },
       hide: (node: number) => {
-        turn();
+        activate();
         this.change({ nodes: this.view.nodes.filter((other) => other !== node) });
       },
-      moved: () => this.diagrams[place] === this.diagram && this.survey.frame(this.sight.rows),
-      scrolled: () => this.isBeside && this.diagrams[1 - place].follow(this.diagrams[place].time()),
+      moved: () => this.diagrams[index] === this.diagram && this.overview.frame(this.visible.rows),
+      scrolled: () => this.isSideBySide && this.diagrams[1 - index].follow(this.diagrams[index].time()),
     };
   }
 
   /** Lays out two runs side by side if they fit. */
   private arrange(): void {
-    const isBeside = this.runs.length === 2 && the("diagrams").clientWidth >= BESIDE_MIN;
-    (the("diagrams").children[1] as HTMLElement | undefined)?.toggleAttribute("hidden", !isBeside);
-    if (isBeside === this.isBeside) return;
-    this.isBeside = isBeside;
+    const isSideBySide = this.runs.length === 2 && byId("diagrams").clientWidth >= SIDE_BY_SIDE_WIDTH_MIN;
+    (byId("diagrams").children[1] as HTMLElement | undefined)?.toggleAttribute("hidden", !isSideBySide);
+    if (isSideBySide === this.isSideBySide) return;
+    this.isSideBySide = isSideBySide;
     this.update();
-    if (isBeside) this.diagrams.forEach((diagram, place) => diagram.show(this.see(this.views[place])));
+    if (isSideBySide) this.diagrams.forEach((diagram, index) => diagram.show(this.visibleFor(this.views[index])));
     this.openAll();
   }
 
   /** Scrolls to the divergence point of two runs, or to the failure of a single run. */
   private openAll(): void {
-    if (!this.isBeside || this.view.selected !== NONE) this.diagram.open(this.here);
+    if (!this.isSideBySide || this.view.selected !== NONE) this.diagram.open(this.focusedEvent);
     else this.align();
   }
 
   /** Centers each diagram on the divergence point. A run without a diverging event is centered on the same virtual time. */
   private align(): void {
-    const partings = this.runs.map((run) => this.parting(run));
-    const known = partings.findIndex((event) => event !== NONE);
-    this.diagrams.forEach((diagram, place) => {
-      if (partings[place] !== NONE) diagram.reveal(partings[place], true);
-      else if (known !== -1) diagram.follow(this.runs[known].at[partings[known]]);
+    const divergences = this.runs.map((run) => this.divergence(run));
+    const known = divergences.findIndex((event) => event !== NONE);
+    this.diagrams.forEach((diagram, index) => {
+      if (divergences[index] !== NONE) diagram.reveal(divergences[index], true);
+      else if (known !== -1) diagram.follow(this.runs[known].at[divergences[known]]);
     });
   }
 
   /** Returns the first event that is absent from the other run. */
-  private parting(run: Run): number {
-    return run.about.parts === null ? NONE : run.place(run.about.parts);
+  private divergence(run: Run): number {
+    return run.metadata.diverges_at === null ? NONE : run.indexOf(run.metadata.diverges_at);
   }
 
   /** The selected event, or else the event at which the violation begins. */
-  private get here(): number {
+  private get focusedEvent(): number {
     const { run, view } = this;
-    return view.selected !== NONE ? view.selected : since(run, run.result.properties[view.finding]);
+    return view.selected !== NONE ? view.selected : violationStart(run, run.result.properties[view.assertion]);
   }
 
   /** Restores the view from a link, and warns if the link does not match the run. */
   private follow(link: Partial<Link>): void {
-    const place = link.run !== undefined && link.run < this.runs.length ? link.run : this.view.run;
-    const run = this.runs[place];
-    this.view = fromLink(run, link, this.plain[place]);
-    const isLost = link.event !== undefined && this.view.selected === NONE;
+    const index = link.run !== undefined && link.run < this.runs.length ? link.run : this.view.run;
+    const run = this.runs[index];
+    this.view = fromLink(run, link, this.initialViews[index]);
+    const isMissing = link.event !== undefined && this.view.selected === NONE;
     const isOther = link.of !== undefined && link.of !== run.result.fingerprint;
-    const note = isLost ? `The link refers to event ${link.event}, which does not exist in this run.`
+    const note = isMissing ? `The link refers to event ${link.event}, which does not exist in this run.`
       : isOther ? "The link was created for a different run of this scenario. Its event IDs may refer to different events in this run." : "";
-    the("note").textContent = note;
-    the("note").hidden = note === "";
+    byId("note").textContent = note;
+    byId("note").hidden = note === "";
     this.start();
   }
 
@@ -156,104 +156,104 @@ export class Page {
   /** Updates the view, keeping the event `anchor` at its screen position. */
   private change(change: Partial<View>, anchor = this.view.selected): void {
     this.view = { ...this.view, ...change };
-    if (this.view.nodes.length === 0) this.view.nodes = this.plain[this.view.run].nodes;
+    if (this.view.nodes.length === 0) this.view.nodes = this.initialViews[this.view.run].nodes;
     this.update(anchor);
     try {
-      history.replaceState(null, "", toLink(this.run, this.view, this.plain[this.view.run]));
+      history.replaceState(null, "", toLink(this.run, this.view, this.initialViews[this.view.run]));
     } catch { /* Some browsers forbid this in local files and frames. The URL then remains unchanged. */ }
   }
 
   private update(anchor = NONE): void {
     const { run, view } = this;
     this.views[view.run] = view;
-    const { lit, seen } = this.see(view);
-    panel.story(run, view.finding, this.acts);
-    panel.card(run, view.selected, view.light, this.acts);
-    tools.show(run, view, seen, lit !== null);
-    this.choice();
-    this.survey.show(run, view.axis);
-    this.diagram.show(this.see(view), anchor);
+    const { highlights, visibleCount } = this.visibleFor(view);
+    panel.renderSummary(run, view.assertion, this.actions);
+    panel.renderEvent(run, view.selected, view.highlight, this.actions);
+    toolbar.show(run, view, visibleCount, highlights !== null);
+    this.renderRunSelector();
+    this.overview.show(run, view.axis);
+    this.diagram.show(this.visibleFor(view), anchor);
   }
 
   /** Returns the visible part of a run, cached by view identity. Every change creates a new view object. */
-  private see(view: View): Sight {
-    const known = this.sights[view.run];
-    return known?.view === view ? known : (this.sights[view.run] = this.look(view));
+  private visibleFor(view: View): VisibleRun {
+    const known = this.visibleCache[view.run];
+    return known?.view === view ? known : (this.visibleCache[view.run] = this.computeVisible(view));
   }
 
-  private look(view: View): Sight {
+  private computeVisible(view: View): VisibleRun {
     const run = this.runs[view.run];
-    const told = run.result.properties[view.finding];
-    const whole = told ? story(run, told) : null;
-    const lit = view.selected !== NONE ? around(run, view.selected, view.light) : whole;
-    const those = lanes(run, view.nodes);
-    const { shown, seen } = this.shown(run, view, lit, those);
-    const open = this.open[view.run];
+    const assertion = run.result.properties[view.assertion];
+    const violationHighlights = assertion ? highlightViolation(run, assertion) : null;
+    const highlights = view.selected !== NONE ? highlightRelated(run, view.selected, view.highlight) : violationHighlights;
+    const visibleLanes = lanes(run, view.nodes);
+    const { filterEvents: shown, visibleCount } = this.filterEvents(run, view, highlights, visibleLanes);
+    const expanded = this.expanded[view.run];
     // The violation's events remain expanded regardless of the current highlight.
-    const only = view.only && lit ? lit.slice() : null;
-    for (let event = 0; only && event < run.count; event++) if (open[event] !== 0 || whole !== null && whole[event] !== 0) only[event] = 1;
+    const only = view.only && highlights ? highlights.slice() : null;
+    for (let event = 0; only && event < run.count; event++) if (expanded[event] !== 0 || violationHighlights !== null && violationHighlights[event] !== 0) only[event] = 1;
     return {
-      view, run, rows: rows(run, shown, only, view.axis), lanes: those, lit, selected: view.selected, line: ZOOM[view.zoom], told,
-      parting: this.parting(run), seen,
+      view, run, rows: rows(run, shown, only, view.axis), lanes: visibleLanes, highlights, selected: view.selected, line: ZOOM[view.zoom], assertion,
+      divergence: this.divergence(run), visibleCount,
     };
   }
 
   /** Returns the events that pass the filters. Highlighted events and the divergence point bypass all filters except the search. */
-  private shown(run: Run, view: View, lit: Lit | null, lanes: Lanes): { shown: Uint8Array; seen: number } {
+  private filterEvents(run: Run, view: View, highlights: Highlights | null, lanes: Lanes): { filterEvents: Uint8Array; visibleCount: number } {
     const shown = new Uint8Array(run.count);
-    let seen = 0;
-    const parting = this.parting(run);
-    const kinds = run.about.kinds.map((kind) => !view.hidden.includes(kind));
-    const hasLane = (node: number) => node === NONE || lanes.of[node] < view.nodes.length;
+    let visibleCount = 0;
+    const divergence = this.divergence(run);
+    const kinds = run.metadata.kinds.map((kind) => !view.hidden.includes(kind));
+    const hasLane = (node: number) => node === NONE || lanes.laneOf[node] < view.nodes.length;
     const terms = view.text.toLowerCase().split(/\s+/).filter(Boolean);
     for (let event = 0; event < run.count; event++) {
-      const wanted = kinds[run.kind[event]] && hasLane(run.node[event]) || lit !== null && lit[event] !== 0 || event === parting;
+      const wanted = kinds[run.kind[event]] && hasLane(run.node[event]) || highlights !== null && highlights[event] !== 0 || event === divergence;
       if (!wanted) continue;
       if (terms.length > 0) {
-        const words = sentence(run, event).toLowerCase();
-        if (!terms.every((term) => words.includes(term))) continue;
+        const text = describeAsText(run, event).toLowerCase();
+        if (!terms.every((term) => text.includes(term))) continue;
       }
       shown[event] = 1;
-      seen += 1;
+      visibleCount += 1;
     }
-    return { shown, seen };
+    return { filterEvents: shown, visibleCount };
   }
 
-  private readonly acts: panel.Acts = {
+  private readonly actions: panel.Actions = {
     select: (event) => this.select(event),
-    light: (light) => this.change({ light }),
-    tell: (finding) => {
-      this.change({ finding, selected: NONE });
-      this.diagram.open(this.here);
+    highlight: (mode) => this.change({ highlight: mode }),
+    explain: (assertion) => {
+      this.change({ assertion, selected: NONE });
+      this.diagram.open(this.focusedEvent);
     },
     close: () => this.change({ selected: NONE }, this.view.selected),
   };
 
   private select(event: number): void {
     // A second click highlights the causal past.
-    const again = event === this.view.selected;
-    this.go(event, again ? (this.view.light === "direct" ? "past" : "direct") : this.view.light);
+    const isSecondClick = event === this.view.selected;
+    this.goTo(event, isSecondClick ? (this.view.highlight === "direct" ? "past" : "direct") : this.view.highlight);
   }
 
-  private go(event: number | undefined, light = this.view.light): void {
+  private goTo(event: number | undefined, mode = this.view.highlight): void {
     if (event === undefined || event === NONE) return;
-    this.change({ selected: event, light }, event);
+    this.change({ selected: event, highlight: mode }, event);
     this.diagram.reveal(event);
   }
 
   /** Selects the event in the previous or next row. */
   private step(by: number): void {
-    const { event, line } = this.sight.rows;
-    let row = this.here === NONE ? (by > 0 ? -1 : event.length) : line[this.here];
+    const { event, rowOf: line } = this.visible.rows;
+    let row = this.focusedEvent === NONE ? (by > 0 ? -1 : event.length) : line[this.focusedEvent];
     do row += by;
     while (row >= 0 && row < event.length && event[row] === NONE);
-    this.go(event[row]);
+    this.goTo(event[row]);
   }
 
-  private unfold(row: number): void {
-    const { first } = this.sight.rows;
+  private expand(row: number): void {
+    const { first } = this.visible.rows;
     const end = row + 1 < first.length ? first[row + 1] : this.run.count;
-    this.open[this.view.run].fill(1, first[row], Math.min(end, first[row] + UNFOLD));
+    this.expanded[this.view.run].fill(1, first[row], Math.min(end, first[row] + EXPAND_MAX));
     this.change({}, first[row]);
   }
 
@@ -264,74 +264,74 @@ export class Page {
 
   private zoom(by: number): void {
     const zoom = Math.max(0, Math.min(ZOOM.length - 1, this.view.zoom + by));
-    const [first, last] = this.diagram.window();
-    this.change({ zoom }, this.view.selected !== NONE ? this.view.selected : this.sight.rows.first[(first + last) >> 1]);
+    const [first, last] = this.diagram.visibleRows();
+    this.change({ zoom }, this.view.selected !== NONE ? this.view.selected : this.visible.rows.first[(first + last) >> 1]);
   }
 
   /** Renders the run selector and the link to the divergence point. */
-  private choice(): void {
-    const nav = the("runs");
+  private renderRunSelector(): void {
+    const nav = byId("runs");
     nav.hidden = this.runs.length < 2;
-    nav.className = this.isBeside ? "beside" : "";
+    nav.className = this.isSideBySide ? "side-by-side" : "";
     if (nav.hidden) return;
-    const tab = (run: Run, place: number) => {
+    const tab = (run: Run, index: number) => {
       const { scenario, variant, seed, verdict } = run.result;
-      return el("button", { type: "button", "aria-pressed": run === this.run, on: { click: () => this.turn(place) } },
-        el("b", {}, variant === null ? scenario : `${scenario} / ${variant}`), ` seed ${seed}, ${panel.VERDICTS[verdict]?.toLowerCase() ?? verdict}, ${many(run.count)} events`);
+      return el("button", { type: "button", "aria-pressed": run === this.run, on: { click: () => this.switchRun(index) } },
+        el("b", {}, variant === null ? scenario : `${scenario} / ${variant}`), ` seed ${seed}, ${panel.VERDICTS[verdict]?.toLowerCase() ?? verdict}, ${formatCount(run.count)} events`);
     };
-    const { parts } = this.run.about;
-    const same = this.runs.every((run) => run.about.parts === null);
-    const here = this.runs.findIndex((other) => other.about.parts !== null);
-    const told = this.isBeside && here !== -1 ? el("button", { type: "button", class: "copy", on: { click: () => this.part() } }, "Go to first difference")
-      : parts === null ? el("span", { class: "facts" }, same ? "No node observes a difference." : "The diverging node has no further events in this run.")
-      : el("button", { type: "button", class: "copy", on: { click: () => this.part() } }, `First difference: event ${parts}`);
-    nav.replaceChildren(el("span", { class: "choice" }, ...this.runs.map(tab)), told);
+    const { diverges_at: divergesAt } = this.run.metadata;
+    const same = this.runs.every((run) => run.metadata.diverges_at === null);
+    const focusedEvent = this.runs.findIndex((other) => other.metadata.diverges_at !== null);
+    const assertion = this.isSideBySide && focusedEvent !== -1 ? el("button", { type: "button", class: "copy", on: { click: () => this.goToDivergence() } }, "Go to first difference")
+      : divergesAt === null ? el("span", { class: "facts" }, same ? "No node observes a difference." : "The diverging node has no further events in this run.")
+      : el("button", { type: "button", class: "copy", on: { click: () => this.goToDivergence() } }, `First difference: event ${divergesAt}`);
+    nav.replaceChildren(el("span", { class: "choice" }, ...this.runs.map(tab)), assertion);
   }
 
   /** Selects the event at which the two runs diverge. */
-  private part(): void {
-    this.go(this.parting(this.run));
-    if (this.isBeside) this.align();
+  private goToDivergence(): void {
+    this.goTo(this.divergence(this.run));
+    if (this.isSideBySide) this.align();
   }
 
   /** Switches to another run. If the divergence point is selected, selects the other run's divergence point. */
-  private turn(place: number): void {
-    const isThere = this.view.selected !== NONE && this.view.selected === this.parting(this.run);
-    this.view = this.views[place];
-    this.change(isThere ? { selected: this.parting(this.run) } : {});
-    if (!this.isBeside) this.diagram.open(this.here);
+  private switchRun(index: number): void {
+    const isAtDivergence = this.view.selected !== NONE && this.view.selected === this.divergence(this.run);
+    this.view = this.views[index];
+    this.change(isAtDivergence ? { selected: this.divergence(this.run) } : {});
+    if (!this.isSideBySide) this.diagram.open(this.focusedEvent);
   }
 
   private key(key: KeyboardEvent): void {
-    const keys = the<HTMLDialogElement>("keys");
+    const keys = byId<HTMLDialogElement>("keys");
     if (key.ctrlKey || key.metaKey || key.altKey || keys.open) return;
     if (key.target instanceof HTMLInputElement && key.target.type !== "checkbox") {
       if (key.key === "Escape" || key.key === "Enter") key.target.blur();
       return;
     }
     const { run, view } = this;
-    const light = (light: Light) => this.change({ light: view.light === light ? "direct" : light });
-    const acts: Record<string, () => void> = {
+    const mode = (mode: HighlightMode) => this.change({ highlight: view.highlight === mode ? "direct" : mode });
+    const actions: Record<string, () => void> = {
       ArrowDown: () => this.step(1),
       ArrowUp: () => this.step(-1),
-      ArrowLeft: () => view.selected !== NONE && this.go(run.cause[view.selected]),
-      ArrowRight: () => view.selected !== NONE && this.go(run.effects(view.selected)[0]),
-      w: () => light("why"),
-      p: () => light("past"),
-      f: () => light("future"),
+      ArrowLeft: () => view.selected !== NONE && this.goTo(run.cause[view.selected]),
+      ArrowRight: () => view.selected !== NONE && this.goTo(run.effects(view.selected)[0]),
+      w: () => mode("chain"),
+      p: () => mode("past"),
+      f: () => mode("future"),
       o: () => this.change({ only: !view.only }),
       t: () => this.change({ axis: view.axis === "time" ? "order" : "time" }),
-      v: () => this.acts.tell(this.plain[view.run].finding),
-      d: () => this.turn((view.run + 1) % this.runs.length),
+      v: () => this.actions.explain(this.initialViews[view.run].assertion),
+      d: () => this.switchRun((view.run + 1) % this.runs.length),
       "+": () => this.zoom(1),
       "-": () => this.zoom(-1),
-      "/": () => the("text").focus(),
+      "/": () => byId("text").focus(),
       "?": () => keys.showModal(),
-      Escape: () => this.acts.close(),
+      Escape: () => this.actions.close(),
     };
-    const act = Object.hasOwn(acts, key.key) ? acts[key.key] : undefined;
-    if (!act) return;
+    const action = Object.hasOwn(actions, key.key) ? actions[key.key] : undefined;
+    if (!action) return;
     key.preventDefault();
-    act();
+    action();
   }
 }

@@ -1,20 +1,20 @@
 // The viewer's model of a run: indexed events, their causes, and the happens-before relation.
 
-import type { About, Columns, Result, Split } from "./data.ts";
-import { Standing } from "./standing.ts";
+import type { Metadata, Columns, Result, Partition } from "./data.ts";
+import { History } from "./history.ts";
 
 /** Sentinel for a missing event, node or string. */
 export const NONE = -1;
 
 /** Event types that affect a message or the cluster and are not steps of the process in whose lane they appear. */
-const NOT_OF_PROCESS = ["drop", "duplicate", "corrupt", "hold", "skip", "fault", "over"];
+const NON_PROCESS_KINDS = ["drop", "duplicate", "corrupt", "hold", "skip", "fault", "fault_end"];
 /** Event types that start or end a fault. */
-const SPANS = ["crash", "recover", "away", "join", "fault", "over"];
+const FAULT_BOUNDARIES = ["crash", "recover", "absent", "join", "fault", "fault_end"];
 /** Event types that are local to a process. Hidden by default. */
-export const LOCAL = ["arm", "disarm", "timer", "persist", "mark"];
+export const LOCAL_KINDS = ["set_timer", "cancel", "timer", "persist", "mark"];
 
 /** An interval during which a fault affects one node or all nodes. */
-export interface Span {
+export interface FaultInterval {
   fault: number;
   node: number;
   from: number;
@@ -27,7 +27,7 @@ export interface Span {
 /** A recorded run. Events are identified by their index into the column arrays. */
 export class Run {
   readonly result: Result;
-  readonly about: About;
+  readonly metadata: Metadata;
   readonly count: number;
   /** The event columns. See `Columns`. */
   readonly id: Columns["id"];
@@ -38,97 +38,97 @@ export class Run {
   readonly msg: Columns["msg"];
   readonly peer: Columns["peer"];
   readonly fault: Columns["fault"];
-  readonly fate: Columns["fate"];
-  readonly span: Columns["span"];
+  readonly dropReason: Columns["dropReason"];
+  readonly duration: Columns["duration"];
   /** The cause of each event, or `NONE` if it was not recorded. */
   readonly cause: Int32Array;
   /** For each event, the first send of its multicast, or the event itself. */
-  readonly lead: Int32Array;
+  readonly firstSend: Int32Array;
   /** Lazily computed indexes, needed only after user interaction. */
-  private steps: Int32Array | null = null;
-  private chains: { first: Int32Array; next: Int32Array } | null = null;
-  readonly spans: Span[];
-  private readonly splits: Map<number, Split>;
-  readonly standing: Standing;
+  private previousStepCache: Int32Array | null = null;
+  private effectListCache: { first: Int32Array; next: Int32Array } | null = null;
+  readonly intervals: FaultInterval[];
+  private readonly partitions: Map<number, Partition>;
+  readonly history: History;
   readonly nodes: number;
   /** Number of events of each type. */
   readonly counts: number[];
   /** The index of the `send` event type. */
   readonly send: number;
   /** The largest distance, in events, between a send and its outcome. */
-  readonly reach: number;
+  readonly maxArrowLength: number;
 
-  constructor({ about, columns }: { about: About; columns: Columns }) {
-    const count = about.events;
-    this.about = about;
-    this.result = about.result;
+  constructor({ metadata, columns }: { metadata: Metadata; columns: Columns }) {
+    const count = metadata.events;
+    this.metadata = metadata;
+    this.result = metadata.result;
     this.count = count;
     ({
       id: this.id, at: this.at, node: this.node, kind: this.kind, text: this.text, msg: this.msg, peer: this.peer, fault: this.fault,
-      fate: this.fate, span: this.span,
+      dropReason: this.dropReason, duration: this.duration,
     } = columns);
-    this.nodes = about.result.nodes;
-    this.counts = new Array(about.kinds.length).fill(0);
+    this.nodes = metadata.result.nodes;
+    this.counts = new Array(metadata.kinds.length).fill(0);
     this.cause = new Int32Array(count).fill(NONE);
-    this.lead = new Int32Array(count);
-    const send = this.send = about.kinds.indexOf("send");
-    const { id, at, node, kind, text, peer, counts, cause, lead } = this;
-    let reach = 0;
+    this.firstSend = new Int32Array(count);
+    const send = this.send = metadata.kinds.indexOf("send");
+    const { id, at, node, kind, text, peer, counts, cause, firstSend } = this;
+    let maxArrowLength = 0;
     // A complete trace has no gaps, so indexes can be computed from IDs.
-    const isWhole = count > 0 && id[count - 1] - id[0] === count - 1;
+    const isComplete = count > 0 && id[count - 1] - id[0] === count - 1;
     for (let i = 0; i < count; i++) {
       counts[kind[i]] += 1;
       const back = columns.cause[i];
-      const from = back === 0 ? NONE : isWhole ? Math.max(NONE, i - back) : this.place(id[i] - back, i);
+      const from = back === 0 ? NONE : isComplete ? Math.max(NONE, i - back) : this.indexOf(id[i] - back, i);
       cause[i] = from;
-      if (i - from > reach && from !== NONE && peer[i] !== NONE && kind[i] !== send) reach = i - from;
+      if (i - from > maxArrowLength && from !== NONE && peer[i] !== NONE && kind[i] !== send) maxArrowLength = i - from;
       // Consecutive sends with the same payload and cause form a multicast.
-      const isWith = i > 0 && kind[i] === send && kind[i - 1] === send && cause[i - 1] === from && at[i - 1] === at[i]
+      const isSameMulticast = i > 0 && kind[i] === send && kind[i - 1] === send && cause[i - 1] === from && at[i - 1] === at[i]
         && text[i - 1] === text[i] && node[i - 1] === node[i];
-      lead[i] = isWith ? lead[i - 1] : i;
+      firstSend[i] = isSameMulticast ? firstSend[i - 1] : i;
     }
-    this.reach = reach;
-    this.spans = this.findSpans();
-    this.splits = new Map((about.splits ?? []).filter((split) => split.groups.length > 0).map((split) => [split.fault, split]));
-    this.standing = new Standing(this);
+    this.maxArrowLength = maxArrowLength;
+    this.intervals = this.findIntervals();
+    this.partitions = new Map((metadata.partitions ?? []).filter((partition) => partition.groups.length > 0).map((partition) => [partition.fault, partition]));
+    this.history = new History(this);
   }
 
   /** Returns the name of an event's type. */
   kindOf(event: number): string {
-    return this.about.kinds[this.kind[event]];
+    return this.metadata.kinds[this.kind[event]];
   }
 
   textOf(event: number): string {
-    return this.about.texts[this.text[event]] ?? "";
+    return this.metadata.strings[this.text[event]] ?? "";
   }
 
   /** Returns the description of an event's fault, such as `faults[0]: crash after 2 sends`. */
   faultOf(event: number): string {
-    return this.about.faults[this.fault[event]] ?? "the network";
+    return this.metadata.faults[this.fault[event]] ?? "the network";
   }
 
   /** Returns the partition with this fault index, or undefined if the fault is not a partition with groups. */
-  splitOf(fault: number): Split | undefined {
-    return this.splits.get(fault);
+  partitionOf(fault: number): Partition | undefined {
+    return this.partitions.get(fault);
   }
 
   /** Returns the fault interval that starts at this event, if any. */
-  spanFrom(event: number): Span | undefined {
-    return this.spans.find((span) => span.from === event);
+  intervalFrom(event: number): FaultInterval | undefined {
+    return this.intervals.find((interval) => interval.from === event);
   }
 
   /** Returns the messages affected by the fault that starts at this event, such as those that a partition drops. */
-  struckBy(event: number): number[] {
-    const span = this.spanFrom(event);
+  affectedBy(event: number): number[] {
+    const interval = this.intervalFrom(event);
     const all = [];
-    for (let i = event + 1; span && !span.down && i < span.to; i++) {
-      if (this.fault[i] === span.fault && this.peer[i] !== NONE) all.push(i);
+    for (let i = event + 1; interval && !interval.down && i < interval.to; i++) {
+      if (this.fault[i] === interval.fault && this.peer[i] !== NONE) all.push(i);
     }
     return all;
   }
 
   /** Returns the index of the event with this ID, searching below `end`, or `NONE` if it was not recorded. */
-  place(id: number, end = this.count): number {
+  indexOf(id: number, end = this.count): number {
     // Fast path: a complete trace has no gaps.
     const guess = id - this.id[0];
     if (guess >= 0 && guess < end && this.id[guess] === id) return guess;
@@ -142,23 +142,23 @@ export class Run {
   }
 
   /** For each event, the previous step of the same process. */
-  private get before(): Int32Array {
-    if (this.steps) return this.steps;
-    const before = new Int32Array(this.count).fill(NONE);
+  private get previousStep(): Int32Array {
+    if (this.previousStepCache) return this.previousStepCache;
+    const previousStep = new Int32Array(this.count).fill(NONE);
     const last = new Int32Array(this.nodes).fill(NONE);
-    const ofProcess = this.about.kinds.map((kind) => !NOT_OF_PROCESS.includes(kind));
+    const isProcessStep = this.metadata.kinds.map((kind) => !NON_PROCESS_KINDS.includes(kind));
     for (let i = 0; i < this.count; i++) {
       const node = this.node[i];
-      if (node === NONE || !ofProcess[this.kind[i]]) continue;
-      before[i] = last[node];
+      if (node === NONE || !isProcessStep[this.kind[i]]) continue;
+      previousStep[i] = last[node];
       last[node] = i;
     }
-    return (this.steps = before);
+    return (this.previousStepCache = previousStep);
   }
 
   /** Effects as linked lists: each event's first effect and each effect's next sibling. */
-  private get lists(): { first: Int32Array; next: Int32Array } {
-    if (this.chains) return this.chains;
+  private get effectLists(): { first: Int32Array; next: Int32Array } {
+    if (this.effectListCache) return this.effectListCache;
     const [first, next] = [new Int32Array(this.count).fill(NONE), new Int32Array(this.count).fill(NONE)];
     // Iterate backward and prepend, so that each list is in event order.
     for (let i = this.count - 1; i >= 0; i--) {
@@ -167,13 +167,13 @@ export class Run {
       next[i] = first[cause];
       first[cause] = i;
     }
-    return (this.chains = { first, next });
+    return (this.effectListCache = { first, next });
   }
 
   /** Returns the direct effects of an event. */
   effects(event: number): number[] {
     const all = [];
-    const { first, next } = this.lists;
+    const { first, next } = this.effectLists;
     for (let i = first[event]; i !== NONE; i = next[i]) all.push(i);
     return all;
   }
@@ -181,7 +181,7 @@ export class Run {
   /** Returns all sends of the event's multicast, or only the event itself. */
   group(event: number): number[] {
     const all = [];
-    for (let i = this.lead[event]; i < this.count && this.lead[i] === this.lead[event]; i++) all.push(i);
+    for (let i = this.firstSend[event]; i < this.count && this.firstSend[i] === this.firstSend[event]; i++) all.push(i);
     return all;
   }
 
@@ -194,49 +194,49 @@ export class Run {
 
   /** Returns the causal past of an event: its causes and the earlier steps of their processes, transitively. */
   past(event: number): Uint8Array {
-    const { cause, before } = this;
-    const lit = new Uint8Array(this.count);
-    lit[event] = 1;
+    const { cause, previousStep } = this;
+    const highlights = new Uint8Array(this.count);
+    highlights[event] = 1;
     for (let i = event; i >= 0; i--) {
-      if (lit[i] === 0) continue;
-      if (cause[i] !== NONE) lit[cause[i]] = 1;
-      if (before[i] !== NONE) lit[before[i]] = 1;
+      if (highlights[i] === 0) continue;
+      if (cause[i] !== NONE) highlights[cause[i]] = 1;
+      if (previousStep[i] !== NONE) highlights[previousStep[i]] = 1;
     }
-    return lit;
+    return highlights;
   }
 
   /** Returns the causal future of an event: all events that it could have influenced. */
   future(event: number): Uint8Array {
-    const { cause, before } = this;
-    const lit = new Uint8Array(this.count);
-    lit[event] = 1;
+    const { cause, previousStep } = this;
+    const highlights = new Uint8Array(this.count);
+    highlights[event] = 1;
     for (let i = event + 1; i < this.count; i++) {
-      const is = (other: number) => other !== NONE && lit[other] === 1;
-      if (is(cause[i]) || is(before[i])) lit[i] = 1;
+      const is = (other: number) => other !== NONE && highlights[other] === 1;
+      if (is(cause[i]) || is(previousStep[i])) highlights[i] = 1;
     }
-    return lit;
+    return highlights;
   }
 
   /** Finds the intervals during which faults were active or nodes were down. */
-  private findSpans(): Span[] {
-    const spans: Span[] = [];
-    const open = new Map<string, Span>();
-    const ofSpans = this.about.kinds.map((kind) => SPANS.includes(kind));
+  private findIntervals(): FaultInterval[] {
+    const intervals: FaultInterval[] = [];
+    const open = new Map<string, FaultInterval>();
+    const isBoundary = this.metadata.kinds.map((kind) => FAULT_BOUNDARIES.includes(kind));
     for (let i = 0; i < this.count; i++) {
-      if (!ofSpans[this.kind[i]]) continue;
+      if (!isBoundary[this.kind[i]]) continue;
       const kind = this.kindOf(i);
-      const down = kind === "crash" || kind === "recover" || kind === "away" || kind === "join";
+      const down = kind === "crash" || kind === "recover" || kind === "absent" || kind === "join";
       const key = `${down} ${this.node[i]} ${down ? 0 : this.fault[i]}`;
-      if ((kind === "crash" || kind === "away" || kind === "fault") && !open.has(key)) {
-        const span = { fault: this.fault[i], node: this.node[i], from: i, to: this.count, down };
-        open.set(key, span);
-        spans.push(span);
-      } else if (kind === "recover" || kind === "join" || kind === "over") {
-        const span = open.get(key);
-        if (span) span.to = i;
+      if ((kind === "crash" || kind === "absent" || kind === "fault") && !open.has(key)) {
+        const interval = { fault: this.fault[i], node: this.node[i], from: i, to: this.count, down };
+        open.set(key, interval);
+        intervals.push(interval);
+      } else if (kind === "recover" || kind === "join" || kind === "fault_end") {
+        const interval = open.get(key);
+        if (interval) interval.to = i;
         open.delete(key);
       }
     }
-    return spans;
+    return intervals;
   }
 }

@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { type Browser, type Page, chromium } from "playwright-core";
 import type { Result } from "../src/data.ts";
-import { type Line, data, page } from "./pack.ts";
+import { type TraceLine, data, page } from "./pack.ts";
 
 const HOSTILE = "</script><img src=x onerror=\"document.title='broken into'\">";
 const MS = 1e6;
 
-const LINES: Line[] = [
+const LINES: TraceLine[] = [
   { id: 1, cause: null, t: MS, node: 0, kind: "request", text: HOSTILE },
   { id: 2, cause: 1, t: MS, node: 0, kind: "send", msg: 1, to: 1, text: HOSTILE },
   { id: 3, cause: 1, t: MS, node: 0, kind: "send", msg: 2, to: 2, text: "Data" },
@@ -24,19 +24,19 @@ const LINES: Line[] = [
 ];
 
 const RESULT: Partial<Result> = {
-  scenario: HOSTILE, verdict: "fail", again: "stormglass run x.ron --seed 7", nodes: 3,
+  scenario: HOSTILE, verdict: "fail", reproduce: "stormglass run x.ron --seed 7", nodes: 3,
   properties: [{
-    expect: "eventually agreement within 1s", kind: "eventually", name: "agreement", number: "RB4", verdict: "violated", meant_to_break: false,
-    fine: false, detail: HOSTILE, line: 3,
+    expect: "eventually agreement within 1s", kind: "eventually", name: "agreement", number: "RB4", verdict: "violated", expects_violation: false,
+    as_expected: false, detail: HOSTILE, line: 3,
     violation: {
-      what: `node 1 delivered; node 2 did not ${HOSTILE}`, since_event: 6, since_ns: 3 * MS, nodes: [2],
-      why: [{ event: 4, text: "1.000ms  node 0 crashed", cause: "faults[0]", line: 9 }],
+      message: `node 1 delivered; node 2 did not ${HOSTILE}`, since_event: 6, since_ns: 3 * MS, nodes: [2],
+      explanation: [{ event: 4, text: "1.000ms  node 0 crashed", cause: "faults[0]", line: 9 }],
     },
   }],
 };
 
 /** Returns the path of Chromium, or undefined if it is not installed. */
-function found(): string | undefined {
+function findChromium(): string | undefined {
   for (const name of [process.env.CHROMIUM, "chromium", "chromium-browser", "google-chrome"]) {
     try {
       if (name) return execFileSync("which", [name], { encoding: "utf8" }).trim();
@@ -45,11 +45,11 @@ function found(): string | undefined {
   return undefined;
 }
 
-const program = found();
+const program = findChromium();
 const skip = program ? false : "Chromium is not installed";
-const folder = mkdtempSync(join(tmpdir(), "stormglass-page-"));
+const directory = mkdtempSync(join(tmpdir(), "stormglass-page-"));
 let browser: Browser;
-const troubles: string[] = [];
+const errors: string[] = [];
 
 before(async () => {
   const args = ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
@@ -58,18 +58,18 @@ before(async () => {
 
 after(async () => {
   await browser?.close();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 /** Opens the viewer from a local file and records errors and network requests. */
 async function open(name: string, runs: Buffer[], hash = ""): Promise<Page> {
-  const file = join(folder, `${name}.html`);
+  const file = join(directory, `${name}.html`);
   writeFileSync(file, page(...runs));
-  troubles.length = 0;
+  errors.length = 0;
   const tab = await browser.newPage({ viewport: { width: 1280, height: 800 } });
-  tab.on("console", (message) => troubles.push(message.text()));
-  tab.on("pageerror", (error) => troubles.push(String(error)));
-  tab.on("request", (request) => request.url().startsWith("file:") || troubles.push(`request: ${request.url()}`));
+  tab.on("console", (message) => errors.push(message.text()));
+  tab.on("pageerror", (error) => errors.push(String(error)));
+  tab.on("request", (request) => request.url().startsWith("file:") || errors.push(`request: ${request.url()}`));
   await tab.goto(`file://${file}${hash}`);
   await tab.waitForFunction(() => document.body.dataset.ready !== undefined);
   return tab;
@@ -77,7 +77,7 @@ async function open(name: string, runs: Buffer[], hash = ""): Promise<Page> {
 
 test("opens at the failure and renders malicious payloads as text", { skip }, async () => {
   const tab = await open("failure", [data(RESULT, LINES, ["faults[0]: crash"])]);
-  assert.match(await tab.innerText(".broken h2"), /eventually agreement within 1s/);
+  assert.match(await tab.innerText(".violation h2"), /eventually agreement within 1s/);
   assert.match(await tab.innerText(".command"), /stormglass run x.ron --seed 7/);
   assert.equal(await tab.innerText("h1"), HOSTILE);
   assert.equal(await tab.locator("img").count(), 0);
@@ -85,21 +85,21 @@ test("opens at the failure and renders malicious payloads as text", { skip }, as
   // The causes of the crash and the delivery are highlighted, and the timer is hidden.
   assert.equal(await tab.locator(".line").count(), 6);
   assert.equal(await tab.locator(".line.dim").count(), 0);
-  assert.equal(await tab.innerText(".names .wronged"), "n2");
-  assert.deepEqual(troubles, []);
+  assert.equal(await tab.innerText(".names .involved"), "n2");
+  assert.deepEqual(errors, []);
   await tab.close();
 });
 
 test("lists every failed metric assertion", { skip }, async () => {
-  const figure = (expect: string, verdict: string) => ({
-    expect, kind: "metric", name: "success_ratio", number: "", verdict, meant_to_break: false, fine: verdict === "held", detail: "0.5", line: 3, violation: null,
+  const metricAssertion = (expect: string, verdict: string) => ({
+    expect, kind: "metric", name: "success_ratio", number: "", verdict, expects_violation: false, as_expected: verdict === "held", detail: "0.5", line: 3, violation: null,
   });
-  const properties = [figure("calls > 0", "held"), figure("success_ratio >= 0.99", "violated"), figure("success_ratio >= 0.9", "violated")];
-  const tab = await open("figures", [data({ ...RESULT, properties } as Partial<Result>, LINES)]);
-  assert.equal(await tab.locator(".findings li").count(), 3);
-  assert.equal(await tab.locator(".findings li.bad").count(), 2);
-  assert.match(await tab.innerText(".findings"), /success_ratio >= 0.99/);
-  assert.deepEqual(troubles, []);
+  const properties = [metricAssertion("calls > 0", "held"), metricAssertion("success_ratio >= 0.99", "violated"), metricAssertion("success_ratio >= 0.9", "violated")];
+  const tab = await open("metric-assertions", [data({ ...RESULT, properties } as Partial<Result>, LINES)]);
+  assert.equal(await tab.locator(".assertions li").count(), 3);
+  assert.equal(await tab.locator(".assertions li.bad").count(), 2);
+  assert.match(await tab.innerText(".assertions"), /success_ratio >= 0.99/);
+  assert.deepEqual(errors, []);
   await tab.close();
 });
 
@@ -122,16 +122,16 @@ test("mouse and keyboard navigate from an event to its causes", { skip }, async 
   await tab.keyboard.type("crashes");
   await tab.waitForFunction(() => document.querySelectorAll(".line").length === 1);
   await tab.close();
-  const again = await open("keys", [data(RESULT, LINES, ["faults[0]: crash"])], link);
-  assert.match(await again.innerText("#event"), /Event 4/);
-  assert.deepEqual(troubles, []);
-  await again.close();
+  const reopened = await open("keys", [data(RESULT, LINES, ["faults[0]: crash"])], link);
+  assert.match(await reopened.innerText("#event"), /Event 4/);
+  assert.deepEqual(errors, []);
+  await reopened.close();
 });
 
 test("warns about a link to a missing event", { skip }, async () => {
   const tab = await open("old", [data(RESULT, LINES)], "#event=99&of=1111-1111-1111-1111");
   assert.match(await tab.innerText("#note"), /event 99/);
-  assert.match(await tab.innerText(".broken h2"), /agreement/);
+  assert.match(await tab.innerText(".violation h2"), /agreement/);
   await tab.close();
 });
 
@@ -144,26 +144,26 @@ test("messages to hidden lanes remain visible", { skip }, async () => {
   const blue = await tab.evaluate(() => {
     const canvas = document.querySelector(".window canvas") as HTMLCanvasElement;
     const { data } = (canvas.getContext("2d") as CanvasRenderingContext2D).getImageData(canvas.width * 0.7, 0, canvas.width * 0.1, canvas.height);
-    return data.some((byte, place) => place % 4 === 3 && byte > 0);
+    return data.some((byte, index) => index % 4 === 3 && byte > 0);
   });
   assert.ok(blue);
   await tab.close();
 });
 
 test("the event card shows state changes and property statuses", { skip }, async () => {
-  const sentence = "eventually agreement within 1s";
+  const assertion = "eventually agreement within 1s";
   const tab = await open("states", [data(RESULT, LINES, [], {
-    lights: [{ event: 0, sentence, status: "not_exercised" }, { event: 5, sentence, status: "pending" }],
+    status_changes: [{ event: 0, assertion, status: "not_exercised" }, { event: 5, assertion, status: "pending" }],
     states: [
       { event: 0, node: 1, steps: [[0, 0, ["Eager {", "    next: 0,", "}"]]] },
       { event: 5, node: 1, steps: [[1, 1, [`    next: ${HOSTILE},`]]] },
     ],
   })]);
   await tab.click("#event-6");
-  assert.match(await tab.innerText(".lights"), /agreement pending/);
+  assert.match(await tab.innerText(".statuses"), /agreement pending/);
   assert.ok((await tab.locator("#event ins").allInnerTexts()).some((line) => line.trim() === `next: ${HOSTILE}`));
   assert.equal(await tab.locator("img").count(), 0);
-  await tab.click(".lights button");
+  await tab.click(".statuses button");
   assert.match(await tab.innerText("#event h2"), /Event 5/);
   await tab.close();
 });
@@ -171,47 +171,47 @@ test("the event card shows state changes and property statuses", { skip }, async
 test("zooms out and back in", { skip }, async () => {
   const tab = await open("zoom", [data(RESULT, LINES, ["faults[0]: crash"])]);
   for (const key of "-----") await tab.keyboard.press(key);
-  assert.equal(await tab.locator(".words").count(), 0, "descriptions are hidden when zoomed out");
+  assert.equal(await tab.locator(".description").count(), 0, "descriptions are hidden when zoomed out");
   for (const key of "+++++++") await tab.keyboard.press(key);
   assert.equal(await tab.locator(".line").count(), 6);
-  assert.deepEqual(troubles, []);
+  assert.deepEqual(errors, []);
   await tab.close();
 });
 
 test("shows two runs side by side and marks their divergence", { skip }, async () => {
   const other = LINES.filter((line) => line.id < 6);
-  const runs = [data(RESULT, LINES, [], { parts: 6 }), data({ ...RESULT, seed: "8" }, other)];
+  const runs = [data(RESULT, LINES, [], { diverges_at: 6 }), data({ ...RESULT, seed: "8" }, other)];
   const tab = await open("two", runs);
   assert.equal(await tab.locator(".diagram:visible").count(), 2);
-  assert.equal(await tab.innerText("#event-6 .parting"), "diverges");
+  assert.equal(await tab.innerText("#event-6 .divergence"), "diverges");
   await tab.click("text=Go to first difference");
   assert.match(await tab.innerText("#event h2"), /Event 6/);
   // A click activates the run in the clicked diagram.
-  await tab.click("#other-event-5 .words");
-  assert.match(await tab.innerText("#story"), /seed 8/);
+  await tab.click("#other-event-5 .description");
+  assert.match(await tab.innerText("#summary"), /seed 8/);
   assert.match(await tab.innerText("#event h2"), /Event 5/);
   assert.equal(await tab.locator(".line.selected").count(), 2);
   // A narrow window shows only one run.
   await tab.setViewportSize({ width: 700, height: 900 });
   await tab.waitForFunction(() => document.querySelectorAll(".diagram:not([hidden])").length === 1);
   await tab.keyboard.press("d");
-  assert.match(await tab.innerText("#story"), /seed 7|seed 1/);
+  assert.match(await tab.innerText("#summary"), /seed 7|seed 1/);
   await tab.click("text=First difference: event 6");
   assert.match(await tab.innerText("#event h2"), /Event 6/);
   await tab.keyboard.press("d");
   assert.match(await tab.innerText("#runs"), /has no further events/);
-  assert.deepEqual(troubles, []);
+  assert.deepEqual(errors, []);
   await tab.close();
 });
 
 test("draws metric charts on the overview's axis", { skip }, async () => {
-  const courses = [{ name: "p99(call_latency)", unit: "ns", points: [[MS, 2 * MS], [2 * MS, null], [3 * MS, 5 * MS]] as [number, number | null][] }];
-  const tab = await open("courses", [data(RESULT, LINES, [], { courses })]);
-  assert.match(await tab.innerText(".course"), /p99\(call_latency\) max 5 ms/);
-  const { width = 0 } = await tab.locator(".course canvas").boundingBox() ?? {};
-  await tab.hover(".course canvas", { position: { x: width / 4, y: 9 } });
-  assert.match(await tab.innerText(".course"), /2 ms at 1 ms/);
-  assert.deepEqual(troubles, []);
+  const metrics = [{ name: "p99(call_latency)", unit: "ns", points: [[MS, 2 * MS], [2 * MS, null], [3 * MS, 5 * MS]] as [number, number | null][] }];
+  const tab = await open("metrics", [data(RESULT, LINES, [], { metrics })]);
+  assert.match(await tab.innerText(".chart"), /p99\(call_latency\) max 5 ms/);
+  const { width = 0 } = await tab.locator(".chart canvas").boundingBox() ?? {};
+  await tab.hover(".chart canvas", { position: { x: width / 4, y: 9 } });
+  assert.match(await tab.innerText(".chart"), /2 ms at 1 ms/);
+  assert.deepEqual(errors, []);
   await tab.close();
 });
 
@@ -230,11 +230,11 @@ test("typing in the toolbar does not trigger shortcuts", { skip }, async () => {
 });
 
 /** Generates a long run in which each node forwards the messages that it receives. */
-function long(count: number): Line[] {
-  const lines: Line[] = [];
+function long(count: number): TraceLine[] {
+  const lines: TraceLine[] = [];
   for (let id = 1; lines.length < count; id += 2) {
     const node = id % 32;
-    const recv: Line = { id, cause: id > 100 ? id - 99 : null, t: id * 1000, node, kind: "recv", msg: id, from: (id + 31) % 32, text: `Push{${id % 999}}` };
+    const recv: TraceLine = { id, cause: id > 100 ? id - 99 : null, t: id * 1000, node, kind: "recv", msg: id, from: (id + 31) % 32, text: `Push{${id % 999}}` };
     lines.push(recv, { id: id + 1, cause: id, t: id * 1000, node, kind: "send", msg: id + 1, to: (id + 1) % 32, text: `Push{${id % 999}}` });
   }
   return lines;
@@ -243,7 +243,7 @@ function long(count: number): Line[] {
 test("loads and scrolls 100,000 events quickly", { skip }, async (context) => {
   const tab = await open("long", [data({ nodes: 32 }, long(100_000))]);
   const took = await tab.evaluate(() => Number(document.body.dataset.took));
-  const [turn, unit] = await tab.evaluate(async () => {
+  const [frameTime, unit] = await tab.evaluate(async () => {
     const scroll = document.querySelector(".scroll") as HTMLElement;
     const start = performance.now();
     for (let i = 1; i <= 20; i++) {
@@ -255,10 +255,10 @@ test("loads and scrolls 100,000 events quickly", { skip }, async (context) => {
     Float64Array.from({ length: 1_000_000 }, (_, i) => (i * 7919) % 1_000_003).sort();
     return [(scrolled - start) / 20, performance.now() - scrolled];
   });
-  context.diagnostic(`${Math.round(took)} ms to load, ${Math.round(turn)} ms a turn, where sorting a million numbers takes ${Math.round(unit)} ms`);
+  context.diagnostic(`${Math.round(took)} ms to load, ${Math.round(frameTime)} ms per frame, where sorting a million numbers takes ${Math.round(unit)} ms`);
   assert.ok(took < 4 * unit, `${took} ms`);
-  assert.ok(turn < 2 * unit, `${turn} ms`);
+  assert.ok(frameTime < 2 * unit, `${frameTime} ms`);
   assert.ok((await tab.locator(".line").count()) > 5);
-  assert.deepEqual(troubles, []);
+  assert.deepEqual(errors, []);
   await tab.close();
 });

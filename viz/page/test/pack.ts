@@ -2,10 +2,10 @@
 
 import { readFileSync } from "node:fs";
 import { deflateSync } from "node:zlib";
-import type { About, Result } from "../src/data.ts";
+import type { Metadata, Result } from "../src/data.ts";
 
 /** An event of a trace in JSON Lines. */
-export interface Line {
+export interface TraceLine {
   id: number;
   cause: number | null;
   t: number;
@@ -16,41 +16,41 @@ export interface Line {
   to?: number;
   from?: number;
   fault?: number;
-  why?: string;
-  span?: number;
+  reason?: string;
+  duration?: number;
 }
 
 const KINDS = [
-  "request", "deliver", "send", "recv", "drop", "duplicate", "corrupt", "hold", "skip", "crash", "recover", "fault", "over", "panic",
-  "arm", "disarm", "timer", "persist", "mark",
+  "request", "deliver", "send", "recv", "drop", "duplicate", "corrupt", "hold", "skip", "crash", "recover", "fault", "fault_end", "panic",
+  "set_timer", "cancel", "timer", "persist", "mark",
 ];
 
 /** Returns the uncompressed bytes of a run. */
-export function data(result: Partial<Result>, lines: Line[], faults: string[] = [], more: Partial<About> = {}): Buffer {
-  const texts = new Map<string, number>();
-  const fates: string[] = [];
-  const text = (said: string) => texts.get(said) ?? (texts.set(said, texts.size), texts.size - 1);
-  const fate = (word: string) => (fates.includes(word) ? fates.indexOf(word) : fates.push(word) - 1);
+export function data(result: Partial<Result>, lines: TraceLine[], faults: string[] = [], more: Partial<Metadata> = {}): Buffer {
+  const strings = new Map<string, number>();
+  const dropReasons: string[] = [];
+  const text = (value: string) => strings.get(value) ?? (strings.set(value, strings.size), strings.size - 1);
+  const dropReason = (word: string) => (dropReasons.includes(word) ? dropReasons.indexOf(word) : dropReasons.push(word) - 1);
   const columns: number[][] = Array.from({ length: 11 }, () => []);
   let before = { id: 0, t: 0 };
   for (const line of lines) {
-    const ofFault = ["crash", "recover", "fault", "over"].includes(line.kind);
+    const ofFault = ["crash", "recover", "fault", "fault_end"].includes(line.kind);
     const row = [
       line.id - before.id, line.t - before.t, line.cause === null ? 0 : line.id - line.cause, line.node ?? -1,
       KINDS.indexOf(line.kind), line.text === undefined || ofFault ? -1 : text(line.text), line.msg ?? 0,
-      line.to ?? line.from ?? -1, line.fault ?? -1, line.why ? fate(line.why) : 0, line.span ?? 0,
+      line.to ?? line.from ?? -1, line.fault ?? -1, line.reason ? dropReason(line.reason) : 0, line.duration ?? 0,
     ];
     row.forEach((number, column) => columns[column].push(number));
     before = line;
   }
-  const plain: Result = {
+  const defaults: Result = {
     scenario: "test", variant: null, seed: "1", params: {}, nodes: 1 + Math.max(0, ...lines.slice(0, 100_000).map((line) => line.node ?? 0)), protocol: "P", links: "FairLoss",
-    verdict: "pass", ended: "quiescent", properties: [], faults: [], metrics: {}, fingerprint: "0000-0000-0000-0000", again: "stormglass run test.ron",
+    verdict: "pass", stop_reason: "quiescent", properties: [], faults: [], metrics: {}, fingerprint: "0000-0000-0000-0000", reproduce: "stormglass run test.ron",
   };
-  const about: About = {
-    result: { ...plain, ...result }, kinds: KINDS, fates, texts: [...texts.keys()], faults, events: lines.length, widths: columns.map(() => 8), left_out: 0, lights: [], states: [], parts: null, ...more,
+  const metadata: Metadata = {
+    result: { ...defaults, ...result }, kinds: KINDS, drop_reasons: dropReasons, strings: [...strings.keys()], faults, events: lines.length, widths: columns.map(() => 8), unrecorded_events: 0, status_changes: [], states: [], diverges_at: null, ...more,
   };
-  const document = Buffer.from(JSON.stringify(about));
+  const document = Buffer.from(JSON.stringify(metadata));
   const length = Buffer.alloc(4);
   length.writeUInt32LE(document.length);
   return Buffer.concat([length, document, ...columns.map((column) => Buffer.from(Float64Array.from(column).buffer))]);

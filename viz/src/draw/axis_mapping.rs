@@ -8,8 +8,8 @@ use plotters::prelude::{IntoLogRange, LogCoord};
 use sim_core::kernel::random::detmath::{exp, ln};
 
 use crate::chart::{Axis, Scale, to_f64};
-use crate::math::{decade, pow10};
-use crate::number::{NumberFormat, power};
+use crate::math::{floor_log10, pow10};
+use crate::number::{NumberFormat, format_power_of_ten};
 
 /// An axis with resolved limits and ticks.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,7 +19,7 @@ pub(crate) struct AxisMapping {
     high: f64,
     /// The tick spacing of a linear axis.
     step: f64,
-    style: NumberFormat,
+    number_format: NumberFormat,
     pub(crate) title: String,
     pub(crate) ticks: Vec<Tick>,
 }
@@ -47,21 +47,21 @@ impl AxisMapping {
     pub(crate) fn new(
         axis: &Axis,
         values: impl Iterator<Item = f64>,
-        ends: AxisLimits,
+        limits: AxisLimits,
     ) -> AxisMapping {
         let (mut low, mut high) = (f64::INFINITY, f64::NEG_INFINITY);
         for value in values.filter(|value| is_plottable(axis.scale, *value)) {
             (low, high) = (low.min(value), high.max(value));
         }
-        let given = axis.range.filter(|(from, to)| {
+        let explicit_range = axis.range.filter(|(from, to)| {
             from != to && is_plottable(axis.scale, from.min(*to)) && to.is_finite()
         });
-        let ends = if given.is_some() {
+        let limits = if explicit_range.is_some() {
             AxisLimits::Exact
         } else {
-            ends
+            limits
         };
-        if let Some((from, to)) = given {
+        if let Some((from, to)) = explicit_range {
             (low, high) = (from.min(to), from.max(to));
         }
         let mut mapping = AxisMapping {
@@ -69,22 +69,22 @@ impl AxisMapping {
             low,
             high,
             step: 1.0,
-            style: NumberFormat::of(&axis.unit, high),
+            number_format: NumberFormat::new(&axis.unit, high),
             title: String::new(),
             ticks: Vec::new(),
         };
         match axis.scale {
-            Scale::Linear => mapping.divide_linear(ends),
-            Scale::Log => mapping.divide_log(ends),
+            Scale::Linear => mapping.add_linear_ticks(limits),
+            Scale::Log => mapping.add_log_ticks(limits),
         }
-        mapping.use_samples(axis);
-        mapping.title = mapping.style.title(&axis.label);
+        mapping.use_sampled_ticks(axis);
+        mapping.title = mapping.number_format.title(&axis.label);
         mapping
     }
 
     /// Creates a categorical axis. Categories are centered at 0.5, 1.5 and so on.
     pub(crate) fn categorical(names: &[String], axis: &Axis) -> AxisMapping {
-        let style = NumberFormat::of(&axis.unit, 0.0);
+        let number_format = NumberFormat::new(&axis.unit, 0.0);
         let tick = |(index, name): (usize, &String)| Tick {
             value: to_f64(index) + 0.5,
             label: name.clone(),
@@ -94,19 +94,19 @@ impl AxisMapping {
             low: 0.0,
             high: to_f64(names.len().max(1)),
             step: 1.0,
-            title: style.title(&axis.label),
-            style,
+            title: number_format.title(&axis.label),
+            number_format,
             ticks: names.iter().enumerate().map(tick).collect(),
         }
     }
 
     /// Returns whether a value is within the limits, allowing for rounding error.
     pub(crate) fn contains(&self, value: f64) -> bool {
-        let around = match self.scale {
+        let margin = match self.scale {
             Scale::Linear => (self.high - self.low) * 1e-9,
             Scale::Log => value.abs() * 1e-9,
         };
-        is_plottable(self.scale, value) && (self.low - around..=self.high + around).contains(&value)
+        is_plottable(self.scale, value) && (self.low - margin..=self.high + margin).contains(&value)
     }
 
     /// Clamps a value to the axis limits.
@@ -123,26 +123,26 @@ impl AxisMapping {
     }
 
     /// Shifts a value up by a fraction of the axis length.
-    pub(crate) fn shifted(&self, value: f64, share: f64) -> f64 {
+    pub(crate) fn shift(&self, value: f64, fraction: f64) -> f64 {
         match self.scale {
-            Scale::Linear => value + share * (self.high - self.low),
-            Scale::Log => exp(ln(value) + share * (ln(self.high) - ln(self.low))),
+            Scale::Linear => value + fraction * (self.high - self.low),
+            Scale::Log => exp(ln(value) + fraction * (ln(self.high) - ln(self.low))),
         }
     }
 
-    /// Removes overlapping labels, given the axis length and each label's extent along it. If labels are evenly spaced,
-    /// every nth one is kept.
+    /// Removes overlapping labels. `length` is the length of the axis, and `extent` returns the size of a label along
+    /// the axis. If the labels are evenly spaced, every nth one is kept.
     pub(crate) fn remove_overlapping_labels(
         &mut self,
         length: f64,
         extent: impl Fn(&str) -> f64,
         gap: f64,
     ) {
-        let labelled = self.ticks.iter().filter(|tick| !tick.label.is_empty());
-        let positions: Vec<(f64, f64)> = labelled
+        let labeled = self.ticks.iter().filter(|tick| !tick.label.is_empty());
+        let positions: Vec<(f64, f64)> = labeled
             .map(|tick| {
-                let share = self.fraction(tick.value).unwrap_or(0.0);
-                (share * length, extent(&tick.label))
+                let fraction = self.fraction(tick.value).unwrap_or(0.0);
+                (fraction * length, extent(&tick.label))
             })
             .collect();
         let steps = || positions.windows(2).map(|pair| pair[1].0 - pair[0].0);
@@ -151,18 +151,18 @@ impl AxisMapping {
             .iter()
             .map(|(_, extent)| *extent)
             .fold(0.0, f64::max);
-        let mut every = 1;
+        let mut stride = 1;
         if steps().all(|step| step - shortest < 0.1) {
-            while shortest * to_f64(every) < widest + gap {
-                every += 1;
+            while shortest * to_f64(stride) < widest + gap {
+                stride += 1;
             }
         }
-        let mut free_from = f64::NEG_INFINITY;
+        let mut next_free_position = f64::NEG_INFINITY;
         let labels = self.ticks.iter_mut().map(|tick| &mut tick.label);
-        let labelled = labels.filter(|label| !label.is_empty());
-        for (index, (label, (position, extent))) in labelled.zip(positions).enumerate() {
-            if index % every == 0 && position - extent / 2.0 > free_from {
-                free_from = position + extent / 2.0 + gap;
+        let labeled = labels.filter(|label| !label.is_empty());
+        for (index, (label, (position, extent))) in labeled.zip(positions).enumerate() {
+            if index % stride == 0 && position - extent / 2.0 > next_free_position {
+                next_free_position = position + extent / 2.0 + gap;
             } else {
                 label.clear();
             }
@@ -171,46 +171,51 @@ impl AxisMapping {
 
     /// Returns the positions of the minor ticks.
     pub(crate) fn minor_ticks(&self) -> impl Iterator<Item = f64> {
-        let small = |tick: &&Tick| tick.label.is_empty() && self.contains(tick.value);
-        self.ticks.iter().filter(small).map(|tick| tick.value)
+        let is_minor = |tick: &&Tick| tick.label.is_empty() && self.contains(tick.value);
+        self.ticks.iter().filter(is_minor).map(|tick| tick.value)
     }
 
-    /// Formats a heat map value with a fixed number of decimals, or of significant digits on a log scale.
-    pub(crate) fn format_cell(&self, value: f64, all_whole: bool) -> String {
+    /// Formats a heat map value. A linear scale uses a fixed number of decimals, and a log scale uses three significant
+    /// digits.
+    pub(crate) fn format_cell(&self, value: f64, all_integers: bool) -> String {
         match self.scale {
-            Scale::Log => self.style.value(value, 3),
-            Scale::Linear if all_whole && !self.style.has_suffix() => self.style.value(value, 15),
-            Scale::Linear => self.style.step(value, (self.high - self.low) / 500.0),
+            Scale::Log => self.number_format.format_value(value, 3),
+            Scale::Linear if all_integers && !self.number_format.has_suffix() => {
+                self.number_format.format_value(value, 15)
+            }
+            Scale::Linear => self
+                .number_format
+                .format_tick(value, (self.high - self.low) / 500.0),
         }
     }
 
-    fn divide_linear(&mut self, ends: AxisLimits) {
+    fn add_linear_ticks(&mut self, limits: AxisLimits) {
         if self.low > self.high {
             (self.low, self.high) = (0.0, 1.0);
         }
         // Start at zero unless that would squeeze the data into the upper half.
-        if ends != AxisLimits::Exact && self.low > 0.0 && self.low <= self.high / 2.0 {
+        if limits != AxisLimits::Exact && self.low > 0.0 && self.low <= self.high / 2.0 {
             self.low = 0.0;
         }
         if self.low == self.high {
-            let around = if self.low == 0.0 {
+            let margin = if self.low == 0.0 {
                 1.0
             } else {
                 self.low.abs() / 4.0
             };
             (self.low, self.high) = match self.low {
-                0.0 => (0.0, around),
-                middle => (middle - around, middle + around),
+                0.0 => (0.0, margin),
+                middle => (middle - margin, middle + margin),
             };
         }
         let span = self.high - self.low;
-        let steps = if ends == AxisLimits::AtTicks {
+        let steps = if limits == AxisLimits::AtTicks {
             7.0
         } else {
             8.0
         };
         self.step = nice_step(span / steps);
-        match ends {
+        match limits {
             AxisLimits::AtTicks => {
                 self.low = (self.low / self.step + 1e-9).floor() * self.step;
                 self.high = (self.high / self.step - 1e-9).ceil() * self.step;
@@ -225,63 +230,65 @@ impl AxisMapping {
         while index * self.step <= self.high + span * 1e-9 {
             // Adding 0.0 normalizes negative zero.
             let value = index * self.step + 0.0;
-            let label = self.style.step(value, self.step);
+            let label = self.number_format.format_tick(value, self.step);
             self.ticks.push(Tick { value, label });
             index += 1.0;
         }
     }
 
-    fn divide_log(&mut self, ends: AxisLimits) {
+    fn add_log_ticks(&mut self, limits: AxisLimits) {
         if self.low > self.high || self.low <= 0.0 {
             (self.low, self.high) = (1.0, 10.0);
         }
-        if ends != AxisLimits::Exact || self.low == self.high {
+        if limits != AxisLimits::Exact || self.low == self.high {
             let span = ln(self.high) - ln(self.low);
             // An axis that spans less than a factor of two might have no ticks.
-            let around = if span < 0.7 { 0.5 } else { span * 0.05 };
-            self.low = exp(ln(self.low) - around);
-            self.high = exp(ln(self.high) + around);
+            let margin = if span < 0.7 { 0.5 } else { span * 0.05 };
+            self.low = exp(ln(self.low) - margin);
+            self.high = exp(ln(self.high) + margin);
         }
         let (first, last) = (
-            decade(self.low * (1.0 - 1e-9)) + 1,
-            decade(self.high * (1.0 + 1e-9)),
+            floor_log10(self.low * (1.0 - 1e-9)) + 1,
+            floor_log10(self.high * (1.0 + 1e-9)),
         );
         let decades = last - first + 1;
         if decades <= 2 {
-            self.divide_few_decades(first, last);
+            self.add_subdecade_ticks(first, last);
         } else {
-            self.divide_decades(first, last);
+            self.add_decade_ticks(first, last);
         }
     }
 
     /// Adds labeled ticks at powers of ten, and minor ticks if there is room.
-    fn divide_decades(&mut self, first: i32, last: i32) {
-        let every = (last - first) / 7 + 1;
-        let in_powers = self.powers(first, last);
+    fn add_decade_ticks(&mut self, first: i32, last: i32) {
+        let stride = (last - first) / 7 + 1;
+        let use_exponents = self.choose_exponent_labels(first, last);
         for exponent in first - 1..=last {
             let value = pow10(exponent);
-            let labelled = (exponent - first) % every == 0;
-            if exponent >= first && (labelled || every < 6) {
-                let label = match labelled {
-                    true if in_powers => power(decade(self.style.scaled(value) * (1.0 + 1e-9))),
-                    true => self.style.value(value, 3),
+            let labeled = (exponent - first) % stride == 0;
+            if exponent >= first && (labeled || stride < 6) {
+                let label = match labeled {
+                    true if use_exponents => format_power_of_ten(floor_log10(
+                        self.number_format.to_display_unit(value) * (1.0 + 1e-9),
+                    )),
+                    true => self.number_format.format_value(value, 3),
                     false => String::new(),
                 };
                 self.ticks.push(Tick { value, label });
             }
-            if every == 1 {
+            if stride == 1 {
                 self.push_minor_ticks(exponent, &[2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0]);
             }
         }
     }
 
     /// Adds labeled ticks at 1, 2 and 5 times each power of ten.
-    fn divide_few_decades(&mut self, first: i32, last: i32) {
+    fn add_subdecade_ticks(&mut self, first: i32, last: i32) {
         for exponent in first - 1..=last {
             for factor in [1.0, 2.0, 5.0] {
                 let value = factor * pow10(exponent);
                 if self.fraction(value).is_some() {
-                    let label = self.style.value(value, 3);
+                    let label = self.number_format.format_value(value, 3);
                     self.ticks.push(Tick { value, label });
                 }
             }
@@ -301,40 +308,44 @@ impl AxisMapping {
         }
     }
 
-    /// Returns whether all labels use exponents (10², 10³) because some would be too long otherwise.
-    fn powers(&mut self, first: i32, last: i32) -> bool {
-        let scaled = |exponent| decade(self.style.scaled(pow10(exponent)) * (1.0 + 1e-9));
-        if self.style.is_percentage() {
+    /// Returns whether the labels should use exponents (10², 10³) because plain numbers would be too long. If so, also
+    /// disables suffixes such as `k`.
+    fn choose_exponent_labels(&mut self, first: i32, last: i32) -> bool {
+        let scaled = |exponent| {
+            floor_log10(self.number_format.to_display_unit(pow10(exponent)) * (1.0 + 1e-9))
+        };
+        if self.number_format.is_percentage() {
             return false;
         }
-        let long =
-            scaled(first) < -2 || scaled(last) > 3 || self.high >= 1e4 && self.style.has_suffix();
-        if long {
-            self.style.drop_suffix();
+        let is_too_long = scaled(first) < -2
+            || scaled(last) > 3
+            || self.high >= 1e4 && self.number_format.has_suffix();
+        if is_too_long {
+            self.number_format.drop_suffix();
         }
-        long
+        is_too_long
     }
 
-    /// Uses the sampled values as ticks if there are at most 12.
-    fn use_samples(&mut self, axis: &Axis) {
-        let placed: Vec<f64> = axis
+    /// Replaces the automatic ticks with the values in `axis.ticks`, unless there are none or more than 12.
+    fn use_sampled_ticks(&mut self, axis: &Axis) {
+        let samples: Vec<f64> = axis
             .ticks
             .iter()
             .copied()
             .filter(|value| self.fraction(*value).is_some())
             .collect();
-        if placed.is_empty() || placed.len() > 12 {
+        if samples.is_empty() || samples.len() > 12 {
             return;
         }
-        let style = NumberFormat::exact(&axis.unit, self.high);
-        self.ticks = placed
+        let number_format = NumberFormat::unabbreviated(&axis.unit, self.high);
+        self.ticks = samples
             .into_iter()
             .map(|value| Tick {
                 value,
-                label: style.value(value, 6),
+                label: number_format.format_value(value, 6),
             })
             .collect();
-        self.style = style;
+        self.number_format = number_format;
     }
 }
 
@@ -342,8 +353,8 @@ impl Ranged for AxisMapping {
     type FormatOption = NoDefaultFormatting;
     type ValueType = f64;
 
-    /// Maps a value to backend units. Plotters uses the host's logarithm, whose last bit may vary, but the rounded
-    /// result does not.
+    /// Maps a value to backend units. Plotters uses the host's logarithm function, whose last bit may differ between
+    /// hosts. Rounding to backend units removes that difference.
     fn map(&self, value: &f64, limit: (i32, i32)) -> i32 {
         match self.scale {
             Scale::Linear => RangedCoordf64::from(self.low..self.high).map(value, limit),
@@ -356,8 +367,8 @@ impl Ranged for AxisMapping {
         if hint.weight().allow_light_points() {
             return Vec::new();
         }
-        let labelled = self.ticks.iter().filter(|tick| !tick.label.is_empty());
-        labelled.map(|tick| tick.value).collect()
+        let labeled = self.ticks.iter().filter(|tick| !tick.label.is_empty());
+        labeled.map(|tick| tick.value).collect()
     }
 
     fn range(&self) -> Range<f64> {
@@ -378,13 +389,13 @@ pub(crate) fn is_plottable(scale: Scale, value: f64) -> bool {
     value.abs() < 1e150 && (scale == Scale::Linear || value > 1e-150)
 }
 
-/// Returns the smallest value of at least `least` that is 1, 2 or 5 times a power of ten.
-fn nice_step(least: f64) -> f64 {
-    let ten = pow10(decade(least));
-    let found = [1.0, 2.0, 5.0]
+/// Rounds `minimum` up to 1, 2 or 5 times a power of ten.
+fn nice_step(minimum: f64) -> f64 {
+    let magnitude = pow10(floor_log10(minimum));
+    let multiplier = [1.0, 2.0, 5.0]
         .into_iter()
-        .find(|factor| factor * ten >= least * (1.0 - 1e-9));
-    found.unwrap_or(10.0) * ten
+        .find(|factor| factor * magnitude >= minimum * (1.0 - 1e-9));
+    multiplier.unwrap_or(10.0) * magnitude
 }
 
 #[cfg(test)]
@@ -399,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn log_axes_have_powers_or_plain_numbers_but_not_both() {
+    fn log_axis_labels_use_one_notation() {
         let axis = Axis::log("messages");
         assert_eq!(
             labels(&axis, &[3.0, 300.0]),
@@ -425,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn few_sampled_values_are_the_ticks() {
+    fn sampled_values_become_ticks() {
         let axis = Axis::log("n").with_ticks(vec![4.0, 64.0, 16_384.0]);
         assert_eq!(
             labels(&axis, &[4.0, 16_384.0]),
@@ -435,23 +446,23 @@ mod tests {
 
     #[test]
     fn overlapping_labels_are_removed() {
-        let left = |mut mapping: AxisMapping| {
+        let remaining_labels = |mut mapping: AxisMapping| {
             mapping.remove_overlapping_labels(100.0, |_| 15.0, 5.0);
             let labels = mapping.ticks.into_iter().map(|tick| tick.label);
             labels.filter(|label| !label.is_empty()).collect::<String>()
         };
         let names: Vec<String> = "abcdefgh".chars().map(String::from).collect();
         assert_eq!(
-            left(AxisMapping::categorical(&names, &Axis::default())),
+            remaining_labels(AxisMapping::categorical(&names, &Axis::default())),
             "aceg"
         );
         let axis = Axis::linear("n").with_ticks(vec![1.0, 5.0, 6.0, 9.0]);
         let mapping = AxisMapping::new(&axis, [0.0, 10.0].into_iter(), AxisLimits::Exact);
-        assert_eq!(left(mapping), "159");
+        assert_eq!(remaining_labels(mapping), "159");
     }
 
     #[test]
-    fn a_log_axis_has_no_zero() {
+    fn log_axis_excludes_zero() {
         let mapping = AxisMapping::new(
             &Axis::log("n"),
             [0.0, 1.0, 100.0].into_iter(),
@@ -461,13 +472,13 @@ mod tests {
         assert!(
             mapping
                 .fraction(1.0)
-                .is_some_and(|share| share > 0.0 && share < 0.1)
+                .is_some_and(|fraction| fraction > 0.0 && fraction < 0.1)
         );
     }
 
     /// Empty, single-value and constant data must not cause a division by zero.
     #[test]
-    fn every_set_of_values_has_an_axis() {
+    fn degenerate_data_produces_valid_axis() {
         for axis in [Axis::linear("x"), Axis::log("x")] {
             for values in [
                 &[][..],
@@ -477,8 +488,8 @@ mod tests {
                 &[-3.0],
                 &[1e-300, 1e-140, 1e140, 1e300],
             ] {
-                for ends in [AxisLimits::AtTicks, AxisLimits::Padded, AxisLimits::Exact] {
-                    let mapping = AxisMapping::new(&axis, values.iter().copied(), ends);
+                for limits in [AxisLimits::AtTicks, AxisLimits::Padded, AxisLimits::Exact] {
+                    let mapping = AxisMapping::new(&axis, values.iter().copied(), limits);
                     assert!(mapping.ticks.len() < 300, "{axis:?} {values:?}");
                     for value in values
                         .iter()
@@ -486,7 +497,7 @@ mod tests {
                     {
                         assert!(
                             mapping.fraction(*value).is_some(),
-                            "{axis:?} {values:?} {ends:?}"
+                            "{axis:?} {values:?} {limits:?}"
                         );
                     }
                 }

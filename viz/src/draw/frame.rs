@@ -21,7 +21,7 @@ pub(crate) const TICK_LABEL_SIZE: f64 = 11.0;
 /// The outer margin of the image.
 pub(crate) const MARGIN: f64 = 16.0;
 /// The line height of small text.
-pub(crate) const LINE: f64 = 17.0;
+pub(crate) const LINE_HEIGHT: f64 = 17.0;
 /// The height of the horizontal axis's tick labels and title.
 pub(crate) const X_AXIS_HEIGHT: f64 = 40.0;
 /// The minimum plot height. The image grows to maintain it.
@@ -37,79 +37,84 @@ pub(crate) struct Frame {
 }
 
 /// The text and space to lay out around the plot.
-pub(crate) struct Surroundings {
+pub(crate) struct Decorations {
     /// The vertical axis title, drawn above the plot.
     pub(crate) y_title: String,
     /// The width of the widest tick label on the vertical axis.
-    pub(crate) left: f64,
+    pub(crate) left_width: f64,
     /// The width to reserve on the right for a legend or color bar.
-    pub(crate) right: f64,
-    /// The height of the content on the right. It may extend alongside the horizontal axis title.
-    pub(crate) height: f64,
+    pub(crate) right_width: f64,
+    /// The height of the legend on the right, which may extend below the plot.
+    pub(crate) right_height: f64,
     /// The height to reserve for a legend below the horizontal axis title.
-    pub(crate) below: f64,
+    pub(crate) bottom_height: f64,
     /// Notes at the bottom of the image.
     pub(crate) notes: Vec<String>,
 }
 
 /// Draws the background, title and notes. Returns the drawing area and the remaining frame for the plot.
-pub(crate) fn begin<'a, P: Painter>(
+pub(crate) fn draw_decorations<'a, P: Painter>(
     chart: &Chart,
-    around: &Surroundings,
+    decorations: &Decorations,
     painter: &'a mut P,
 ) -> DrawResult<(Root<'a, P>, Frame)> {
     let width = f64::from(chart.size.0.max(240));
-    let inner = width - 2.0 * MARGIN;
+    let inner_width = width - 2.0 * MARGIN;
     let mut lines = Vec::new();
     let mut y = MARGIN;
-    for line in font::wrap(&chart.title, TITLE_SIZE, inner) {
+    for line in font::wrap(&chart.title, TITLE_SIZE, inner_width) {
         lines.push((y + 10.0, TITLE_SIZE, ColorRole::Text, line));
         y += 20.0;
     }
-    for line in font::wrap(&chart.subtitle, LABEL_SIZE, inner) {
+    for line in font::wrap(&chart.subtitle, LABEL_SIZE, inner_width) {
         lines.push((y + 8.0, LABEL_SIZE, ColorRole::Muted, line));
-        y += LINE;
+        y += LINE_HEIGHT;
     }
     y += 8.0;
-    if !around.y_title.is_empty() {
-        lines.push((y + 8.0, LABEL_SIZE, ColorRole::Text, around.y_title.clone()));
-        y += LINE;
+    if !decorations.y_title.is_empty() {
+        lines.push((
+            y + 8.0,
+            LABEL_SIZE,
+            ColorRole::Text,
+            decorations.y_title.clone(),
+        ));
+        y += LINE_HEIGHT;
     }
     let top = y + 7.0;
-    let notes: Vec<String> = around
+    let notes: Vec<String> = decorations
         .notes
         .iter()
-        .flat_map(|note| font::wrap(note, TICK_LABEL_SIZE, inner))
+        .flat_map(|note| font::wrap(note, TICK_LABEL_SIZE, inner_width))
         .collect();
     let notes_height = match notes.len() {
         0 => 0.0,
         lines => 6.0 + crate::chart::to_f64(lines) * 15.0,
     };
-    let under = X_AXIS_HEIGHT + around.below + notes_height + MARGIN;
-    let least = MIN_PLOT_HEIGHT.max(around.height - X_AXIS_HEIGHT);
-    let bottom = (f64::from(chart.size.1) - under).max(top + least);
-    let mut y = bottom + X_AXIS_HEIGHT + around.below + 6.0;
+    let bottom_margin = X_AXIS_HEIGHT + decorations.bottom_height + notes_height + MARGIN;
+    let min_height = MIN_PLOT_HEIGHT.max(decorations.right_height - X_AXIS_HEIGHT);
+    let bottom = (f64::from(chart.size.1) - bottom_margin).max(top + min_height);
+    let mut y = bottom + X_AXIS_HEIGHT + decorations.bottom_height + 6.0;
     for line in notes {
         lines.push((y + 7.0, TICK_LABEL_SIZE, ColorRole::Muted, line));
         y += 15.0;
     }
 
-    let root = Backend::new(painter, (width, bottom + under)).into_drawing_area();
+    let root = Backend::new(painter, (width, bottom + bottom_margin)).into_drawing_area();
     root.fill(&ColorRole::Background)?;
     for (y, size, role, line) in lines {
-        write(&root, (MARGIN, y), HPos::Left, size, role, &line)?;
+        draw_text(&root, (MARGIN, y), HPos::Left, size, role, &line)?;
     }
     let frame = Frame {
-        left: MARGIN + around.left + 10.0,
+        left: MARGIN + decorations.left_width + 10.0,
         top,
-        right: width - MARGIN - around.right,
+        right: width - MARGIN - decorations.right_width,
         bottom,
     };
     Ok((root, frame))
 }
 
 /// Returns the width of the widest label.
-pub(crate) fn widest(ticks: &[Tick]) -> f64 {
+pub(crate) fn max_label_width(ticks: &[Tick]) -> f64 {
     let widths = ticks
         .iter()
         .map(|tick| font::width(&tick.label, TICK_LABEL_SIZE));
@@ -127,15 +132,15 @@ pub(crate) fn stroke(width: f64, role: ColorRole) -> ShapeStyle {
 }
 
 /// Draws text, vertically centered on the given position.
-pub(crate) fn write<P: Painter>(
+pub(crate) fn draw_text<P: Painter>(
     root: &Root<P>,
     (x, y): Coord,
-    side: HPos,
+    anchor: HPos,
     size: f64,
     role: ColorRole,
     text: &str,
 ) -> DrawResult {
-    let style = text_style(size, role).pos(Pos::new(side, VPos::Center));
+    let style = text_style(size, role).pos(Pos::new(anchor, VPos::Center));
     root.draw_text(text, &style, (to_backend_units(x), to_backend_units(y)))
 }
 
@@ -150,21 +155,26 @@ pub(crate) fn plot<'a, P: Painter>(
     x.remove_overlapping_labels(frame.right - frame.left, extent, 6.0);
     y.remove_overlapping_labels(frame.bottom - frame.top, |_| TICK_LABEL_SIZE, 3.0);
     let (width, height) = root.dim_in_pixel();
-    let rest = |whole: u32, edge: f64| whole.saturating_sub(to_backend_units(edge).unsigned_abs());
+    let margin_after =
+        |total: u32, edge: f64| total.saturating_sub(to_backend_units(edge).unsigned_abs());
     ChartBuilder::on(root)
         .margin_top(to_backend_units(frame.top))
         .margin_left(to_backend_units(frame.left - left))
         .y_label_area_size(to_backend_units(left))
-        .margin_right(rest(width, frame.right + right))
+        .margin_right(margin_after(width, frame.right + right))
         .right_y_label_area_size(to_backend_units(right))
-        .margin_bottom(rest(height, frame.bottom + below))
+        .margin_bottom(margin_after(height, frame.bottom + below))
         .x_label_area_size(to_backend_units(below))
         .build_cartesian_2d(x, y)
 }
 
 /// Draws the tick labels and axis title, and optionally the grid and axis lines.
-pub(crate) fn axes<P: Painter>(plot: &mut Plot<P>, has_grid: bool, has_lines: bool) -> DrawResult {
-    let words = plot.as_coord_spec().x_spec().title.clone();
+pub(crate) fn draw_axes<P: Painter>(
+    plot: &mut Plot<P>,
+    has_grid: bool,
+    has_lines: bool,
+) -> DrawResult {
+    let x_title = plot.as_coord_spec().x_spec().title.clone();
     let axis = stroke(1.0, ColorRole::Frame);
     let mut mesh = plot.configure_mesh();
     mesh.bold_line_style(stroke(1.0, ColorRole::Grid))
@@ -172,7 +182,7 @@ pub(crate) fn axes<P: Painter>(plot: &mut Plot<P>, has_grid: bool, has_lines: bo
         .set_all_tick_mark_size(to_backend_units(4.0))
         .label_style(text_style(TICK_LABEL_SIZE, ColorRole::Muted))
         .axis_desc_style(text_style(LABEL_SIZE, ColorRole::Text))
-        .x_desc(words);
+        .x_desc(x_title);
     if !has_grid {
         mesh.disable_mesh();
     }

@@ -9,66 +9,67 @@ use crate::font;
 use crate::theme::ColorRole;
 
 use super::axis_mapping::{AxisLimits, AxisMapping, is_plottable};
-use super::frame::{self, Frame, Surroundings, TICK_LABEL_SIZE, X_AXIS_HEIGHT};
+use super::frame::{self, Decorations, Frame, TICK_LABEL_SIZE, X_AXIS_HEIGHT};
 use super::{DrawResult, Plot, Root};
 
 const COLOR_BAR_WIDTH: f64 = 14.0;
 /// The gap between the plot and the color bar.
 const COLOR_BAR_GAP: f64 = 18.0;
 
-pub(crate) fn draw<P: Painter>(chart: &Chart, heat: &HeatMap, painter: &mut P) -> DrawResult {
-    let values = heat.values.iter().flatten().flatten().copied();
-    let mapping = AxisMapping::new(&heat.value, values.clone(), AxisLimits::Exact);
+pub(crate) fn draw<P: Painter>(chart: &Chart, heat_map: &HeatMap, painter: &mut P) -> DrawResult {
+    let values = heat_map.values.iter().flatten().flatten().copied();
+    let mapping = AxisMapping::new(&heat_map.value, values.clone(), AxisLimits::Exact);
     let mut notes = chart.notes.clone();
-    let without = values
-        .filter(|value| !is_plottable(heat.value.scale, *value))
+    let uncolored_count = values
+        .filter(|value| !is_plottable(heat_map.value.scale, *value))
         .count();
-    if without > 0 && heat.value.scale == Scale::Log {
+    if uncolored_count > 0 && heat_map.value.scale == Scale::Log {
         notes.push(format!(
-            "{without} of the values are not colored: a log scale cannot show zero."
+            "{uncolored_count} of the values are not colored: a log scale cannot show zero."
         ));
     }
-    let x = AxisMapping::categorical(&heat.columns, &chart.x);
-    let y = AxisMapping::categorical(&heat.rows, &chart.y);
-    let bar_title = font::width(&mapping.title, TICK_LABEL_SIZE);
-    let numbers = (frame::widest(&mapping.ticks) + 8.0).max(bar_title - COLOR_BAR_WIDTH);
-    let around = Surroundings {
+    let x = AxisMapping::categorical(&heat_map.columns, &chart.x);
+    let y = AxisMapping::categorical(&heat_map.rows, &chart.y);
+    let bar_title_width = font::width(&mapping.title, TICK_LABEL_SIZE);
+    let label_width =
+        (frame::max_label_width(&mapping.ticks) + 8.0).max(bar_title_width - COLOR_BAR_WIDTH);
+    let decorations = Decorations {
         y_title: y.title.clone(),
-        left: frame::widest(&y.ticks),
-        right: COLOR_BAR_GAP + COLOR_BAR_WIDTH + numbers,
-        height: 0.0,
-        below: 0.0,
+        left_width: frame::max_label_width(&y.ticks),
+        right_width: COLOR_BAR_GAP + COLOR_BAR_WIDTH + label_width,
+        right_height: 0.0,
+        bottom_height: 0.0,
         notes,
     };
-    let (root, frame) = frame::begin(chart, &around, painter)?;
+    let (root, frame) = frame::draw_decorations(chart, &decorations, painter)?;
     let mut plot = frame::plot(
         &root,
         &frame,
-        (around.left + 10.0, 0.0, X_AXIS_HEIGHT),
+        (decorations.left_width + 10.0, 0.0, X_AXIS_HEIGHT),
         (x, y),
     )?;
-    cells(&plot, &frame, heat, &mapping)?;
-    frame::axes(&mut plot, false, false)?;
-    color_bar(&root, &frame, mapping, numbers)
+    draw_cells(&plot, &frame, heat_map, &mapping)?;
+    frame::draw_axes(&mut plot, false, false)?;
+    draw_color_bar(&root, &frame, mapping, label_width)
 }
 
-fn cells<P: Painter>(
+fn draw_cells<P: Painter>(
     plot: &Plot<P>,
     frame: &Frame,
-    heat: &HeatMap,
+    heat_map: &HeatMap,
     mapping: &AxisMapping,
 ) -> DrawResult {
-    let width = (frame.right - frame.left) / to_f64(heat.columns.len().max(1));
-    let height = (frame.bottom - frame.top) / to_f64(heat.rows.len().max(1));
-    let mut all = heat.values.iter().flatten().flatten();
-    let all_whole = all.all(|value| value.fract() == 0.0);
-    let words = |value: &f64| mapping.format_cell(*value, all_whole);
-    let texts = heat.values.iter().flatten().flatten().map(words);
-    let widest = texts
+    let width = (frame.right - frame.left) / to_f64(heat_map.columns.len().max(1));
+    let height = (frame.bottom - frame.top) / to_f64(heat_map.rows.len().max(1));
+    let mut values_iter = heat_map.values.iter().flatten().flatten();
+    let all_integers = values_iter.all(|value| value.fract() == 0.0);
+    let format_value = |value: &f64| mapping.format_cell(*value, all_integers);
+    let texts = heat_map.values.iter().flatten().flatten().map(format_value);
+    let max_text_width = texts
         .map(|text| font::width(&text, TICK_LABEL_SIZE))
         .fold(0.0, f64::max);
     // Label all cells or none, because unlabeled cells would look like missing values.
-    let room = widest + 6.0 <= width && TICK_LABEL_SIZE + 5.0 <= height;
+    let labels_fit = max_text_width + 6.0 <= width && TICK_LABEL_SIZE + 5.0 <= height;
     // Leave a thin gap between cells unless they are small.
     let gap = if width.min(height) > 8.0 { 100 } else { 0 };
     // Snap to whole pixels to avoid seams.
@@ -77,21 +78,24 @@ fn cells<P: Painter>(
         let (x, y) = plot.backend_coord(&(to_f64(column), to_f64(row)));
         ((x + 50) / 100 * 100, (y + 50) / 100 * 100)
     };
-    for row in 0..heat.rows.len() {
-        for column in 0..heat.columns.len() {
-            let value = heat.values.get(row).and_then(|values| *values.get(column)?);
-            let amount = value
+    for row in 0..heat_map.rows.len() {
+        for column in 0..heat_map.columns.len() {
+            let value = heat_map
+                .values
+                .get(row)
+                .and_then(|values| *values.get(column)?);
+            let fill_color = value
                 .and_then(|value| mapping.fraction(value))
                 .map(ColorRole::colormap);
-            let style = amount.unwrap_or(ColorRole::Grid).filled();
+            let style = fill_color.unwrap_or(ColorRole::Grid).filled();
             let corners = [corner(column, row), corner(column + 1, row + 1)];
             let mut cell = Rectangle::new(corners, style);
             cell.set_margin(gap, 0, 0, gap);
             area.draw(&cell)?;
-            if room {
-                let text = value.as_ref().map_or("–".to_owned(), words);
-                let ink = amount.map_or(ColorRole::Muted, ColorRole::contrasting_text);
-                let style = frame::text_style(TICK_LABEL_SIZE, ink)
+            if labels_fit {
+                let text = value.as_ref().map_or("–".to_owned(), format_value);
+                let color = fill_color.map_or(ColorRole::Muted, ColorRole::contrasting_text);
+                let style = frame::text_style(TICK_LABEL_SIZE, color)
                     .pos(Pos::new(HPos::Center, VPos::Center));
                 let middle = (to_f64(column) + 0.5, to_f64(row) + 0.5);
                 plot.plotting_area().draw(&Text::new(text, middle, style))?;
@@ -101,11 +105,11 @@ fn cells<P: Painter>(
     Ok(())
 }
 
-fn color_bar<P: Painter>(
+fn draw_color_bar<P: Painter>(
     root: &Root<P>,
     frame: &Frame,
     mapping: AxisMapping,
-    numbers: f64,
+    label_width: f64,
 ) -> DrawResult {
     const STEPS: usize = 64;
     let left = frame.right + COLOR_BAR_GAP;
@@ -114,16 +118,16 @@ fn color_bar<P: Painter>(
         right: left + COLOR_BAR_WIDTH,
         ..*frame
     };
-    let place = (left, frame.top - 16.0);
-    frame::write(
+    let position = (left, frame.top - 16.0);
+    frame::draw_text(
         root,
-        place,
+        position,
         HPos::Left,
         TICK_LABEL_SIZE,
         ColorRole::Text,
         &mapping.title,
     )?;
-    let across = AxisMapping::categorical(&[], &Axis::default());
+    let x_axis = AxisMapping::categorical(&[], &Axis::default());
     let (low, high) = (
         mapping.clamp_to_range(f64::MIN),
         mapping.clamp_to_range(f64::MAX),
@@ -131,12 +135,12 @@ fn color_bar<P: Painter>(
     let steps: Vec<Rectangle<(f64, f64)>> = (0..STEPS)
         .map(|step| {
             // Each rectangle extends to the top and is partly covered by the next, which avoids seams.
-            let from = mapping.shifted(low, to_f64(step) / to_f64(STEPS));
-            let ink = ColorRole::colormap((to_f64(step) + 0.5) / to_f64(STEPS));
-            Rectangle::new([(0.0, from), (1.0, high)], ink.filled())
+            let from = mapping.shift(low, to_f64(step) / to_f64(STEPS));
+            let color = ColorRole::colormap((to_f64(step) + 0.5) / to_f64(STEPS));
+            Rectangle::new([(0.0, from), (1.0, high)], color.filled())
         })
         .collect();
-    let mut plot = frame::plot(root, &bar, (0.0, numbers, 0.0), (across, mapping))?;
+    let mut plot = frame::plot(root, &bar, (0.0, label_width, 0.0), (x_axis, mapping))?;
     plot.draw_series(steps)?;
-    frame::axes(&mut plot, false, true)
+    frame::draw_axes(&mut plot, false, true)
 }

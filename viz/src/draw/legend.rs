@@ -1,4 +1,4 @@
-//! The legend. It is placed beside the plot, or below it if the labels are long, and never covers data.
+//! The legend. It is placed beside the plot, or below the plot if the labels are long. It never covers data.
 
 use plotters::element::{Drawable, PointCollection};
 use plotters::prelude::{Color, IntoDynElement, PathElement, ShapeStyle};
@@ -10,12 +10,12 @@ use crate::chart::{Curve, Series, Shape, to_f64};
 use crate::font;
 use crate::theme::{ColorRole, SERIES_COLORS};
 
-use super::frame::{self, Frame, LABEL_SIZE, LINE, MARGIN, X_AXIS_HEIGHT};
+use super::frame::{self, Frame, LABEL_SIZE, LINE_HEIGHT, MARGIN, X_AXIS_HEIGHT};
 use super::{DrawResult, Root};
 
 /// Theoretical curves are dashed, and fitted curves are dotted.
-pub(crate) const THEORY: Dash = &[7.0, 4.0];
-pub(crate) const FIT: Dash = &[1.5, 3.0];
+pub(crate) const THEORY_DASH: Dash = &[7.0, 4.0];
+pub(crate) const FIT_DASH: Dash = &[1.5, 3.0];
 /// Dash patterns that distinguish series without markers.
 const DASHES: [Dash; 5] = [
     &[],
@@ -24,7 +24,7 @@ const DASHES: [Dash; 5] = [
     &[10.0, 3.0, 2.0, 3.0],
     &[14.0, 3.0, 2.0, 3.0, 2.0, 3.0],
 ];
-const SAMPLE: f64 = 28.0;
+const SWATCH_WIDTH: f64 = 28.0;
 const GAP: f64 = 8.0;
 
 /// One line of the legend.
@@ -43,7 +43,7 @@ enum Swatch {
 /// A legend with its computed layout.
 pub(crate) struct Legend {
     entries: Vec<Entry>,
-    beside: bool,
+    is_beside_plot: bool,
     /// The width of the widest entry.
     width: f64,
     columns: usize,
@@ -51,29 +51,29 @@ pub(crate) struct Legend {
 
 impl Legend {
     /// Lays out the legend for an image of the given width.
-    pub(crate) fn of(all: &[Series], picture_width: f64) -> Legend {
-        let inner = picture_width - 2.0 * MARGIN;
-        let entries = wrapped(entries(all), inner - SAMPLE - GAP);
+    pub(crate) fn new(all_series: &[Series], image_width: f64) -> Legend {
+        let inner_width = image_width - 2.0 * MARGIN;
+        let entries = wrap_entries(entries(all_series), inner_width - SWATCH_WIDTH - GAP);
         let widths = entries
             .iter()
             .map(|entry| font::width(&entry.label, LABEL_SIZE));
-        let width = SAMPLE + GAP + widths.fold(0.0, f64::max);
-        let beside = width <= picture_width * 0.3;
+        let width = SWATCH_WIDTH + GAP + widths.fold(0.0, f64::max);
+        let is_beside_plot = width <= image_width * 0.3;
         let mut columns = 1;
-        while to_f64(columns + 1) * (width + 2.0 * GAP) <= inner + 2.0 * GAP {
+        while to_f64(columns + 1) * (width + 2.0 * GAP) <= inner_width + 2.0 * GAP {
             columns += 1;
         }
         Legend {
             entries,
-            beside,
+            is_beside_plot,
             width,
             columns,
         }
     }
 
     /// Returns the width needed to the right of the plot.
-    pub(crate) fn right(&self) -> f64 {
-        if self.beside && !self.entries.is_empty() {
+    pub(crate) fn right_width(&self) -> f64 {
+        if self.is_beside_plot && !self.entries.is_empty() {
             self.width + 2.0 * GAP
         } else {
             0.0
@@ -81,62 +81,65 @@ impl Legend {
     }
 
     /// Returns the height if the legend is beside the plot, and 0 otherwise.
-    pub(crate) fn height(&self) -> f64 {
-        if self.beside {
-            to_f64(self.entries.len()) * LINE
+    pub(crate) fn right_height(&self) -> f64 {
+        if self.is_beside_plot {
+            to_f64(self.entries.len()) * LINE_HEIGHT
         } else {
             0.0
         }
     }
 
     /// Returns the height needed below the plot.
-    pub(crate) fn below(&self) -> f64 {
-        if self.beside || self.entries.is_empty() {
+    pub(crate) fn bottom_height(&self) -> f64 {
+        if self.is_beside_plot || self.entries.is_empty() {
             return 0.0;
         }
-        to_f64(self.entries.len().div_ceil(self.columns)) * LINE + GAP
+        to_f64(self.entries.len().div_ceil(self.columns)) * LINE_HEIGHT + GAP
     }
 
     pub(crate) fn draw<P: Painter>(&self, root: &Root<P>, frame: &Frame) -> DrawResult {
         for (index, entry) in self.entries.iter().enumerate() {
-            let (x, y) = if self.beside {
+            let (x, y) = if self.is_beside_plot {
                 (
                     frame.right + 2.0 * GAP,
-                    frame.top + 8.0 + to_f64(index) * LINE,
+                    frame.top + 8.0 + to_f64(index) * LINE_HEIGHT,
                 )
             } else {
                 let (row, column) = (index / self.columns, index % self.columns);
                 let x = MARGIN + to_f64(column) * (self.width + 2.0 * GAP);
                 (
                     x,
-                    frame.bottom + X_AXIS_HEIGHT + GAP + to_f64(row) * LINE + 6.0,
+                    frame.bottom + X_AXIS_HEIGHT + GAP + to_f64(row) * LINE_HEIGHT + 6.0,
                 )
             };
             let line = |style: ShapeStyle, dash| {
                 let ends = [
                     (to_backend_units(x), to_backend_units(y)),
-                    (to_backend_units(x + SAMPLE), to_backend_units(y)),
+                    (to_backend_units(x + SWATCH_WIDTH), to_backend_units(y)),
                 ];
                 root.draw(&Dashed(PathElement::new(ends, style).into_dyn(), dash))
             };
             match entry.swatch {
-                Swatch::Series(series, shape, joined) => {
+                Swatch::Series(series, shape, connected) => {
                     let (style, dash) = stroke(series, shape);
-                    if joined {
+                    if connected {
                         line(style, dash)?;
                     }
                     if has_markers(shape) {
-                        let at = (to_backend_units(x + SAMPLE / 2.0), to_backend_units(y));
-                        root.draw(&Marker { series, at })?;
+                        let position = (
+                            to_backend_units(x + SWATCH_WIDTH / 2.0),
+                            to_backend_units(y),
+                        );
+                        root.draw(&Marker { series, position })?;
                     }
                 }
-                Swatch::Line(ink, dash) => line(frame::stroke(1.5, ink), dash)?,
+                Swatch::Line(color, dash) => line(frame::stroke(1.5, color), dash)?,
                 Swatch::None => {}
             }
-            let place = (x + SAMPLE + GAP, y);
-            frame::write(
+            let label_position = (x + SWATCH_WIDTH + GAP, y);
+            frame::draw_text(
                 root,
-                place,
+                label_position,
                 HPos::Left,
                 LABEL_SIZE,
                 ColorRole::Text,
@@ -148,36 +151,36 @@ impl Legend {
 }
 
 /// Wraps labels wider than `limit` into continuation entries. The legend then has a single column.
-fn wrapped(entries: Vec<Entry>, limit: f64) -> Vec<Entry> {
-    let mut all = Vec::new();
+fn wrap_entries(entries: Vec<Entry>, limit: f64) -> Vec<Entry> {
+    let mut lines = Vec::new();
     for entry in entries {
         let mut swatch = entry.swatch;
         for label in font::wrap(&entry.label, LABEL_SIZE, limit) {
             let swatch = std::mem::replace(&mut swatch, Swatch::None);
-            all.push(Entry { label, swatch });
+            lines.push(Entry { label, swatch });
         }
     }
-    all
+    lines
 }
 
 /// Builds the entries. A curve label shared by several series appears only once.
-fn entries(all: &[Series]) -> Vec<Entry> {
-    let shared_theory = shared(all, |series| series.theory.as_ref());
-    let shared_fit = shared(all, |series| series.fit.as_ref());
+fn entries(all_series: &[Series]) -> Vec<Entry> {
+    let shared_theory = shared_label(all_series, |series| series.theory.as_ref());
+    let shared_fit = shared_label(all_series, |series| series.fit.as_ref());
     let mut entries = Vec::new();
-    for (index, series) in all.iter().enumerate() {
+    for (index, series) in all_series.iter().enumerate() {
         if !series.name.is_empty() {
             entries.push(Entry {
                 label: series.name.clone(),
-                swatch: Swatch::Series(index, series.shape, is_joined(series)),
+                swatch: Swatch::Series(index, series.shape, is_connected(series)),
             });
         }
-        let own = [
-            (&series.theory, &shared_theory, THEORY),
-            (&series.fit, &shared_fit, FIT),
+        let curves = [
+            (&series.theory, &shared_theory, THEORY_DASH),
+            (&series.fit, &shared_fit, FIT_DASH),
         ];
-        for (curve, shared, dash) in own {
-            if let (Some(curve), None) = (curve, shared) {
+        for (curve, common_label, dash) in curves {
+            if let (Some(curve), None) = (curve, common_label) {
                 entries.push(Entry {
                     label: curve.label.clone(),
                     swatch: Swatch::Line(ColorRole::Series(index), dash),
@@ -185,7 +188,7 @@ fn entries(all: &[Series]) -> Vec<Entry> {
             }
         }
     }
-    for (label, dash) in [(shared_theory, THEORY), (shared_fit, FIT)] {
+    for (label, dash) in [(shared_theory, THEORY_DASH), (shared_fit, FIT_DASH)] {
         entries.extend(label.map(|label| Entry {
             label,
             swatch: Swatch::Line(ColorRole::Muted, dash),
@@ -195,12 +198,13 @@ fn entries(all: &[Series]) -> Vec<Entry> {
     entries
 }
 
-/// Returns the label shared by all curves of one kind, if there are at least two.
-fn shared<'a>(
-    all: &'a [Series],
+/// Returns the label shared by all curves that `curve` selects. Returns `None` if the labels differ or there are fewer
+/// than two curves.
+fn shared_label<'a>(
+    all_series: &'a [Series],
     curve: impl Fn(&'a Series) -> Option<&'a Curve>,
 ) -> Option<String> {
-    let labels: Vec<&str> = all
+    let labels: Vec<&str> = all_series
         .iter()
         .filter_map(curve)
         .map(|curve| curve.label.as_str())
@@ -211,17 +215,17 @@ fn shared<'a>(
 
 /// Returns the line style and dash pattern of a series.
 pub(crate) fn stroke(series: usize, shape: Shape) -> (ShapeStyle, Dash) {
-    let ink = ColorRole::Series(series);
+    let color = ColorRole::Series(series);
     if has_markers(shape) {
-        (frame::stroke(1.75, ink), &[])
+        (frame::stroke(1.75, color), &[])
     } else {
-        (frame::stroke(2.0, ink), DASHES[series % DASHES.len()])
+        (frame::stroke(2.0, color), DASHES[series % DASHES.len()])
     }
 }
 
-/// Returns whether a line connects the points. It is omitted if there is a theoretical or fitted curve, which a second
-/// line of the same color would hide.
-pub(crate) fn is_joined(series: &Series) -> bool {
+/// Returns whether a line connects the points. A series with a theoretical or fitted curve has no connecting line,
+/// because that line would hide the curve.
+pub(crate) fn is_connected(series: &Series) -> bool {
     match series.shape {
         Shape::Points => false,
         Shape::Line => series.theory.is_none() && series.fit.is_none(),
@@ -236,7 +240,7 @@ pub(crate) fn has_markers(shape: Shape) -> bool {
 /// The marker of a series. Eight shapes and seven colors give 56 combinations.
 pub(crate) struct Marker<C> {
     pub(crate) series: usize,
-    pub(crate) at: C,
+    pub(crate) position: C,
 }
 
 impl<'a, C> PointCollection<'a, C> for &'a Marker<C> {
@@ -244,19 +248,19 @@ impl<'a, C> PointCollection<'a, C> for &'a Marker<C> {
     type IntoIter = std::iter::Once<&'a C>;
 
     fn point_iter(self) -> Self::IntoIter {
-        std::iter::once(&self.at)
+        std::iter::once(&self.position)
     }
 }
 
 impl<C, B: DrawingBackend> Drawable<B> for Marker<C> {
     fn draw<I: Iterator<Item = BackendCoord>>(
         &self,
-        places: I,
+        positions: I,
         backend: &mut B,
         _: (u32, u32),
     ) -> Result<(), DrawingErrorKind<B::ErrorType>> {
         let style = ColorRole::Series(self.series).filled();
-        for (x, y) in places {
+        for (x, y) in positions {
             let corners = marker_shape(self.series);
             if corners.is_empty() {
                 backend.draw_circle((x, y), 400, &style, true)?;

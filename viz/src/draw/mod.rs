@@ -26,9 +26,9 @@ type DrawResult<T = ()> = Result<T, DrawingAreaErrorKind<Infallible>>;
 
 /// Draws a chart.
 pub(crate) fn draw<P: Painter>(chart: &Chart, painter: &mut P) {
-    let drawn = match &chart.body {
-        Body::Series(all) => series::draw(chart, all, painter),
+    let result = match &chart.body {
+        Body::Series(all_series) => series::draw(chart, all_series, painter),
         Body::HeatMap(heat) => heat_map::draw(chart, heat, painter),
     };
-    drawn.expect("painters are infallible");
+    result.expect("painters are infallible");
 }

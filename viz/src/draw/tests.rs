@@ -12,15 +12,15 @@ use crate::theme::ColorRole;
 mod charts;
 
 /// The bounding box (left, top, right, bottom) and content of a label.
-struct Text(f64, f64, f64, f64, String);
+struct Label(f64, f64, f64, f64, String);
 
 /// A painter that records calls instead of drawing.
 #[derive(Default)]
 struct RecordingPainter {
     size: Coord,
-    texts: Vec<Text>,
+    texts: Vec<Label>,
     /// The number of series lines drawn.
-    series: usize,
+    series_lines: usize,
 }
 
 impl Painter for RecordingPainter {
@@ -28,8 +28,8 @@ impl Painter for RecordingPainter {
         self.size = size;
     }
 
-    fn line(&mut self, _: &[Coord], ink: ColorRole, _: f64, _: Dash) {
-        self.series += usize::from(matches!(ink, ColorRole::Series(_)));
+    fn line(&mut self, _: &[Coord], color: ColorRole, _: f64, _: Dash) {
+        self.series_lines += usize::from(matches!(color, ColorRole::Series(_)));
     }
 
     fn polygon(&mut self, _: &[Coord], _: ColorRole, _: f64) {}
@@ -45,34 +45,34 @@ impl Painter for RecordingPainter {
         };
         let (top, bottom) = (y - size * 0.75, y + size * 0.2);
         self.texts
-            .push(Text(left, top, left + width, bottom, text.to_owned()));
+            .push(Label(left, top, left + width, bottom, text.to_owned()));
     }
 }
 
 /// Legends, long titles and notes get enough space.
 #[test]
 fn labels_do_not_overlap_or_overflow() {
-    let mut all = charts::all();
-    all.push(("crowded", crowded()));
-    all.push((
+    let mut all_charts = charts::all();
+    all_charts.push(("crowded", crowded_chart()));
+    all_charts.push((
         "nothing",
         Chart::from_series("", Axis::log("x"), Axis::linear("y"), Vec::new()),
     ));
-    for (name, chart) in all {
+    for (name, chart) in all_charts {
         let mut recorder = RecordingPainter::default();
         super::draw(&chart, &mut recorder);
         let (width, height) = recorder.size;
-        for (index, Text(left, top, right, bottom, text)) in recorder.texts.iter().enumerate() {
-            let inside = *left >= 0.0 && *right <= width && *top >= 0.0 && *bottom <= height;
-            assert!(inside, "{name}: `{text}` extends beyond the image");
-            for Text(other_left, other_top, other_right, other_bottom, other) in
+        for (index, Label(left, top, right, bottom, text)) in recorder.texts.iter().enumerate() {
+            let is_inside = *left >= 0.0 && *right <= width && *top >= 0.0 && *bottom <= height;
+            assert!(is_inside, "{name}: `{text}` extends beyond the image");
+            for Label(other_left, other_top, other_right, other_bottom, other) in
                 &recorder.texts[..index]
             {
-                let apart = left > other_right
+                let is_disjoint = left > other_right
                     || right < other_left
                     || top > other_bottom
                     || bottom < other_top;
-                assert!(apart, "{name}: `{text}` overlaps `{other}`");
+                assert!(is_disjoint, "{name}: `{text}` overlaps `{other}`");
             }
         }
     }
@@ -80,10 +80,10 @@ fn labels_do_not_overlap_or_overflow() {
 
 /// Lines do not cross gaps, and isolated values are visible.
 #[test]
-fn a_curve_has_gaps_where_nothing_was_measured() {
+fn curve_has_gaps_at_missing_values() {
     let values = [1.0, 2.0, f64::NAN, 3.0, f64::NAN, 2.0, 1.0];
-    let places = (0..).map(crate::chart::to_f64);
-    let points = places.zip(values).map(|(x, y)| Point::exact(x, y));
+    let xs = (0..).map(crate::chart::to_f64);
+    let points = xs.zip(values).map(|(x, y)| Point::exact(x, y));
     let curve = Series::new("", Shape::Curve, points.collect());
     let chart = |series| Chart::from_series("", Axis::linear("x"), Axis::linear("y"), vec![series]);
     let lines = |chart: &Chart| {
@@ -93,26 +93,27 @@ fn a_curve_has_gaps_where_nothing_was_measured() {
             .texts
             .iter()
             .filter(|text| text.4.contains("omitted"));
-        (recorder.series, notes.count())
+        (recorder.series_lines, notes.count())
     };
     assert_eq!(lines(&chart(curve)), (3, 0));
 }
 
-fn crowded() -> Chart {
+fn crowded_chart() -> Chart {
     let ns: Vec<f64> = (1..=12).map(|n| f64::from(n) * 1000.0).collect();
     let series = (0..9_usize).map(|index| {
         let points = ns
             .iter()
             .map(|n| Point::exact(*n, n * crate::chart::to_f64(index + 1)));
-        let name = format!("protocol number {index} with parameters that are told at some length")
-            .repeat(index / 4 + 1);
+        let name =
+            format!("protocol number {index} with a long list of parameters in its legend label")
+                .repeat(index / 4 + 1);
         Series::new(&name, Shape::Line, points.collect())
     });
-    let title = "A title that is so long that one line of the picture cannot hold it, because somebody explains in it \
-                 everything that was measured, and how";
+    let title = "A title that is too long to fit on one line of the image, because it describes every measured metric and the \
+        method of measurement";
     Chart {
-        subtitle: "the second line is not short either: ".repeat(6),
-        notes: vec!["A note follows a note. ".repeat(8); 3],
+        subtitle: "a long subtitle that must be wrapped: ".repeat(6),
+        notes: vec!["A long note to wrap. ".repeat(8); 3],
         ..Chart::from_series(
             title,
             Axis::linear("nodes").with_ticks(ns.clone()),

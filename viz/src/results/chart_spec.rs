@@ -11,7 +11,8 @@ use super::{Results, ResultsError, curves};
 /// The columns and scales of a chart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChartSpec<'a> {
-    /// The column for the horizontal axis: a parameter, or a metric that is averaged per point.
+    /// The column for the horizontal axis. It can be a parameter or a metric. A metric is averaged over the runs of
+    /// each sweep point.
     pub x: &'a str,
     /// The metric.
     pub y: &'a str,
@@ -70,21 +71,23 @@ impl Results {
             let mut points = Vec::new();
             let mut theory = Vec::new();
             for group in groups {
-                let (Some(across), Some(up)) = (Mean::of(&group.xs), Mean::of(&group.ys)) else {
+                let (Some(x_value), Some(y_value)) =
+                    (Mean::from_samples(&group.xs), Mean::from_samples(&group.ys))
+                else {
                     continue;
                 };
-                let (x, (low, high)) = (across.value, up.bounds());
+                let (x, (low, high)) = (x_value.value, y_value.bounds());
                 points.push(Point {
                     x,
-                    y: up.value,
+                    y: y_value.value,
                     low,
                     high,
                 });
-                if let Some(expected) = Mean::of(&group.theory) {
+                if let Some(expected) = Mean::from_samples(&group.theory) {
                     theory.push((x, expected.value));
                 }
             }
-            let shape = if self.is_parameter(spec.x) || self.varied() == 1 {
+            let shape = if self.is_parameter(spec.x) || self.varied_parameter_count() == 1 {
                 Shape::Line
             } else {
                 // The points have no natural order, so do not connect them.
@@ -123,15 +126,15 @@ impl Results {
         Ok(chart)
     }
 
-    /// Returns a note that lists the other parameters that each point is averaged over.
+    /// Returns a note that lists the parameters over which each point is averaged, if there are any.
     fn averaging_note(&self, spec: &ChartSpec) -> Option<String> {
-        let mut averaged = self.averaged_over(&[Some(spec.x), spec.by]);
+        let mut averaged = self.averaged_parameters(&[Some(spec.x), spec.by]);
         if !self.is_parameter(spec.x) {
-            // Sweep points are plotted separately, so only variants are averaged.
+            // When `x` is a metric, each sweep point is plotted separately, so only variants are averaged.
             averaged.retain(|name| name == "variant");
         }
-        let some = !averaged.is_empty();
-        some.then(|| {
+        let has_any = !averaged.is_empty();
+        has_any.then(|| {
             format!(
                 "Each point is also averaged over all values of {}.",
                 averaged.join(", ")
@@ -152,7 +155,7 @@ impl Results {
             let Some(value) = self.number(row, column)? else {
                 continue;
             };
-            entry(&mut samples, &self.series_name(row, by)).push(value);
+            entry_or_default(&mut samples, &self.series_name(row, by)).push(value);
         }
         if samples.is_empty() {
             return Err(no_data_error(metric, metric));
@@ -166,14 +169,14 @@ impl Results {
         let y = Axis::linear("cumulative fraction of runs")
             .with_unit(Unit::Fraction)
             .with_range(0.0, 1.0);
-        let together = self.averaged_over(&[Some(metric), grouped_by]);
+        let pooled = self.averaged_parameters(&[Some(metric), grouped_by]);
         let note = format!(
             "Runs are pooled across all values of {}.",
-            together.join(", ")
+            pooled.join(", ")
         );
         Ok(Chart {
             subtitle: self.subtitle(),
-            notes: if together.is_empty() {
+            notes: if pooled.is_empty() {
                 Vec::new()
             } else {
                 vec![note]
@@ -193,10 +196,10 @@ impl Results {
         metric: &str,
         scale: Scale,
     ) -> Result<Chart, ResultsError> {
-        let (across, up, column) = (self.column(x)?, self.column(y)?, self.column(metric)?);
+        let (x_index, y_index, column) = (self.column(x)?, self.column(y)?, self.column(metric)?);
         let mut cells: BTreeMap<(usize, usize), Vec<f64>> = BTreeMap::new();
-        let columns = self.values(across);
-        let rows = self.values(up);
+        let columns = self.distinct_values(x_index);
+        let rows = self.distinct_values(y_index);
         for row in 0..self.rows.len() {
             let Some(value) = self.number(row, column)? else {
                 continue;
@@ -204,29 +207,34 @@ impl Results {
             let position =
                 |values: &[String], cell: &String| values.iter().position(|value| value == cell);
             let cell = (
-                position(&rows, &self.rows[row][up]),
-                position(&columns, &self.rows[row][across]),
+                position(&rows, &self.rows[row][y_index]),
+                position(&columns, &self.rows[row][x_index]),
             );
-            if let (Some(up), Some(across)) = cell {
-                cells.entry((up, across)).or_default().push(value);
+            if let (Some(y_index), Some(x_index)) = cell {
+                cells.entry((y_index, x_index)).or_default().push(value);
             }
         }
         if cells.is_empty() {
             return Err(no_data_error(x, metric));
         }
-        let mean = |up, across| Some(Mean::of(cells.get(&(up, across))?)?.value);
+        let mean =
+            |y_index, x_index| Some(Mean::from_samples(cells.get(&(y_index, x_index))?)?.value);
         let values = (0..rows.len())
-            .map(|up| (0..columns.len()).map(|across| mean(up, across)).collect())
+            .map(|y_index| {
+                (0..columns.len())
+                    .map(|x_index| mean(y_index, x_index))
+                    .collect()
+            })
             .collect();
         let value = axis(metric, scale);
         let title = format!("{}: {}", self.info.scenario, value.label);
-        let heat = HeatMap {
+        let heat_map = HeatMap {
             columns,
             rows,
             values,
             value,
         };
-        let averaged = self.averaged_over(&[Some(x), Some(y)]);
+        let averaged = self.averaged_parameters(&[Some(x), Some(y)]);
         let note = format!(
             "Each cell is also averaged over all values of {}.",
             averaged.join(", ")
@@ -238,7 +246,12 @@ impl Results {
             } else {
                 vec![note]
             },
-            ..Chart::from_heat_map(&title, axis(x, Scale::Linear), axis(y, Scale::Linear), heat)
+            ..Chart::from_heat_map(
+                &title,
+                axis(x, Scale::Linear),
+                axis(y, Scale::Linear),
+                heat_map,
+            )
         })
     }
 
@@ -247,7 +260,7 @@ impl Results {
         let (x, y) = (self.column(spec.x)?, self.column(spec.y)?);
         let by = spec.by.map(|name| self.column(name)).transpose()?;
         let theory = self.column(&format!("theory_{}", spec.y)).ok();
-        // Group by value if `x` is a parameter, or by sweep point if it is a metric.
+        // If `x` is a parameter, group the runs by its value. If `x` is a metric, group them by sweep point.
         let position = if self.is_parameter(spec.x) {
             x
         } else {
@@ -255,13 +268,14 @@ impl Results {
         };
         let mut all: Vec<(String, Vec<(String, Group)>)> = Vec::new();
         for row in 0..self.rows.len() {
-            let (Some(across), Some(up)) = (self.number(row, x)?, self.number(row, y)?) else {
+            let (Some(x_value), Some(y_value)) = (self.number(row, x)?, self.number(row, y)?)
+            else {
                 continue;
             };
-            let series = entry(&mut all, &self.series_name(row, by));
-            let group = entry(series, &self.rows[row][position]);
-            group.xs.push(across);
-            group.ys.push(up);
+            let series = entry_or_default(&mut all, &self.series_name(row, by));
+            let group = entry_or_default(series, &self.rows[row][position]);
+            group.xs.push(x_value);
+            group.ys.push(y_value);
             if let Some(column) = theory {
                 group.theory.extend(self.number(row, column)?);
             }
@@ -290,11 +304,11 @@ impl Results {
         }
     }
 
-    /// Returns the horizontal axis and whether it is a parameter.
+    /// Returns the horizontal axis, and whether `spec.x` is a parameter rather than a metric.
     fn x_axis(&self, spec: &ChartSpec) -> (Axis, bool) {
         let mut axis = axis(spec.x, spec.x_scale);
-        if let Some(amounts) = self.info.amounts(spec.x) {
-            axis.unit = match amounts.unit.as_str() {
+        if let Some(numeric_values) = self.info.numeric_values(spec.x) {
+            axis.unit = match numeric_values.unit.as_str() {
                 "ns" => Unit::Nanoseconds,
                 "bytes" => Unit::Bytes,
                 unit => Unit::Named(unit.to_owned()),
@@ -307,7 +321,7 @@ impl Results {
     fn is_parameter(&self, name: &str) -> bool {
         let position = |name: &str| self.columns.iter().position(|column| column == name);
         self.info.axes.iter().any(|axis| axis.name == name)
-            || matches!((position(name), position("verdict")), (Some(at), Some(verdict)) if at < verdict)
+            || matches!((position(name), position("verdict")), (Some(index), Some(verdict)) if index < verdict)
     }
 
     /// Returns the varied parameter, if there is only one.
@@ -322,26 +336,27 @@ impl Results {
     }
 
     /// Returns the number of varied parameters.
-    fn varied(&self) -> usize {
+    fn varied_parameter_count(&self) -> usize {
         let axes = self.info.axes.iter();
         axes.filter(|axis| axis.values.len() > 1).count()
     }
 
-    /// Returns the varied parameters that the chart does not distinguish.
-    fn averaged_over(&self, grouped_by: &[Option<&str>]) -> Vec<String> {
+    /// Returns the varied parameters that the chart does not group by.
+    fn averaged_parameters(&self, grouped_by: &[Option<&str>]) -> Vec<String> {
         let axes = self.info.axes.iter().map(|axis| axis.name.as_str());
         axes.chain(["variant"])
             .filter(|name| !grouped_by.contains(&Some(name)))
             .filter(|name| {
                 self.column(name)
-                    .is_ok_and(|column| self.values(column).len() > 1)
+                    .is_ok_and(|column| self.distinct_values(column).len() > 1)
             })
             .map(str::to_owned)
             .collect()
     }
 
-    /// Returns the distinct values of a column, sorted if all are numeric and otherwise in order of first appearance.
-    fn values(&self, column: usize) -> Vec<String> {
+    /// Returns the distinct values of a column. They are sorted if all are numeric. If any is not, they are in order of
+    /// first appearance.
+    fn distinct_values(&self, column: usize) -> Vec<String> {
         let mut values: Vec<String> = Vec::new();
         for row in &self.rows {
             if !values.contains(&row[column]) {
@@ -365,18 +380,19 @@ impl Results {
     }
 }
 
-/// Returns a unique label for each sweep: the protocol names if they are distinct, otherwise the scenario names,
-/// numbered if necessary.
+/// Returns a unique label for each sweep. The labels are the protocol names if those are distinct. If not, they are the
+/// scenario names, with numbers added if those repeat too.
 #[must_use]
-pub fn names(sweeps: &[Results]) -> Vec<String> {
-    let differ = |names: &[String]| (1..names.len()).all(|at| !names[..at].contains(&names[at]));
-    let all = |of: fn(&Results) -> String| sweeps.iter().map(of).collect::<Vec<String>>();
+pub fn sweep_labels(sweeps: &[Results]) -> Vec<String> {
+    let are_distinct =
+        |names: &[String]| (1..names.len()).all(|index| !names[..index].contains(&names[index]));
+    let all = |label: fn(&Results) -> String| sweeps.iter().map(label).collect::<Vec<String>>();
     let protocols = all(|sweep| sweep.info.protocol.clone());
-    if differ(&protocols) {
+    if are_distinct(&protocols) {
         return protocols;
     }
     let scenarios = all(|sweep| sweep.info.scenario.clone());
-    if differ(&scenarios) {
+    if are_distinct(&scenarios) {
         return scenarios;
     }
     let numbered = scenarios.iter().zip(1..);
@@ -385,14 +401,14 @@ pub fn names(sweeps: &[Results]) -> Vec<String> {
         .collect()
 }
 
-/// Plots several sweeps in one chart. Each sweep's series are labeled as in [`names`].
+/// Plots several sweeps in one chart. Each sweep's series are labeled as in [`sweep_labels`].
 ///
 /// # Errors
 /// Returns the first error from [`Results::series`].
 pub fn compare(sweeps: &[Results], spec: &ChartSpec) -> Result<Chart, ResultsError> {
     let mut all = Vec::new();
     let mut notes = Vec::new();
-    for (sweep, name) in sweeps.iter().zip(names(sweeps)) {
+    for (sweep, name) in sweeps.iter().zip(sweep_labels(sweeps)) {
         notes.extend(
             sweep
                 .averaging_note(spec)
@@ -401,30 +417,31 @@ pub fn compare(sweeps: &[Results], spec: &ChartSpec) -> Result<Chart, ResultsErr
         for series in sweep.series(spec)? {
             let name = match series.name.as_str() {
                 "" | "measured" => name.clone(),
-                own => format!("{name}, {own}"),
+                series_name => format!("{name}, {series_name}"),
             };
             all.push(Series { name, ..series });
         }
     }
     let is_parameter = sweeps.iter().all(|sweep| sweep.is_parameter(spec.x));
-    let unit = sweeps.first().map(|sweep| sweep.x_axis(spec).0);
-    let across = (
-        unit.unwrap_or_else(|| axis(spec.x, spec.x_scale)),
+    let first_axis = sweeps.first().map(|sweep| sweep.x_axis(spec).0);
+    let x_axis = (
+        first_axis.unwrap_or_else(|| axis(spec.x, spec.x_scale)),
         is_parameter,
     );
-    let mut chart = build_chart(all, spec, across, notes);
+    let mut chart = build_chart(all, spec, x_axis, notes);
     let mut seeds: Vec<u64> = sweeps.iter().map(|sweep| sweep.info.seeds).collect();
     seeds.sort();
     let seeds = match (seeds.first(), seeds.last()) {
-        (Some(least), Some(most)) if least == most => format!("{least} seeds per point"),
-        (Some(least), Some(most)) => format!("{least} to {most} seeds per point"),
+        (Some(min), Some(max)) if min == max => format!("{min} seeds per point"),
+        (Some(min), Some(max)) => format!("{min} to {max} seeds per point"),
         _ => String::new(),
     };
     chart.subtitle = seeds + &chart.subtitle;
     Ok(chart)
 }
 
-/// Builds a chart of series, with fits if requested. The subtitle only describes the error bars.
+/// Builds a chart of the series in `all`, with fitted curves if `spec.fit` is set. The subtitle describes only the
+/// error bars, and the caller prepends the rest.
 fn build_chart(
     mut all: Vec<Series>,
     spec: &ChartSpec,
@@ -462,31 +479,31 @@ fn build_chart(
 
 /// Returns an axis for a column, inferring the unit from the column name.
 fn axis(column: &str, scale: Scale) -> Axis {
-    let mut words: Vec<&str> = column.split('_').collect();
-    let unit = if words.contains(&"ns") {
+    let mut tokens: Vec<&str> = column.split('_').collect();
+    let unit = if tokens.contains(&"ns") {
         Unit::Nanoseconds
-    } else if words.contains(&"bytes") {
+    } else if tokens.contains(&"bytes") {
         Unit::Bytes
-    } else if words.contains(&"throughput") {
+    } else if tokens.contains(&"throughput") {
         Unit::Named("per second".to_owned())
-    } else if words
+    } else if tokens
         .iter()
-        .any(|word| ["ratio", "residue", "passed"].contains(word))
+        .any(|token| ["ratio", "residue", "passed"].contains(token))
     {
         Unit::Fraction
     } else {
         Unit::None
     };
-    words.retain(|word| *word != "ns");
+    tokens.retain(|token| *token != "ns");
     Axis {
         unit,
         scale,
-        ..Axis::linear(&words.join(" "))
+        ..Axis::linear(&tokens.join(" "))
     }
 }
 
 /// Returns the entry with this name, appending it if it is missing.
-fn entry<'a, T: Default>(all: &'a mut Vec<(String, T)>, name: &str) -> &'a mut T {
+fn entry_or_default<'a, T: Default>(all: &'a mut Vec<(String, T)>, name: &str) -> &'a mut T {
     let position = all
         .iter()
         .position(|(other, _)| other == name)

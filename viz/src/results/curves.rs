@@ -4,7 +4,7 @@ use sim_core::kernel::random::detmath::{exp, ln};
 use stats::{ComplexityRanking, PowerLaw, exact_formula};
 
 use crate::chart::{Curve, Series, Unit};
-use crate::number::{NumberFormat, significant, two_decimals};
+use crate::number::{NumberFormat, format_significant, format_two_decimals};
 
 use super::ChartSpec;
 
@@ -16,16 +16,20 @@ pub(super) fn add_fit(series: &mut Series, spec: &ChartSpec, unit: &Unit) -> Opt
         .map(|point| (point.x, point.y))
         .collect();
     let power_law = PowerLaw::fit(&points)?;
-    let (of, fit) = match series.name.as_str() {
+    let (name_prefix, fit_prefix) = match series.name.as_str() {
         "" => (String::new(), "Fit: ".to_owned()),
         name => (format!("{name}: "), format!("Fit for {name}: ")),
     };
     if let (Some(formula), Unit::None) = (exact_formula(&points, spec.x), unit) {
-        let note = format!("{fit}{}, at all {} points.", formula.text, points.len());
-        let ends = |points: &[(f64, f64)]| (points.first().copied(), points.last().copied());
+        let note = format!(
+            "{fit_prefix}{}, at all {} points.",
+            formula.text,
+            points.len()
+        );
+        let endpoints = |points: &[(f64, f64)]| (points.first().copied(), points.last().copied());
         let theory = series.theory.as_ref();
         // Omit the fit if it coincides with the theoretical curve.
-        if theory.is_none_or(|theory| ends(&theory.points) != ends(&points)) {
+        if theory.is_none_or(|theory| endpoints(&theory.points) != endpoints(&points)) {
             series.fit = Some(Curve {
                 label: formula.text,
                 points: interpolate_power_law(&points),
@@ -39,43 +43,49 @@ pub(super) fn add_fit(series: &mut Series, spec: &ChartSpec, unit: &Unit) -> Opt
     if !power_law.is_good_fit() {
         let (x, count) = (spec.x, points.len());
         return Some(match count {
-            0..=2 => format!("{of}{count} points are too few for a fit."),
+            0..=2 => format!("{name_prefix}{count} points are too few for a fit."),
             _ => format!(
-                "{of}no power law in {x} fits{}{form}.",
+                "{name_prefix}no power law in {x} fits{}{form}.",
                 describe_slope_drift(&power_law)
             ),
         });
     }
     // Express the coefficient in the unit that the axis displays.
-    let largest = points.iter().fold(0.0, |most: f64, (_, y)| most.max(*y));
-    let style = match unit {
-        Unit::Nanoseconds | Unit::Bytes => NumberFormat::of(unit, largest),
-        _ => NumberFormat::of(&Unit::None, 0.0),
+    let largest = points.iter().fold(0.0, |max: f64, (_, y)| max.max(*y));
+    let number_format = match unit {
+        Unit::Nanoseconds | Unit::Bytes => NumberFormat::new(unit, largest),
+        _ => NumberFormat::new(&Unit::None, 0.0),
     };
-    let factor = significant(style.scaled(power_law.factor), 2);
-    let power = format!("{factor}·{}^{}", spec.x, two_decimals(power_law.exponent));
-    let label = format!("{power} {}", style.unit).trim_end().to_owned();
+    let factor = format_significant(number_format.to_display_unit(power_law.factor), 2);
+    let power = format!(
+        "{factor}·{}^{}",
+        spec.x,
+        format_two_decimals(power_law.exponent)
+    );
+    let label = format!("{power} {}", number_format.unit)
+        .trim_end()
+        .to_owned();
     // A power law is curved on linear axes, so it needs intermediate points.
     let xs = linspace(points.iter().map(|(x, _)| *x).filter(|x| *x > 0.0));
     series.fit = Some(Curve {
         label: label.clone(),
-        points: xs.into_iter().map(|x| (x, power_law.at(x))).collect(),
+        points: xs.into_iter().map(|x| (x, power_law.evaluate(x))).collect(),
     });
     let confidence = power_law.interval().map(|(low, high)| {
-        let (low, high) = (two_decimals(low), two_decimals(high));
+        let (low, high) = (format_two_decimals(low), format_two_decimals(high));
         format!(", exponent {low} to {high} (95 %)")
     });
     let confidence = confidence.unwrap_or_default();
-    Some(format!("{fit}{label}{confidence}{form}."))
+    Some(format!("{fit_prefix}{label}{confidence}{form}."))
 }
 
-/// Describes the drift in the slope, if any.
+/// Describes how the slope changes across the points. Returns an empty string if the slope is stable.
 fn describe_slope_drift(power_law: &PowerLaw) -> String {
-    match power_law.halves {
+    match power_law.half_exponents {
         Some((first, last)) if power_law.slope_drifts => format!(
             ": the slope changes from {} to {}",
-            two_decimals(first),
-            two_decimals(last)
+            format_two_decimals(first),
+            format_two_decimals(last)
         ),
         _ => String::new(),
     }
@@ -84,21 +94,21 @@ fn describe_slope_drift(power_law: &PowerLaw) -> String {
 /// Interpolates between adjacent points with a power law, which approximates most cost functions. On linear axes,
 /// straight segments would show spurious corners.
 pub(super) fn interpolate_power_law(points: &[(f64, f64)]) -> Vec<(f64, f64)> {
-    let mut all = Vec::new();
+    let mut interpolated = Vec::new();
     for (index, (x, y)) in points.iter().enumerate() {
-        all.push((*x, *y));
+        interpolated.push((*x, *y));
         let Some((to_x, to_y)) = points.get(index + 1) else {
             break;
         };
         if [x, y, to_x, to_y].iter().all(|value| **value > 0.0) && x < to_x {
             let exponent = ln(to_y / y) / ln(to_x / x);
             for step in 1..16 {
-                let at = x + (to_x - x) * f64::from(step) / 16.0;
-                all.push((at, y * exp(exponent * ln(at / x))));
+                let position = x + (to_x - x) * f64::from(step) / 16.0;
+                interpolated.push((position, y * exp(exponent * ln(position / x))));
             }
         }
     }
-    all
+    interpolated
 }
 
 /// Divides the range of `xs` into 60 equal steps.

@@ -15,11 +15,11 @@ pub enum ResultsError {
         reason: String,
     },
     /// `sweep.json` is malformed.
-    Sweep(String),
+    InvalidSweepJson(String),
     /// The directory has an unsupported format version.
-    Format(u64),
+    UnsupportedFormat(u64),
     /// `runs.csv` is malformed.
-    Table(String),
+    InvalidCsv(String),
     /// There is no such column.
     NoColumn {
         /// The requested column name.
@@ -29,7 +29,7 @@ pub enum ResultsError {
         /// All available columns.
         columns: Vec<String>,
     },
-    /// A cell that must be numeric is not.
+    /// A cell contains text where a number is required.
     NotANumber {
         /// The cell's column.
         column: String,
@@ -55,12 +55,12 @@ impl ResultsError {
     pub(super) fn no_column(requested: &str, columns: &[String]) -> ResultsError {
         let distance = |column: &&String| strsim::damerau_levenshtein(requested, column);
         // Fall back to a prefix match, such as `latency` for `latency_ns_p99`.
-        let starts = |column: &&String| !requested.is_empty() && column.starts_with(requested);
-        let near = columns
+        let has_prefix = |column: &&String| !requested.is_empty() && column.starts_with(requested);
+        let closest = columns
             .iter()
             .filter(|column| distance(column) <= 2)
             .min_by_key(distance);
-        let nearest = near.or_else(|| columns.iter().find(starts)).cloned();
+        let nearest = closest.or_else(|| columns.iter().find(has_prefix)).cloned();
         ResultsError::NoColumn {
             requested: requested.to_owned(),
             nearest,
@@ -73,11 +73,11 @@ impl fmt::Display for ResultsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ResultsError::File { path, reason } => write!(f, "{}: {reason}", path.display()),
-            ResultsError::Sweep(reason) => write!(f, "sweep.json: {reason}"),
-            ResultsError::Format(found) => {
+            ResultsError::InvalidSweepJson(reason) => write!(f, "sweep.json: {reason}"),
+            ResultsError::UnsupportedFormat(found) => {
                 write!(f, "unsupported results format {found} (expected format 1)")
             }
-            ResultsError::Table(reason) => write!(f, "runs.csv: {reason}"),
+            ResultsError::InvalidCsv(reason) => write!(f, "runs.csv: {reason}"),
             ResultsError::NoColumn {
                 requested,
                 nearest,
@@ -95,11 +95,11 @@ impl fmt::Display for ResultsError {
                     "runs.csv:{line}: `{column}` is `{text}`, but an axis requires numbers"
                 )
             }
-            ResultsError::NoSweep(folder) => write!(
+            ResultsError::NoSweep(directory) => write!(
                 f,
                 "{}: no completed sweep found (create one with `stormglass sweep`, or plot a single run with \
                     `--spread` or `--latency`)",
-                folder.display()
+                directory.display()
             ),
             ResultsError::MultipleSweeps => {
                 f.write_str("a distribution or heat map requires exactly one sweep")

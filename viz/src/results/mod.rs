@@ -13,7 +13,7 @@ mod curves;
 mod error;
 mod sweep_info;
 
-pub use chart_spec::{ChartSpec, compare, names};
+pub use chart_spec::{ChartSpec, compare, sweep_labels};
 pub use error::ResultsError;
 pub use sweep_info::{NumericValues, Parameter, SweepInfo, Theory};
 
@@ -56,12 +56,12 @@ impl Results {
     pub fn parse(sweep: &str, runs: &str) -> Result<Results, ResultsError> {
         let info = SweepInfo::parse(sweep)?;
         let mut reader = csv::Reader::from_reader(runs.as_bytes());
-        let bad = |error: csv::Error| ResultsError::Table(error.to_string());
-        let texts = |record: &csv::StringRecord| record.iter().map(str::to_owned).collect();
-        let mut columns: Vec<String> = texts(reader.headers().map_err(bad)?);
+        let csv_error = |error: csv::Error| ResultsError::InvalidCsv(error.to_string());
+        let to_strings = |record: &csv::StringRecord| record.iter().map(str::to_owned).collect();
+        let mut columns: Vec<String> = to_strings(reader.headers().map_err(csv_error)?);
         let mut rows: Vec<Vec<String>> = Vec::new();
         for record in reader.records() {
-            rows.push(texts(&record.map_err(bad)?));
+            rows.push(to_strings(&record.map_err(csv_error)?));
         }
         // Add a 0/1 column whose mean is the pass rate, as in the sweep summary table.
         if let Some(verdict) = columns.iter().position(|column| column == "verdict") {
@@ -86,7 +86,7 @@ impl Results {
 
     /// Returns the number of runs.
     #[must_use]
-    pub fn runs(&self) -> usize {
+    pub fn run_count(&self) -> usize {
         self.rows.len()
     }
 
@@ -103,7 +103,7 @@ impl Results {
             return Ok(None);
         }
         let number = text.parse::<f64>().ok().filter(|number| number.is_finite());
-        let number = number.or_else(|| self.info.amount(&self.columns[column], text));
+        let number = number.or_else(|| self.info.numeric_value(&self.columns[column], text));
         number.map(Some).ok_or_else(|| ResultsError::NotANumber {
             column: self.columns[column].clone(),
             // The header is line 1.

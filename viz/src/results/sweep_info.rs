@@ -21,7 +21,7 @@ pub struct SweepInfo {
     pub protocol: String,
     /// A one-line description of the scenario.
     #[serde(default)]
-    pub about: String,
+    pub description: String,
     /// The parameters that were varied.
     #[serde(default)]
     pub axes: Vec<Parameter>,
@@ -41,18 +41,18 @@ pub struct SweepInfo {
 pub struct Parameter {
     /// The name of the parameter, and of its column.
     pub name: String,
-    /// Its values, in order.
+    /// The parameter's values, in order.
     #[serde(default)]
     pub values: Vec<serde_json::Value>,
     /// The numeric form of the values, if they have a unit.
     #[serde(default)]
-    pub amounts: Option<NumericValues>,
+    pub numeric_values: Option<NumericValues>,
 }
 
 /// The numeric form of parameter values that have a unit.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct NumericValues {
-    /// `ns`, `bytes` or `bit/s`.
+    /// The unit: `ns`, `bytes` or `bit/s`.
     pub unit: String,
     /// One number per value.
     pub numbers: Vec<f64>,
@@ -61,7 +61,7 @@ pub struct NumericValues {
 /// The theoretical prediction for a metric.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Theory {
-    /// A formula over the parameters, such as `n*(n-1)`. Empty if the source only published values.
+    /// A formula over the parameters, such as `n*(n-1)`. Empty if the prediction is a table of values.
     pub formula: String,
     /// The citation. May be empty.
     #[serde(default)]
@@ -70,25 +70,28 @@ pub struct Theory {
 
 impl SweepInfo {
     /// Returns the numeric values of a parameter, if they have a unit.
-    pub(super) fn amounts(&self, parameter: &str) -> Option<&NumericValues> {
+    pub(super) fn numeric_values(&self, parameter: &str) -> Option<&NumericValues> {
         let found = self.axes.iter().find(|axis| axis.name == parameter)?;
-        found.amounts.as_ref()
+        found.numeric_values.as_ref()
     }
 
     /// Returns the numeric form of a value that has a unit.
-    pub(super) fn amount(&self, parameter: &str, value: &str) -> Option<f64> {
+    pub(super) fn numeric_value(&self, parameter: &str, value: &str) -> Option<f64> {
         let axis = self.axes.iter().find(|axis| axis.name == parameter)?;
-        let index = axis.values.iter().position(|known| known == value)?;
-        axis.amounts.as_ref()?.numbers.get(index).copied()
+        let index = axis
+            .values
+            .iter()
+            .position(|candidate| candidate == value)?;
+        axis.numeric_values.as_ref()?.numbers.get(index).copied()
     }
 
     pub(super) fn parse(text: &str) -> Result<SweepInfo, ResultsError> {
-        let about: SweepInfo =
-            serde_json::from_str(text).map_err(|error| ResultsError::Sweep(error.to_string()))?;
-        if about.format == FORMAT {
-            Ok(about)
+        let info: SweepInfo = serde_json::from_str(text)
+            .map_err(|error| ResultsError::InvalidSweepJson(error.to_string()))?;
+        if info.format == FORMAT {
+            Ok(info)
         } else {
-            Err(ResultsError::Format(about.format))
+            Err(ResultsError::UnsupportedFormat(info.format))
         }
     }
 

@@ -7,9 +7,9 @@ use sim_core::kernel::prelude::*;
 
 /// A way in which a Byzantine process deviates from its algorithm.
 ///
-/// `kinds` selects the affected messages. A message has the kind `Data` if its summary contains the word `Data` outside
-/// quotes, so a frame matches both its own kind and the kinds of the messages inside it. An empty list selects all
-/// messages. Messages from the process to itself are unaffected, unless `to` includes the process.
+/// `kinds` selects the affected messages, and an empty list selects all of them. A message matches a kind, such as
+/// `Data`, if that word appears in its summary, outside quotes. A link frame therefore also matches the kinds of the
+/// messages that it carries. Messages from the process to itself are unaffected, unless `to` includes the process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum ByzantineBehavior {
     /// Withholds messages. Emits the mark `byzantine_silent`.
@@ -27,8 +27,8 @@ pub enum ByzantineBehavior {
         /// A string and its replacement. Every occurrence is replaced, and messages without the string are unchanged.
         /// If `None`, one bit of the message is flipped instead.
         values: Option<[String; 2]>,
-        /// The receivers of the altered message. Empty means the upper half of the node IDs, excluding the middle node
-        /// if the count is odd.
+        /// The receivers of the altered message. Empty means the upper half of the node IDs. If the number of nodes is
+        /// odd, the middle node belongs to the lower half.
         to: Vec<NodeId>,
     },
     /// Flips one bit in each copy of a message, chosen independently per receiver. Emits the mark `byzantine_mutated`.
@@ -36,8 +36,9 @@ pub enum ByzantineBehavior {
         /// The message kinds to alter. Empty means all kinds.
         kinds: Vec<String>,
     },
-    /// After every send of any kind, also sends an earlier message to the same receivers, except itself. The message is
-    /// one of the last 16 that the process sent or received from another process. Emits the mark `byzantine_replayed`.
+    /// Whenever the process sends a message, regardless of `kinds`, it also sends an earlier message to the same
+    /// receivers (but never to itself). The earlier message is one of the last 16 that the process either sent or
+    /// received from another process. Emits the mark `byzantine_replayed`.
     Replay {
         /// The message kinds to replay. Empty means all kinds.
         kinds: Vec<String>,

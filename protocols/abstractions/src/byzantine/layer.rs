@@ -1,8 +1,8 @@
 //! A wrapper that lets an adversary rewrite the outgoing messages of a correct protocol.
 //!
 //! The wrapper works with any protocol that runs directly on a link, and has the same ports, timers and disk as that
-//! protocol. The driver can enable and disable behaviors at any time. The wrapper reports each behavior that fires,
-//! that is, changes the outgoing messages.
+//! protocol. The driver can enable and disable behaviors at any time. A behavior fires when it changes the outgoing
+//! messages, and the wrapper reports each firing.
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, §2.2.6 (arbitrary faults).
 //! * Cost: only a null-pointer check for a correct process.
@@ -44,7 +44,8 @@ pub struct Byzantine<P: Protocol> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Attack {
     behaviors: Vec<ByzantineBehavior>,
-    /// The most recent messages that were sent, or received from other processes. Only replayable messages are kept.
+    /// The most recent messages that this process either sent or received from another process. A message is kept only
+    /// if a `Replay` behavior applies to it.
     history: VecDeque<Transmit<AnyMessage>>,
 }
 
@@ -191,7 +192,7 @@ where
     for Transmit { to, msg } in sends {
         let msg: &M = msg
             .downcast_ref()
-            .expect("tampering preserves the message type");
+            .expect("tampering should preserve the message type");
         fx.send(to, msg.clone());
     }
 }
@@ -255,7 +256,8 @@ impl Attack {
             let receivers = self.history.iter();
             receivers.filter(|earlier| is_of_kind(&earlier.msg, kinds))
         };
-        let count = u32::try_from(candidates().count()).expect("the history is bounded");
+        let count =
+            u32::try_from(candidates().count()).expect("the history length should fit in a u32");
         let Some(to) = without_self(to, env).filter(|_| count > 0) else {
             return false;
         };
@@ -343,19 +345,23 @@ fn equivocate(
         to => to.contains(node),
     };
     let receivers = send.to.receivers(env.me, &env.overlay);
-    let other = match values {
+    let altered = match values {
         _ if !receivers.iter().any(|node| is_target(&node)) => None,
         Some([from, to]) => replace_string(&send.msg, from, to),
         None => flip_bit(&send.msg, |bits| {
             env.pick_for_adversary(BIT_FLIP_LABEL, bits)
         }),
     };
-    let Some(other) = other else {
+    let Some(altered) = altered else {
         sends.push(send);
         return false;
     };
     sends.extend(receivers.map(|node| {
-        let msg = if is_target(&node) { &other } else { &send.msg };
+        let msg = if is_target(&node) {
+            &altered
+        } else {
+            &send.msg
+        };
         unicast(node, msg)
     }));
     true
@@ -370,14 +376,14 @@ fn mutate(
     let mut fired = false;
     let mut copies = Vec::new();
     for node in send.to.receivers(me, &env.overlay) {
-        let other = match node {
+        let altered = match node {
             node if node == me => None,
             _ => flip_bit(&send.msg, |bits| {
                 env.pick_for_adversary(BIT_FLIP_LABEL, bits)
             }),
         };
-        fired |= other.is_some();
-        copies.push(unicast(node, other.as_ref().unwrap_or(&send.msg)));
+        fired |= altered.is_some();
+        copies.push(unicast(node, altered.as_ref().unwrap_or(&send.msg)));
     }
     if fired {
         sends.append(&mut copies);
@@ -419,8 +425,8 @@ fn without_self(group: Group, env: &Env) -> Option<Group> {
         Group::All => Group::Others,
         group => group,
     };
-    let any = group.receivers(env.me, &env.overlay).remote_count() > 0;
-    any.then_some(group)
+    let has_receivers = group.receivers(env.me, &env.overlay).remote_count() > 0;
+    has_receivers.then_some(group)
 }
 
 #[cfg(test)]
@@ -467,7 +473,7 @@ mod tests {
         harness
     }
 
-    fn to(node: u32) -> Group {
+    fn to_node(node: u32) -> Group {
         Group::One(NodeId(node))
     }
 
@@ -524,12 +530,17 @@ mod tests {
         let mut some = new_harness(vec![silent(&[1, 3])]);
         assert_sends(
             broadcast(&mut some),
-            vec![(to(0), HI), (to(2), HI)],
+            vec![(to_node(0), HI), (to_node(2), HI)],
             mark,
             1,
         );
         let mut withhold_all = new_harness(vec![silent(&[])]);
-        assert_sends(broadcast(&mut withhold_all), vec![(to(0), HI)], mark, 1);
+        assert_sends(
+            broadcast(&mut withhold_all),
+            vec![(to_node(0), HI)],
+            mark,
+            1,
+        );
         let mut absent = new_harness(vec![silent(&[9])]);
         assert_sends(broadcast(&mut absent), vec![(Group::All, HI)], &[], 0);
         let mut selective = new_harness(vec![ByzantineBehavior::Silent {
@@ -542,7 +553,14 @@ mod tests {
     #[test]
     fn equivocate_splits_a_group_send() {
         let mark = &["byzantine_equivocated"];
-        let split = |a, b, c| vec![(to(0), HI), (to(1), a), (to(2), b), (to(3), c)];
+        let split = |a, b, c| {
+            vec![
+                (to_node(0), HI),
+                (to_node(1), a),
+                (to_node(2), b),
+                (to_node(3), c),
+            ]
+        };
         let mut half = new_harness(vec![equivocate(Some([HI, "ha!"]), &[])]);
         assert_sends(broadcast(&mut half), split(HI, "ha!", "ha!"), mark, 1);
         let mut named = new_harness(vec![equivocate(Some([HI, "ha!"]), &[1])]);
@@ -562,7 +580,12 @@ mod tests {
     #[test]
     fn mutate_alters_each_copy_independently() {
         let mut harness = new_harness(vec![ByzantineBehavior::Mutate { kinds: vec![] }]);
-        let sent = vec![(to(0), HI), (to(1), "hh"), (to(2), "ii"), (to(3), "hh")];
+        let sent = vec![
+            (to_node(0), HI),
+            (to_node(1), "hh"),
+            (to_node(2), "ii"),
+            (to_node(3), "hh"),
+        ];
         // Flipping bit 0 makes the length prefix exceed the data. That message is invalid, so another bit is drawn.
         broadcast(harness.choices(&[16, 8, 0, 16]));
         assert_sends(&mut harness, sent, &["byzantine_mutated"], 1);
@@ -621,12 +644,17 @@ mod tests {
         let marks = &["byzantine_silent", "byzantine_equivocated"];
         assert_sends(
             broadcast(&mut both),
-            vec![(to(0), HI), (to(3), "ha!")],
+            vec![(to_node(0), HI), (to_node(3), "ha!")],
             marks,
             3,
         );
         both.env().adversary.active = 2;
-        let sent = vec![(to(0), HI), (to(1), HI), (to(2), "ha!"), (to(3), "ha!")];
+        let sent = vec![
+            (to_node(0), HI),
+            (to_node(1), HI),
+            (to_node(2), "ha!"),
+            (to_node(3), "ha!"),
+        ];
         assert_sends(broadcast(&mut both), sent, &["byzantine_equivocated"], 2);
     }
 }

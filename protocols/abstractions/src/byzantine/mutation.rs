@@ -93,7 +93,7 @@ mod tests {
             let mut bits = bits.iter().copied().cycle();
             flip_bit(&hi, |n| {
                 assert_eq!(n, 32);
-                bits.next().expect("a cycle never ends")
+                bits.next().expect("a cycle should never end")
             })
         };
         assert_eq!(flip(&[24]), Some(pair("hh")));

@@ -54,7 +54,7 @@ impl HybridClock {
     }
 
     /// Sets the physical component to the maximum of its current value, the remote value and the wall clock. Resets the
-    /// counter if the wall clock alone is the maximum, and increments it otherwise.
+    /// counter if the wall clock is ahead of both other values, and increments the counter otherwise.
     fn advance(&mut self, remote: Option<(i64, u32)>, now_ns: i64) {
         let previous = (self.time_ns, self.count);
         let (remote_ns, remote_count) = remote.unwrap_or((i64::MIN, 0));
@@ -123,7 +123,7 @@ mod tests {
 
     const ME: NodeId = NodeId(0);
 
-    fn at(now: i64) -> impl FnOnce() -> LocalTime {
+    fn wall_clock_at(now: i64) -> impl FnOnce() -> LocalTime {
         move || LocalTime::from_nanos(now)
     }
 
@@ -143,7 +143,7 @@ mod tests {
                     count,
                     node,
                 },
-                at(now),
+                wall_clock_at(now),
             );
             (stamp.time_ns, stamp.count)
         };
@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn tick_uses_wall_clock_or_increments_counter() {
         let mut clock = HybridClock::new();
-        let mut tick = |now| clock.tick(ME, at(now)).to_string();
+        let mut tick = |now| clock.tick(ME, wall_clock_at(now)).to_string();
         assert_eq!(tick(1_000_000), "1ms+0/n0");
         assert_eq!(tick(1_000_000), "1ms+1/n0");
         assert_eq!(tick(400_000), "1ms+2/n0", "the wall clock was set back");
@@ -180,7 +180,7 @@ mod tests {
                     count,
                     node,
                 },
-                at(0),
+                wall_clock_at(0),
             );
             assert_eq!((stamp.time_ns, stamp.count), (i64::MAX, u32::MAX));
         }

@@ -5,8 +5,8 @@
 //!
 //! * Source: Lamport, *Time, Clocks, and the Ordering of Events in a Distributed System* (1978), rules IR1 and IR2.
 //! * Cost: one integer per message.
-//! * Limitations: the converse of the clock condition does not hold. Concurrent events usually have different
-//!   timestamps too.
+//! * Limitations: a smaller timestamp does not imply that an event happened before another, because concurrent events
+//!   usually have different timestamps too.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -93,11 +93,11 @@ mod tests {
     fn advances_past_received_timestamps() {
         let (mut clock, me) = (LamportClock::new(), NodeId(0));
         assert_eq!(clock.tick(me, LocalTime::default), stamp(1, 0));
-        let jumped = clock.receive(me, &stamp(7, 1), LocalTime::default);
-        assert_eq!(jumped, stamp(8, 0));
-        let counted = clock.receive(me, &stamp(3, 2), LocalTime::default);
-        assert_eq!(counted, stamp(9, 0), "the clock never decreases");
-        assert_eq!(counted.to_string(), "9/n0");
+        let after_newer = clock.receive(me, &stamp(7, 1), LocalTime::default);
+        assert_eq!(after_newer, stamp(8, 0));
+        let after_older = clock.receive(me, &stamp(3, 2), LocalTime::default);
+        assert_eq!(after_older, stamp(9, 0), "the clock never decreases");
+        assert_eq!(after_older.to_string(), "9/n0");
     }
 
     #[test]

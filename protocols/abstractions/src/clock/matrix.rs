@@ -1,8 +1,8 @@
 //! Matrix clock: each process tracks the latest known vector clock of every process.
 //!
-//! A process's own row is its vector clock. Every other row is the latest vector clock that it has learned for that
-//! process. The minimum of a column is the number of events that all processes are known to have seen. Those events are
-//! stable and can be garbage collected.
+//! A process's own row is its vector clock. The row for another process is the latest known vector clock of that
+//! process. The minimum of column `j` is the number of events at process `j` that all processes are known to have seen.
+//! Those events are stable and can be garbage collected.
 //!
 //! * Sources: Wuu and Bernstein, *Efficient Solutions to the Replicated Log and Dictionary Problems* (1984); Sarin and
 //!   Lynch (1987).
@@ -41,8 +41,8 @@ impl MatrixClock {
         MatrixClock(Vec::new())
     }
 
-    /// Returns the number of events at `node` that all `nodes` processes are known to have seen. No process will
-    /// request these events again.
+    /// Returns the number of events at `node` that every process is known to have seen. `nodes` is the number of
+    /// processes. No process will request these events again.
     #[must_use]
     pub fn stable_count(&self, node: NodeId, nodes: u32) -> u32 {
         let known = |owner| row(&self.0, owner).map_or(0, |row| row.get(node));
@@ -139,25 +139,28 @@ mod tests {
     #[test]
     fn events_become_stable_once_all_nodes_saw_them() {
         let (a, b) = (NodeId(0), NodeId(1));
-        let (mut at_a, mut at_b) = (MatrixClock::new(), MatrixClock::new());
-        let sent = at_a.tick(a, wall);
+        let (mut clock_a, mut clock_b) = (MatrixClock::new(), MatrixClock::new());
+        let sent = clock_a.tick(a, wall);
         assert_eq!(
-            at_a.stable_count(a, 2),
+            clock_a.stable_count(a, 2),
             0,
             "node 1 has not confirmed the event"
         );
-        let remote = at_b.receive(b, &sent, wall);
+        let remote = clock_b.receive(b, &sent, wall);
         assert_eq!(remote.to_string(), "n0[n0:1] n1[n0:1, n1:1]");
         assert_eq!(
-            at_b.stable_count(a, 2),
+            clock_b.stable_count(a, 2),
             1,
             "node 1 knows that both nodes have seen the event"
         );
-        let reply = at_b.tick(b, wall);
-        at_a.receive(a, &reply, wall);
-        assert_eq!((at_a.stable_count(a, 2), at_a.stable_count(b, 2)), (1, 2));
+        let reply = clock_b.tick(b, wall);
+        clock_a.receive(a, &reply, wall);
         assert_eq!(
-            at_a.stable_count(a, 3),
+            (clock_a.stable_count(a, 2), clock_a.stable_count(b, 2)),
+            (1, 2)
+        );
+        assert_eq!(
+            clock_a.stable_count(a, 3),
             0,
             "node 2 has not confirmed the event"
         );
@@ -165,10 +168,10 @@ mod tests {
 
     #[test]
     fn own_row_is_a_vector_clock() {
-        let (mut one, mut pair) = (MatrixClock::new(), MatrixClock::new());
-        let (a, b) = (one.tick(NodeId(0), wall), pair.tick(NodeId(1), wall));
+        let (mut clock_a, mut clock_b) = (MatrixClock::new(), MatrixClock::new());
+        let (a, b) = (clock_a.tick(NodeId(0), wall), clock_b.tick(NodeId(1), wall));
         assert_eq!(a.causal_cmp(&b), None);
-        let c = pair.receive(NodeId(1), &a, wall);
+        let c = clock_b.receive(NodeId(1), &a, wall);
         assert_eq!(a.causal_cmp(&c), Some(Ordering::Less));
         assert_eq!(b.causal_cmp(&c), Some(Ordering::Less));
     }

@@ -28,7 +28,7 @@ impl<P: fmt::Display, T: fmt::Display> fmt::Display for Timed<P, T> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Indication<P, T> {
     /// This process broadcast a payload with this timestamp.
-    Cast(Timed<P, T>),
+    Broadcast(Timed<P, T>),
     /// This process delivered a message.
     Delivered {
         /// The delivered message.
@@ -44,7 +44,7 @@ impl<P, T> Indication<P, T> {
     /// Returns the timestamp of the event.
     pub const fn timestamp(&self) -> &T {
         match self {
-            Indication::Cast(Timed { at: timestamp, .. })
+            Indication::Broadcast(Timed { at: timestamp, .. })
             | Indication::Delivered { timestamp, .. } => timestamp,
         }
     }
@@ -53,15 +53,15 @@ impl<P, T> Indication<P, T> {
 impl<P: fmt::Display, T: fmt::Display> fmt::Display for Indication<P, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Indication::Cast(Timed {
+            Indication::Broadcast(Timed {
                 at: timestamp,
                 payload,
-            }) => write!(f, "{payload} cast at {timestamp}"),
+            }) => write!(f, "{payload} sent at {timestamp}"),
             Indication::Delivered {
                 message,
                 timestamp,
                 sent_at,
-            } => write!(f, "{message} at {timestamp}, cast at {sent_at}"),
+            } => write!(f, "{message} at {timestamp}, sent at {sent_at}"),
         }
     }
 }
@@ -76,7 +76,7 @@ impl<P: fmt::Display, T: fmt::Display> fmt::Display for Indication<P, T> {
 ///
 /// // Node 0 broadcasts 7 as its first event.
 /// let at = AnyClock::new(ClockKind::Lamport).tick(NodeId(0), LocalTime::default);
-/// let indication: Indication<u32, AnyTime> = Indication::Cast(Timed { at: at.clone(), payload: 7 });
+/// let indication: Indication<u32, AnyTime> = Indication::Broadcast(Timed { at: at.clone(), payload: 7 });
 /// assert_eq!(at.to_string(), "1/n0");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -1,4 +1,4 @@
-//! Vector clock: for each process, the number of its events in the causal past of the current event.
+//! Vector clock: one counter per process, which counts that process's events in the causal past of the current event.
 //!
 //! One event happened before another if and only if its vector is smaller: no entry is larger, and the vectors differ.
 //! Unlike a scalar clock, a vector clock therefore detects concurrent events.
@@ -98,7 +98,7 @@ impl VectorTime {
     /// malformed vectors are meaningless.
     #[must_use]
     pub fn is_well_formed(&self) -> bool {
-        self.0.windows(2).all(|two| two[0].0 < two[1].0)
+        self.0.windows(2).all(|pair| pair[0].0 < pair[1].0)
     }
 
     /// Returns whether the vector is well formed and all its node IDs are below `nodes`.
@@ -136,8 +136,8 @@ impl fmt::Display for VectorTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[")?;
         for (index, (node, count)) in self.0.iter().enumerate() {
-            let comma = if index == 0 { "" } else { ", " };
-            write!(f, "{comma}{node}:{count}")?;
+            let separator = if index == 0 { "" } else { ", " };
+            write!(f, "{separator}{node}:{count}")?;
         }
         f.write_str("]")
     }
@@ -166,22 +166,23 @@ mod tests {
     #[test]
     fn rejects_unknown_nodes_and_malformed_vectors() {
         let vector = |counts: &[(NodeId, u32)]| -> VectorTime {
-            wire::decode(&wire::encode(&counts.to_vec())).expect("the entries decode as a vector")
+            wire::decode(&wire::encode(&counts.to_vec()))
+                .expect("the entries should decode as a vector")
         };
         let (one, two) = ((NodeId(1), 1), (NodeId(2), 1));
         let clock = VectorClock::new();
         assert!(clock.is_valid_timestamp(&vector(&[one, two]), 3));
         assert!(
             !clock.is_valid_timestamp(&vector(&[one, two]), 2),
-            "node 2 does not exist"
+            "an entry for an unknown node should be rejected"
         );
         assert!(
             !clock.is_valid_timestamp(&vector(&[two, one]), 3),
-            "entries are not sorted"
+            "unsorted entries should be rejected"
         );
         assert!(
             !clock.is_valid_timestamp(&vector(&[one, one]), 3),
-            "duplicate entry"
+            "duplicate entries should be rejected"
         );
     }
 }

@@ -1,7 +1,7 @@
 //! Version vector: the set of writes that a version of a replicated object reflects.
 //!
-//! A version vector has the same representation as a vector clock, but only writes increment it. Receiving a version
-//! does not. One version is therefore older than another if and only if the newer one was written with knowledge of it.
+//! A version vector has the same representation as a vector clock, but it is incremented only on a write, not when a
+//! version is received. Version A is therefore older than version B if and only if the writer of B had seen A.
 //! Concurrent versions conflict, and neither may be discarded.
 //!
 //! * Source: Parker et al., *Detection of Mutual Inconsistency in Distributed Systems* (1983).

@@ -100,10 +100,10 @@ mod tests {
 
     #[test]
     fn ignores_received_timestamps() {
-        let at = LocalTime::from_nanos;
+        let local_time = LocalTime::from_nanos;
         let (mut clock, me) = (WallClock::default(), NodeId(0));
-        let sent = WallClock::default().tick(NodeId(1), || at(1_000));
-        let received = clock.receive(me, &sent, || at(700));
+        let sent = WallClock::default().tick(NodeId(1), || local_time(1_000));
+        let received = clock.receive(me, &sent, || local_time(700));
         assert_eq!(
             received,
             WallTime {
@@ -112,12 +112,15 @@ mod tests {
             }
         );
         assert_eq!(sent.causal_cmp(&received), Some(Ordering::Greater));
-        let next = clock.tick(me, || at(700));
-        assert_eq!(next.time_ns, 701, "a second event with the same reading");
+        let next = clock.tick(me, || local_time(700));
         assert_eq!(
-            clock.tick(me, || at(500)).time_ns,
+            next.time_ns, 701,
+            "a second event with the same reading should get the next nanosecond"
+        );
+        assert_eq!(
+            clock.tick(me, || local_time(500)).time_ns,
             500,
-            "the wall clock was set back"
+            "timestamps should follow a wall clock that is set back"
         );
     }
 

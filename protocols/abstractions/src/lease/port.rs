@@ -12,7 +12,7 @@ pub enum Request {
     /// if the process already holds the lease or is waiting for it.
     Acquire,
     /// Releases the lease or cancels a pending request. In both cases, [`Indication::Released`] follows immediately.
-    /// Ignored otherwise.
+    /// Ignored if the process neither holds the lease nor is waiting for it.
     Release,
 }
 

@@ -1,5 +1,4 @@
-//! A link that is selected at run time. Using one type for all links means that the protocol above is compiled only
-//! once.
+//! A link that is selected at run time. All links share one type, so the protocol above is compiled only once.
 //!
 //! There are two modes. In the first, messages go directly to the network, which is assumed to provide the required
 //! guarantee, as in textbooks. In the second, a stack of link layers implements the guarantee. Those layers carry
@@ -95,8 +94,8 @@ impl<M: Payload, Q: Guarantee> Protocol for AnyLink<M, Q> {
             }
             Event::Request(sent) => {
                 let env = fx.env();
-                let others = sent.to.receivers(env.me, &env.overlay).remote_count();
-                *env.link_sends.get_or_insert(0) += others;
+                let remote_receivers = sent.to.receivers(env.me, &env.overlay).remote_count();
+                *env.link_sends.get_or_insert(0) += remote_receivers;
                 Event::Request(sent.map(AnyMessage::new))
             }
             Event::Indication(Arrival { from, msg }) => match msg {
@@ -119,7 +118,7 @@ fn to_typed_effect<M: Payload, Q: Guarantee>(effect: Effect<Layers>) -> Effect<A
     let downcast = |body: AnyMessage| -> M {
         let msg: &M = body
             .downcast_ref()
-            .expect("a link carries only one message type");
+            .expect("a link should carry only one message type");
         msg.clone()
     };
     effect.map(
@@ -155,8 +154,8 @@ impl<M: fmt::Display> fmt::Display for WireMessage<M> {
     }
 }
 
-/// Serializes a bare message inside pass-through framing, so that the receiver can distinguish it from a frame. Its
-/// digest and size are those of the message alone.
+/// Serializes a bare message inside pass-through framing, so that the receiver can distinguish it from a frame. The
+/// framing does not count toward the message's digest or size.
 impl<M: Serialize> Serialize for WireMessage<M> {
     #[inline]
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -167,8 +166,8 @@ impl<M: Serialize> Serialize for WireMessage<M> {
     }
 }
 
-/// Serializes like [`Hop::Direct`]. Using `Hop` itself would instantiate the code for all its variants for every
-/// message type.
+/// Serializes like [`Hop::Direct`]. Using `Hop` itself would compile the serialization code of all its variants once
+/// per message type.
 struct Direct<M>(M);
 
 impl<M: Serialize> Serialize for Direct<M> {
@@ -226,12 +225,12 @@ mod tests {
         LinkConfig::Perfect(RETRANSMISSION),
         LinkConfig::Logged(RETRANSMISSION),
         LinkConfig::Fifo(RETRANSMISSION),
-        LinkConfig::AuthenticatedVariant(RETRANSMISSION),
+        LinkConfig::Authenticated(RETRANSMISSION),
     ];
 
-    type Any = AnyLink<u8, Perfect>;
+    type TestLink = AnyLink<u8, Perfect>;
 
-    fn new_harness(config: LinkConfig, me: u32) -> TestHarness<Any> {
+    fn new_harness(config: LinkConfig, me: u32) -> TestHarness<TestLink> {
         let me = NodeId(me);
         let mut harness = TestHarness::new(AnyLink::new(config, Keyring::from_seed(42, me)));
         harness.as_node(me, 3).boot();
@@ -239,8 +238,8 @@ mod tests {
     }
 
     /// Formats effects as short trace-like strings.
-    fn format_effects(effects: &[Effect<Any>]) -> Vec<String> {
-        let format_effect = |effect: &Effect<Any>| match effect {
+    fn format_effects(effects: &[Effect<TestLink>]) -> Vec<String> {
+        let format_effect = |effect: &Effect<TestLink>| match effect {
             Effect::Request(Transmit { to, msg }) => format!("{to:?} {msg}"),
             Effect::Indicate(arrival) => format!("deliver {arrival}"),
             Effect::Arm(tag, _) => format!("arm {tag}"),
@@ -293,7 +292,7 @@ mod tests {
             let to = Group::One(NodeId(1));
             let first = zero.request(Transmit { to, msg: 7 }).effects();
             assert_eq!(format_effects(&first), sent, "{config:?}");
-            let first_arrival = |from, effects: &[Effect<Any>]| {
+            let first_arrival = |from, effects: &[Effect<TestLink>]| {
                 let sent = effects.iter().find_map(|effect| match effect {
                     Effect::Request(Transmit { msg, .. }) => Some(msg.clone()),
                     _ => None,
@@ -332,12 +331,12 @@ mod tests {
             harness.indication(Arrival { from, msg });
             assert_eq!(
                 (harness.effects(), harness.marks()),
-                (Vec::new(), Vec::from(["link_misplaced"]))
+                (Vec::new(), Vec::from(["link_wrong_frame_type"]))
             );
         }
         let mut harness = new_harness(LinkConfig::PassThrough, 0);
         harness.timer(Retransmit);
-        assert_eq!(harness.marks(), ["link_misplaced"]);
+        assert_eq!(harness.marks(), ["link_wrong_frame_type"]);
     }
 
     #[test]

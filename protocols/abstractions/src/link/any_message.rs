@@ -52,7 +52,7 @@ impl AnyMessage {
     /// Wraps `msg` and erases its type.
     #[must_use]
     pub fn new<M: Payload>(msg: M) -> AnyMessage {
-        let encoding = Encoding::of(&msg);
+        let encoding = Encoding::new(&msg);
         AnyMessage(Rc::new(Encoded { encoding, msg }))
     }
 
@@ -78,7 +78,7 @@ impl fmt::Display for AnyMessage {
 
 impl fmt::Debug for AnyMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Body({self})")
+        write!(f, "AnyMessage({self})")
     }
 }
 

@@ -1,7 +1,7 @@
 //! Message authentication: adds a message authentication code (MAC) that only the sender and the receiver can compute.
 //!
-//! The layer runs directly on the network, below any acknowledgment layer. Otherwise, a forged ack could stop the
-//! retransmission of a message that never arrived.
+//! The layer runs directly on the network, below any acknowledgment layer, so that acks are authenticated too. An
+//! unauthenticated ack could be forged to stop the retransmission of a message that never arrived.
 //!
 //! The MAC is HMAC-SHA-256, truncated to 128 bits. It covers a label, the sender, the receiver and the canonical
 //! encoding of the message. Each pair of processes has one key per direction, so a message that is reflected to its
@@ -59,8 +59,8 @@ pub type MacTag = [u8; 16];
 
 impl<M> Sealed<M> {
     /// Applies a function to the inner message and keeps the tag.
-    pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> Sealed<N> {
-        let (msg, tag) = (to(self.msg), self.tag);
+    pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Sealed<N> {
+        let (msg, tag) = (convert(self.msg), self.tag);
         Sealed { msg, tag }
     }
 }
@@ -71,7 +71,7 @@ impl<M: fmt::Display> fmt::Display for Sealed<M> {
     }
 }
 
-/// The keys that one process shares with its peers. It gives no access to the keys of other pairs.
+/// The keys that one process shares with its peers. A keyring gives no access to the keys of other pairs.
 ///
 /// In a simulation, the keys are keyed draws from the seed, and the driver acts as a trusted dealer. This is sufficient
 /// because the simulated adversary uses only the keys that the driver gives it. On a real network, the keys are
@@ -163,8 +163,8 @@ impl Keyring {
 }
 
 fn keys_for_peer(keys: &[(NodeId, PairKeys)], peer: NodeId) -> Option<&PairKeys> {
-    let at = keys.binary_search_by_key(&peer, |(peer, _)| *peer).ok()?;
-    Some(&keys[at].1)
+    let index = keys.binary_search_by_key(&peer, |(peer, _)| *peer).ok()?;
+    Some(&keys[index].1)
 }
 
 /// Derives the key for messages from `from` to `to`.
@@ -250,7 +250,7 @@ impl<M: Payload> Protocol for Authenticator<M> {
                     let msg = sealed.msg;
                     fx.indicate(Arrival { from, msg });
                 } else {
-                    fx.mark("forged_refused");
+                    fx.mark("forgery_rejected");
                 }
             }
             Event::Timer(never) => match never {},
@@ -268,7 +268,7 @@ fn compute_mac<M: Payload>(key: &[u8; 32], from: NodeId, to: NodeId, msg: &M) ->
 }
 
 fn new_hmac(key: &[u8]) -> Hmac<Sha256> {
-    <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC accepts keys of any length")
+    <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC should accept keys of any length")
 }
 
 #[cfg(test)]
@@ -281,8 +281,8 @@ mod tests {
     use alloc::format;
     use sim_core::kernel::test_harness::TestHarness;
 
-    fn hex(text: &str) -> Vec<u8> {
-        let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
+    fn decode_hex(text: &str) -> Vec<u8> {
+        let byte = |index| u8::from_str_radix(&text[index..index + 2], 16).unwrap();
         (0..text.len()).step_by(2).map(byte).collect()
     }
 
@@ -314,7 +314,7 @@ mod tests {
         for (key, data, expected) in cases {
             let mut mac = new_hmac(key);
             mac.update(data);
-            let expected = hex(expected);
+            let expected = decode_hex(expected);
             assert_eq!(mac.finalize().into_bytes()[..expected.len()], expected);
         }
     }
@@ -327,7 +327,7 @@ mod tests {
     }
 
     /// Returns the frames that `from` sends for a broadcast of `msg`, indexed by receiver.
-    fn sealed(from: u32, msg: u8) -> Vec<Sealed<u8>> {
+    fn sealed_frames(from: u32, msg: u8) -> Vec<Sealed<u8>> {
         let to = Group::All;
         let sent = new_harness(from).request(Transmit { to, msg }).effects();
         let body = |effect| match effect {
@@ -340,13 +340,13 @@ mod tests {
     #[test]
     fn delivers_authentic_messages() {
         let from = NodeId(1);
-        let msg = sealed(1, 7)[0].clone();
+        let msg = sealed_frames(1, 7)[0].clone();
         let effects = new_harness(0).indication(Arrival { from, msg }).effects();
         assert_eq!(effects, [Effect::Indicate(Arrival { from, msg: 7 })]);
-        let to_itself = sealed(1, 7)[1].clone();
+        let loopback_frame = sealed_frames(1, 7)[1].clone();
         let arrival = Arrival {
             from,
-            msg: to_itself,
+            msg: loopback_frame,
         };
         assert_eq!(new_harness(1).indication(arrival).effects().len(), 1);
     }
@@ -355,32 +355,32 @@ mod tests {
     /// turn.
     #[test]
     fn rejects_forged_messages() {
-        let honest = sealed(1, 7)[0].clone();
-        let flipped = |bit: usize| {
-            let mut forged = honest.clone();
+        let authentic = sealed_frames(1, 7)[0].clone();
+        let with_flipped_bit = |bit: usize| {
+            let mut forged = authentic.clone();
             forged.tag[bit / 8] ^= 1 << (bit % 8);
             forged
         };
         let other = Sealed {
             msg: 8,
-            ..honest.clone()
+            ..authentic.clone()
         };
         let mut forged = Vec::from([
-            (2, honest.clone()),
-            (1, sealed(1, 7)[2].clone()),
-            (1, sealed(0, 7)[1].clone()),
+            (2, authentic.clone()),
+            (1, sealed_frames(1, 7)[2].clone()),
+            (1, sealed_frames(0, 7)[1].clone()),
             (1, other),
         ]);
-        forged.extend((0..128).map(|bit| (1, flipped(bit))));
+        forged.extend((0..128).map(|bit| (1, with_flipped_bit(bit))));
         let mut harness = new_harness(0);
         for (from, msg) in forged {
             let from = NodeId(from);
             let name = format!("{from} {msg:?}");
             let arrival = Arrival { from, msg };
             assert_eq!(harness.indication(arrival).effects(), [], "{name}");
-            assert_eq!(harness.marks(), ["forged_refused"], "{name}");
+            assert_eq!(harness.marks(), ["forgery_rejected"], "{name}");
         }
-        let (from, msg) = (NodeId(1), honest);
+        let (from, msg) = (NodeId(1), authentic);
         let mut other_cluster =
             TestHarness::new(Authenticator::<u8>::new(Keyring::from_seed(43, NodeId(0))));
         assert_eq!(
@@ -389,7 +389,7 @@ mod tests {
         );
     }
 
-    /// Without authentication below the ack layer, a forged ack stops the retransmission of a lost message.
+    /// If acks are not authenticated, a forged ack stops the retransmission of a lost message.
     #[test]
     fn forged_ack_does_not_stop_retransmission() {
         let config = RetransmissionConfig {
@@ -404,11 +404,14 @@ mod tests {
             seq: 0,
             attempt: 0,
         });
-        let mut bare = TestHarness::new(PerfectLink::<u8>::new(config));
-        bare.boot().request(Transmit { to, msg: 7 }).effects();
+        let mut unauthenticated = TestHarness::new(PerfectLink::<u8>::new(config));
+        unauthenticated
+            .boot()
+            .request(Transmit { to, msg: 7 })
+            .effects();
         let msg = ack.clone();
-        let ended = bare.indication(Arrival { from, msg }).effects();
-        assert_eq!(ended, [Effect::Disarm(Retransmit)]);
+        let effects_after_ack = unauthenticated.indication(Arrival { from, msg }).effects();
+        assert_eq!(effects_after_ack, [Effect::Disarm(Retransmit)]);
 
         let keys = Keyring::from_seed(42, NodeId(0));
         let link = PerfectLink::<u8, _>::new(config).over(Authenticator::new(keys));
@@ -419,7 +422,7 @@ mod tests {
             tag: [0; 16],
         };
         assert_eq!(harness.indication(Arrival { from, msg }).effects(), []);
-        assert_eq!(harness.marks(), ["forged_refused"]);
+        assert_eq!(harness.marks(), ["forgery_rejected"]);
     }
 
     #[test]
@@ -460,7 +463,7 @@ mod tests {
 
     #[test]
     fn pre_shared_keys_authenticate_known_peers() {
-        fn is_send<T: Send + Sync>(_: &T) {}
+        fn assert_send_sync<T: Send + Sync>(_: &T) {}
         let boot = |keyring: Keyring| {
             let owner = keyring.owner;
             let mut harness = TestHarness::new(Authenticator::<u8>::new(keyring));
@@ -483,10 +486,10 @@ mod tests {
             );
             let mut receiver_without_key = boot(pre_shared_keyring(node, &[0, 2]));
             assert_eq!(receiver_without_key.indication(arrival).effects(), []);
-            assert_eq!(receiver_without_key.marks(), ["forged_refused"]);
+            assert_eq!(receiver_without_key.marks(), ["forgery_rejected"]);
         }
         let keyring = pre_shared_keyring(1, &[0, 1, 2]);
-        is_send(&keyring);
+        assert_send_sync(&keyring);
         assert_eq!(keyring, pre_shared_keyring(1, &[2, 0, 1]));
         assert!(keyring != pre_shared_keyring(1, &[0, 1]));
         assert_eq!(format!("{keyring:?}"), "Keyring(n1, ..)");
@@ -497,7 +500,7 @@ mod tests {
         assert_eq!(format!("{pair:?}"), "PairKeys(..)");
     }
 
-    /// No unauthenticated message is sent, and receivers with a key still get their copy.
+    /// The layer sends nothing to receivers without a key, and still sends to all other receivers.
     #[test]
     fn skips_receivers_without_a_key() {
         let mut harness = TestHarness::new(Authenticator::<u8>::new(pre_shared_keyring(1, &[2])));
@@ -508,10 +511,10 @@ mod tests {
         assert_eq!(harness.marks(), ["no_key", "no_key"]);
     }
 
-    /// Fault triggers match on the summary of the inner message, so it must remain visible.
+    /// Fault triggers match on the text of the inner message, so the frame must display that text.
     #[test]
     fn display_includes_inner_message() {
-        let sealed = &sealed(1, 7)[0];
+        let sealed = &sealed_frames(1, 7)[0];
         assert_eq!(format!("{sealed}"), "Sealed{7}");
     }
 }

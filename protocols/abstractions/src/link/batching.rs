@@ -17,12 +17,12 @@ use sim_core::kernel::wire;
 
 use super::arq::Retransmit;
 
-/// The limits of a batch. A batch is sent as soon as it reaches any of them.
+/// The limits of a batch. A batch is sent as soon as it reaches any limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct BatchConfig {
     /// The maximum number of messages per batch.
     pub max_messages: u32,
-    /// The maximum size of a batch in bytes. A larger message is sent in a batch by itself.
+    /// The maximum size of a batch in bytes. A message that exceeds this size is sent in a separate batch.
     pub max_bytes: u64,
     /// The maximum time that the first message in a batch waits for more messages.
     pub linger: SimDuration,
@@ -141,13 +141,16 @@ impl<M: Payload> BatchingLink<M> {
     /// have been sent already.
     fn on_linger_timeout(&mut self, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
-        let due = self.pending.iter().filter(|(_, it)| it.deadline <= now);
-        let due: Vec<NodeId> = due.map(|(to, _)| *to).collect();
-        for to in due {
+        let expired_receivers = self
+            .pending
+            .iter()
+            .filter(|(_, batch)| batch.deadline <= now);
+        let expired_receivers: Vec<NodeId> = expired_receivers.map(|(to, _)| *to).collect();
+        for to in expired_receivers {
             self.flush(to, fx);
         }
-        if let Some(next) = self.pending.values().map(|pending| pending.deadline).min() {
-            fx.arm(Retransmit, next.since(now));
+        if let Some(next_deadline) = self.pending.values().map(|pending| pending.deadline).min() {
+            fx.arm(Retransmit, next_deadline.since(now));
         }
     }
 }
@@ -170,12 +173,12 @@ mod tests {
     }
 
     /// Returns the receiver and the contents of each sent batch.
-    fn sent(effects: Vec<Effect<BatchingLink<u8>>>) -> Vec<(Group, Vec<u8>)> {
-        let sent = |effect: Effect<BatchingLink<u8>>| match effect {
+    fn sent_batches(effects: Vec<Effect<BatchingLink<u8>>>) -> Vec<(Group, Vec<u8>)> {
+        let to_batch = |effect: Effect<BatchingLink<u8>>| match effect {
             Effect::Request(Transmit { to, msg }) => Some((to, msg.0)),
             _ => None,
         };
-        effects.into_iter().filter_map(sent).collect()
+        effects.into_iter().filter_map(to_batch).collect()
     }
 
     #[test]
@@ -183,14 +186,17 @@ mod tests {
         let to = |node| Group::One(NodeId(node));
         for mut harness in [new_harness(3, u64::MAX), new_harness(9, 3)] {
             let mut send =
-                |node, msg| sent(harness.request(Transmit { to: to(node), msg }).effects());
+                |node, msg| sent_batches(harness.request(Transmit { to: to(node), msg }).effects());
             assert_eq!(send(1, 7), []);
             assert_eq!(send(2, 8), []);
             assert_eq!(send(1, 9), []);
             assert_eq!(send(1, 10), [(to(1), vec![7, 9, 10])]);
             assert_eq!(send(1, 11), []);
-            let lingered = harness.advance(LINGER).timer(Retransmit).effects();
-            assert_eq!(sent(lingered), [(to(1), vec![11]), (to(2), vec![8])]);
+            let effects_after_linger = harness.advance(LINGER).timer(Retransmit).effects();
+            assert_eq!(
+                sent_batches(effects_after_linger),
+                [(to(1), vec![11]), (to(2), vec![8])]
+            );
         }
     }
 

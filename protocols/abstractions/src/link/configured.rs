@@ -35,12 +35,12 @@ pub enum LinkConfig {
     /// A FIFO link on top of a perfect link.
     Fifo(RetransmissionConfig),
     /// A perfect link on top of message authentication.
-    AuthenticatedVariant(RetransmissionConfig),
+    Authenticated(RetransmissionConfig),
 }
 
 /// A frame of any link type.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Either")] // The name `Either` makes the message kind come from the inner value.
+#[serde(rename = "Either")] // If a type's serde name is `Either`, the message kind is taken from the inner value.
 pub enum AnyFrame<M> {
     /// A message without framing.
     Passing(M),
@@ -56,13 +56,15 @@ pub enum AnyFrame<M> {
 
 impl<M> AnyFrame<M> {
     /// Applies a function to each inner message.
-    pub(super) fn map<N>(self, mut to: impl FnMut(M) -> N) -> AnyFrame<N> {
+    pub(super) fn map<N>(self, mut convert: impl FnMut(M) -> N) -> AnyFrame<N> {
         match self {
-            AnyFrame::Passing(msg) => AnyFrame::Passing(to(msg)),
-            AnyFrame::Plain(frame) => AnyFrame::Plain(frame.map(to)),
-            AnyFrame::Fifo(frame) => AnyFrame::Fifo(frame.map(|inner| inner.map(to))),
-            AnyFrame::Sealed(sealed) => AnyFrame::Sealed(sealed.map(|frame| frame.map(to))),
-            AnyFrame::Batch(batch) => AnyFrame::Batch(Batch(batch.0.into_iter().map(to).collect())),
+            AnyFrame::Passing(msg) => AnyFrame::Passing(convert(msg)),
+            AnyFrame::Plain(frame) => AnyFrame::Plain(frame.map(convert)),
+            AnyFrame::Fifo(frame) => AnyFrame::Fifo(frame.map(|inner| inner.map(convert))),
+            AnyFrame::Sealed(sealed) => AnyFrame::Sealed(sealed.map(|frame| frame.map(convert))),
+            AnyFrame::Batch(batch) => {
+                AnyFrame::Batch(Batch(batch.0.into_iter().map(convert).collect()))
+            }
         }
     }
 }
@@ -81,7 +83,7 @@ impl<M: fmt::Display> fmt::Display for AnyFrame<M> {
 }
 
 type FifoStack = Stack<FifoLink<AnyMessage, Perfect>, PerfectLink<FifoFrame<AnyMessage>>>;
-type AuthenticatedVariant =
+type AuthenticatedStack =
     Stack<PerfectLink<AnyMessage, AuthenticFairLoss>, Authenticator<Frame<AnyMessage>>>;
 
 /// One endpoint of the link that a [`LinkConfig`] selects.
@@ -93,13 +95,13 @@ pub(super) enum ConfiguredLink {
     Perfect(PerfectLink<AnyMessage>),
     Logged(LoggedLink<AnyMessage>),
     Fifo(FifoStack),
-    AuthenticatedVariant(AuthenticatedVariant),
+    Authenticated(AuthenticatedStack),
 }
 
 impl ConfiguredLink {
     /// Creates the link endpoint for the owner of `keys`.
-    pub(super) fn new(choice: LinkConfig, keys: Keyring) -> Self {
-        match choice {
+    pub(super) fn new(link_config: LinkConfig, keys: Keyring) -> Self {
+        match link_config {
             LinkConfig::PassThrough => ConfiguredLink::PassThrough(AssumedLink::new()),
             LinkConfig::Batching(config) => ConfiguredLink::Batching(BatchingLink::new(config)),
             LinkConfig::Stubborn(config) => ConfiguredLink::Stubborn(StubbornLink::new(config)),
@@ -108,7 +110,7 @@ impl ConfiguredLink {
             LinkConfig::Fifo(config) => {
                 ConfiguredLink::Fifo(FifoLink::new(WINDOW_SIZE).over(PerfectLink::new(config)))
             }
-            LinkConfig::AuthenticatedVariant(config) => ConfiguredLink::AuthenticatedVariant(
+            LinkConfig::Authenticated(config) => ConfiguredLink::Authenticated(
                 PerfectLink::new(config).over(Authenticator::new(keys)),
             ),
         }
@@ -124,7 +126,7 @@ impl ConfiguredLink {
             ConfiguredLink::Perfect(link) => forward(link, event, fx),
             ConfiguredLink::Logged(link) => forward(link, event, fx),
             ConfiguredLink::Fifo(link) => forward(link, event, fx),
-            ConfiguredLink::AuthenticatedVariant(link) => forward(link, event, fx),
+            ConfiguredLink::Authenticated(link) => forward(link, event, fx),
         }
     }
 }
@@ -176,16 +178,21 @@ fn forward<L: LinkVariant>(
 
 /// Converts an effect of one link to the common types.
 fn to_common_effect<L: LinkVariant>(effect: Effect<L>) -> Effect<ConfiguredLink> {
-    effect.map(|sent| sent.map(L::wrap), identity, |_| Retransmit, L::write)
+    effect.map(
+        |transmit| transmit.map(L::wrap),
+        identity,
+        |_| Retransmit,
+        L::write,
+    )
 }
 
 /// Implements `LinkVariant`. The arguments are
 /// `link, guarantee, frame type, AnyFrame variant; timer; write conversion`, optionally followed by
 /// `; disk conversion`.
-macro_rules! choice {
-    ($link:ty, $is:ty, $frame:ty, $variant:path; $timer:expr; $write:expr $(; $disk:expr)?) => {
+macro_rules! impl_link_variant {
+    ($link:ty, $guarantee:ty, $frame:ty, $variant:path; $timer:expr; $write:expr $(; $disk:expr)?) => {
         impl LinkVariant for $link {
-            type Provided = $is;
+            type Provided = $guarantee;
             type Frame = $frame;
 
             fn wrap(frame: $frame) -> AnyFrame<AnyMessage> {
@@ -214,20 +221,20 @@ macro_rules! choice {
     };
 }
 
-choice!(AssumedLink<AnyMessage, FairLoss>, FairLoss, AnyMessage, AnyFrame::Passing; None; no_write);
-choice!(BatchingLink<AnyMessage>, FairLoss, Batch<AnyMessage>, AnyFrame::Batch; Some(Retransmit); no_write);
-choice!(StubbornLink<AnyMessage>, Stubborn, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); no_write);
-choice!(PerfectLink<AnyMessage>, Perfect, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); no_write);
-choice!(LoggedLink<AnyMessage>, Logged, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); identity; identity);
-choice!(FifoStack, Fifo, Frame<FifoFrame<AnyMessage>>, AnyFrame::Fifo; Some(Either::Right(Retransmit)); no_stack_write);
-choice!(AuthenticatedVariant, Authenticated, Sealed<Frame<AnyMessage>>, AnyFrame::Sealed; Some(Either::Left(Retransmit)); no_stack_write);
+impl_link_variant!(AssumedLink<AnyMessage, FairLoss>, FairLoss, AnyMessage, AnyFrame::Passing; None; no_write);
+impl_link_variant!(BatchingLink<AnyMessage>, FairLoss, Batch<AnyMessage>, AnyFrame::Batch; Some(Retransmit); no_write);
+impl_link_variant!(StubbornLink<AnyMessage>, Stubborn, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); no_write);
+impl_link_variant!(PerfectLink<AnyMessage>, Perfect, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); no_write);
+impl_link_variant!(LoggedLink<AnyMessage>, Logged, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); identity; identity);
+impl_link_variant!(FifoStack, Fifo, Frame<FifoFrame<AnyMessage>>, AnyFrame::Fifo; Some(Either::Right(Retransmit)); no_stack_write);
+impl_link_variant!(AuthenticatedStack, Authenticated, Sealed<Frame<AnyMessage>>, AnyFrame::Sealed; Some(Either::Left(Retransmit)); no_stack_write);
 
-/// Converts the disk write of a link without storage. It can never be called.
+/// Converts the disk write of a link without storage. Such a write cannot exist, so this function is never called.
 fn no_write<T>(write: Never) -> T {
     match write {}
 }
 
-/// Converts the disk write of two stacked links without storage. It can never be called.
+/// Converts the disk write of two stacked links without storage. This function is never called.
 fn no_stack_write<T>(write: Either<Never, Never>) -> T {
     match write {
         Either::Left(write) | Either::Right(write) => no_write(write),

@@ -29,7 +29,7 @@ const MAX_OUT_OF_ORDER: usize = 1_024;
 pub struct Numbered<M> {
     /// The sender's incarnation. Sequence numbers restart at 0 in each incarnation.
     pub incarnation: u32,
-    /// The sequence number among the sender's messages to this receiver, starting at 0.
+    /// The sequence number, counted from 0 for each receiver.
     pub seq: u32,
     /// The payload.
     pub msg: M,

@@ -49,16 +49,16 @@ pub enum FifoFrame<M> {
 pub struct StreamId {
     /// The sender's incarnation.
     pub sender_incarnation: u32,
-    /// The latest incarnation of the receiver that the sender knows.
+    /// The receiver's latest incarnation, as known to the sender.
     pub receiver_incarnation: u32,
 }
 
 impl<M> FifoFrame<M> {
     /// Applies a function to the inner message, if any.
-    pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> FifoFrame<N> {
+    pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> FifoFrame<N> {
         match self {
             FifoFrame::Seq { stream, seq, msg } => {
-                let msg = to(msg);
+                let msg = convert(msg);
                 FifoFrame::Seq { stream, seq, msg }
             }
             FifoFrame::Restarted(peer_incarnation) => FifoFrame::Restarted(peer_incarnation),
@@ -84,14 +84,14 @@ pub struct FifoLink<M, Q> {
     window: u64,
     /// The current incarnation of this process.
     incarnation: u32,
-    outgoing: BTreeMap<NodeId, Outgoing<M>>,
-    incoming: BTreeMap<NodeId, Incoming<M>>,
+    outgoing: BTreeMap<NodeId, OutgoingStream<M>>,
+    incoming: BTreeMap<NodeId, IncomingStream<M>>,
     marker: PhantomData<fn() -> Q>,
 }
 
 /// The state of the stream to one receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Outgoing<M> {
+struct OutgoingStream<M> {
     /// The receiver's incarnation, if known.
     receiver_incarnation: Option<u32>,
     next_seq: u64,
@@ -101,7 +101,7 @@ struct Outgoing<M> {
 
 /// The state of the stream from one sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Incoming<M> {
+struct IncomingStream<M> {
     /// The sender's incarnation.
     sender_incarnation: u32,
     next_seq: u64,
@@ -112,9 +112,9 @@ struct Incoming<M> {
 /// Mark: a frame was dropped because it belongs to another incarnation of its sender or of this process.
 const OTHER_STREAM: &str = "fifo_other_stream";
 /// Mark: a message was dropped because it is beyond the reordering window.
-const ABOVE_WINDOW: &str = "fifo_above_window";
+const BEYOND_WINDOW: &str = "fifo_above_window";
 /// Mark: a message was dropped because the queue for a receiver with an unknown incarnation is full.
-const SEND_QUEUE_FULL: &str = "fifo_waiting_full";
+const SEND_QUEUE_FULL: &str = "fifo_buffer_full";
 /// Mark: a message arrived out of order and was buffered.
 const BUFFERED: &str = "fifo_held";
 
@@ -171,12 +171,13 @@ impl<M: Payload, Q: AtLeast<Perfect>> Protocol for FifoLink<M, Q> {
 }
 
 impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
-    fn outgoing(&mut self, to: NodeId, me: NodeId) -> &mut Outgoing<M> {
+    fn outgoing(&mut self, to: NodeId, me: NodeId) -> &mut OutgoingStream<M> {
         let incarnation = self.incarnation;
-        // A process that never restarted is notified of every restart, so it can assume incarnation 0 until then. A
-        // restarted process must wait for the peer's response.
+        // A process that has never restarted receives every peer's `Restarted` announcement, so it can assume that a
+        // peer is in incarnation 0 until an announcement arrives. A restarted process may have missed announcements,
+        // so it must wait for the peer's `Running` response.
         let peer_incarnation = (incarnation == 0 || to == me).then_some(incarnation);
-        self.outgoing.entry(to).or_insert(Outgoing {
+        self.outgoing.entry(to).or_insert(OutgoingStream {
             receiver_incarnation: peer_incarnation,
             next_seq: 0,
             queued: Vec::new(),
@@ -195,7 +196,8 @@ impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
         }
     }
 
-    /// Handles a peer's incarnation. If it is new, starts a new stream and sends the queued messages.
+    /// Records a peer's incarnation. If the incarnation is newer than the known one, starts a new stream and sends the
+    /// queued messages.
     fn on_peer_incarnation(
         &mut self,
         from: NodeId,
@@ -206,7 +208,7 @@ impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
         let outgoing = self.outgoing(from, me);
         if outgoing
             .receiver_incarnation
-            .is_some_and(|known| peer_incarnation <= known)
+            .is_some_and(|known_incarnation| peer_incarnation <= known_incarnation)
         {
             return;
         }
@@ -233,13 +235,16 @@ impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
             // earlier incarnation.
             self.on_peer_incarnation(from, stream.sender_incarnation, fx);
         }
-        let fresh = Incoming {
+        let new_stream = IncomingStream {
             sender_incarnation: stream.sender_incarnation,
             next_seq: 0,
             out_of_order: BTreeMap::new(),
         };
         let window = self.window;
-        let incoming = self.incoming.entry(from).or_insert_with(|| fresh.clone());
+        let incoming = self
+            .incoming
+            .entry(from)
+            .or_insert_with(|| new_stream.clone());
         if stream.sender_incarnation < incoming.sender_incarnation
             || stream.receiver_incarnation != self.incarnation
         {
@@ -247,7 +252,7 @@ impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
             return;
         }
         if stream.sender_incarnation > incoming.sender_incarnation {
-            *incoming = fresh;
+            *incoming = new_stream;
         }
         match seq.checked_sub(incoming.next_seq) {
             Some(0) => {
@@ -258,18 +263,18 @@ impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
                     fx.indicate(Arrival { from, msg });
                 }
             }
-            Some(ahead) if ahead < window => {
+            Some(offset) if offset < window => {
                 fx.mark(BUFFERED);
                 incoming.out_of_order.insert(seq, msg);
             }
-            Some(_) => fx.mark(ABOVE_WINDOW),
+            Some(_) => fx.mark(BEYOND_WINDOW),
             // Drop duplicates, although the link below should never deliver any.
             None => (),
         }
     }
 }
 
-impl<M: Payload> Outgoing<M> {
+impl<M: Payload> OutgoingStream<M> {
     /// Assigns the next sequence number to `msg`. Returns `None` if the receiver's incarnation is unknown.
     fn next_frame(&mut self, sender_incarnation: u32, msg: &M) -> Option<FifoFrame<M>> {
         let stream = StreamId {
@@ -288,11 +293,11 @@ mod tests {
     use super::*;
     use sim_core::kernel::test_harness::TestHarness;
 
-    type Ordered = FifoLink<u8, Perfect>;
+    type TestLink = FifoLink<u8, Perfect>;
 
-    const ONE: NodeId = NodeId(1);
+    const PEER: NodeId = NodeId(1);
 
-    fn new_harness(incarnation: u32) -> TestHarness<Ordered> {
+    fn new_harness(incarnation: u32) -> TestHarness<TestLink> {
         let mut harness = TestHarness::new(FifoLink::new(4));
         harness.boot_with(Boot {
             disk: (),
@@ -309,45 +314,68 @@ mod tests {
         FifoFrame::Seq { stream, seq, msg }
     }
 
-    fn from_one(msg: FifoFrame<u8>) -> Arrival<FifoFrame<u8>> {
-        Arrival { from: ONE, msg }
+    fn arrival_from_peer(msg: FifoFrame<u8>) -> Arrival<FifoFrame<u8>> {
+        Arrival { from: PEER, msg }
     }
 
-    fn delivered(msg: u8) -> Effect<Ordered> {
-        Effect::Indicate(Arrival { from: ONE, msg })
+    fn deliver_effect(msg: u8) -> Effect<TestLink> {
+        Effect::Indicate(Arrival { from: PEER, msg })
     }
 
-    fn sent(to: impl Into<Group>, msg: FifoFrame<u8>) -> Effect<Ordered> {
+    fn send_effect(to: impl Into<Group>, msg: FifoFrame<u8>) -> Effect<TestLink> {
         let to = to.into();
         Effect::Request(Transmit { to, msg })
     }
 
-    fn to_one(msg: u8) -> Transmit<u8> {
-        let to = Group::One(ONE);
+    fn transmit_to_peer(msg: u8) -> Transmit<u8> {
+        let to = Group::One(PEER);
         Transmit { to, msg }
     }
 
     #[test]
     fn buffers_out_of_order_messages() {
         let mut harness = new_harness(0);
-        assert_eq!(harness.indication(from_one(seq(0, 0, 2, 72))).effects(), []);
-        assert_eq!(harness.indication(from_one(seq(0, 0, 1, 71))).effects(), []);
+        assert_eq!(
+            harness
+                .indication(arrival_from_peer(seq(0, 0, 2, 72)))
+                .effects(),
+            []
+        );
+        assert_eq!(
+            harness
+                .indication(arrival_from_peer(seq(0, 0, 1, 71)))
+                .effects(),
+            []
+        );
         assert_eq!(harness.marks(), ["fifo_held"; 2]);
-        let all = harness.indication(from_one(seq(0, 0, 0, 70))).effects();
-        assert_eq!(all, [delivered(70), delivered(71), delivered(72)]);
-        assert_eq!(harness.indication(from_one(seq(0, 0, 7, 77))).effects(), []);
+        let effects = harness
+            .indication(arrival_from_peer(seq(0, 0, 0, 70)))
+            .effects();
+        assert_eq!(
+            effects,
+            [deliver_effect(70), deliver_effect(71), deliver_effect(72)]
+        );
+        assert_eq!(
+            harness
+                .indication(arrival_from_peer(seq(0, 0, 7, 77)))
+                .effects(),
+            []
+        );
         assert_eq!(harness.marks(), ["fifo_above_window"]);
     }
 
     #[test]
     fn sequence_numbers_are_per_receiver() {
         let mut harness = new_harness(0);
-        harness.request(to_one(7)).effects();
+        harness.request(transmit_to_peer(7)).effects();
         let to = Group::Others;
-        let both = harness.request(Transmit { to, msg: 8 }).effects();
+        let effects = harness.request(Transmit { to, msg: 8 }).effects();
         assert_eq!(
-            both,
-            [sent(ONE, seq(0, 0, 1, 8)), sent(NodeId(2), seq(0, 0, 0, 8))]
+            effects,
+            [
+                send_effect(PEER, seq(0, 0, 1, 8)),
+                send_effect(NodeId(2), seq(0, 0, 0, 8))
+            ]
         );
     }
 
@@ -355,20 +383,20 @@ mod tests {
     #[test]
     fn starts_new_stream_to_restarted_peer() {
         let mut harness = new_harness(0);
-        harness.request(to_one(7)).effects();
+        harness.request(transmit_to_peer(7)).effects();
         let response = harness
-            .indication(from_one(FifoFrame::Restarted(1)))
+            .indication(arrival_from_peer(FifoFrame::Restarted(1)))
             .effects();
-        assert_eq!(response, [sent(ONE, FifoFrame::Running(0))]);
-        let next = harness.request(to_one(8)).effects();
-        assert_eq!(next, [sent(ONE, seq(0, 1, 0, 8))]);
+        assert_eq!(response, [send_effect(PEER, FifoFrame::Running(0))]);
+        let next = harness.request(transmit_to_peer(8)).effects();
+        assert_eq!(next, [send_effect(PEER, seq(0, 1, 0, 8))]);
         harness
-            .indication(from_one(FifoFrame::Restarted(1)))
+            .indication(arrival_from_peer(FifoFrame::Restarted(1)))
             .effects();
-        let next = harness.request(to_one(9)).effects();
+        let next = harness.request(transmit_to_peer(9)).effects();
         assert_eq!(
             next,
-            [sent(ONE, seq(0, 1, 1, 9))],
+            [send_effect(PEER, seq(0, 1, 1, 9))],
             "a duplicate announcement does not reset the stream"
         );
     }
@@ -378,34 +406,41 @@ mod tests {
         let mut harness = new_harness(2);
         assert_eq!(
             harness.effects(),
-            [sent(Group::Others, FifoFrame::Restarted(2))]
+            [send_effect(Group::Others, FifoFrame::Restarted(2))]
         );
-        assert_eq!(harness.request(to_one(7)).effects(), []);
+        assert_eq!(harness.request(transmit_to_peer(7)).effects(), []);
         let flushed = harness
-            .indication(from_one(FifoFrame::Running(3)))
+            .indication(arrival_from_peer(FifoFrame::Running(3)))
             .effects();
-        assert_eq!(flushed, [sent(ONE, seq(2, 3, 0, 7))]);
+        assert_eq!(flushed, [send_effect(PEER, seq(2, 3, 0, 7))]);
         for msg in 0..5 {
             let to = Group::One(NodeId(2));
             harness.request(Transmit { to, msg });
         }
-        assert_eq!(harness.marks(), ["fifo_waiting_full"]);
+        assert_eq!(harness.marks(), ["fifo_buffer_full"]);
     }
 
     #[test]
     fn drops_frames_of_other_streams() {
         let mut harness = new_harness(1);
         for frame in [seq(0, 0, 0, 7), seq(0, 2, 0, 7)] {
-            harness.indication(from_one(frame));
+            harness.indication(arrival_from_peer(frame));
             assert_eq!(harness.marks(), ["fifo_other_stream"]);
         }
         harness.effects();
         // The sender restarts. The receiver discards the old stream, including its buffered messages.
-        harness.indication(from_one(seq(0, 1, 1, 8)));
-        let new = harness.indication(from_one(seq(1, 1, 0, 9))).effects();
-        assert_eq!(new, [delivered(9)]);
+        harness.indication(arrival_from_peer(seq(0, 1, 1, 8)));
+        let effects = harness
+            .indication(arrival_from_peer(seq(1, 1, 0, 9)))
+            .effects();
+        assert_eq!(effects, [deliver_effect(9)]);
         harness.marks();
-        assert_eq!(harness.indication(from_one(seq(0, 1, 0, 7))).effects(), []);
+        assert_eq!(
+            harness
+                .indication(arrival_from_peer(seq(0, 1, 0, 7)))
+                .effects(),
+            []
+        );
         assert_eq!(harness.marks(), ["fifo_other_stream"]);
     }
 }

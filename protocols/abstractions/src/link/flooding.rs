@@ -1,7 +1,8 @@
 //! Flooding: a link between all nodes, over an overlay in which each node knows only its neighbors.
 //!
 //! Each node forwards the first copy of a message to all neighbors except the one that sent the copy, and drops later
-//! copies. Both a hop limit and sequence numbers prevent endless forwarding (Tanenbaum, *Computer Networks*, §5.2).
+//! copies. Two mechanisms prevent endless forwarding: a hop limit and sequence numbers (Tanenbaum, *Computer Networks*,
+//! §5.2).
 //!
 //! The layer requires links between neighbors and needs no knowledge of the topology. Like an assumed link, it declares
 //! the guarantee `Q`, but is only as reliable as the network. On a connected overlay with lossless channels, every
@@ -16,16 +17,16 @@
 //! # Hop limit
 //!
 //! A flood with a limit of `h` hops reaches exactly the nodes within distance `h`, regardless of delays. The first copy
-//! may arrive over a fast path with many hops, and so have a low remaining TTL. A node therefore also forwards a later
-//! copy with a higher TTL, but does not deliver it again. These extra transmissions never occur if all hops have the
-//! same delay or if there is no hop limit.
+//! may arrive over a fast path with many hops, and so have a low remaining TTL. If a later copy has a higher TTL, the
+//! node therefore forwards that copy too, but does not deliver the message again. These extra transmissions never occur
+//! if all hops have the same delay or if there is no hop limit.
 //!
 //! # Fault model
 //!
 //! The layer supports crash-stop and crash-recovery faults. Its state is volatile, so a restarted node may redeliver
-//! messages that are still in flight. Sequence numbers are tracked per origin and incarnation. Each such pair normally
-//! takes a few words, and its memory stays bounded under message loss. Origins are not authenticated: a Byzantine node
-//! can spoof an origin or invent any number of them.
+//! messages that are still in flight. Sequence numbers are tracked separately for each incarnation of each origin. This
+//! normally takes a few words of memory per incarnation, and stays bounded even if messages are lost. Origins are not
+//! authenticated: a Byzantine node can spoof an origin or invent any number of them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -41,15 +42,15 @@ use crate::seen::SeenSet;
 /// later messages from its origin arrive first.
 const MAX_OUT_OF_ORDER: usize = 1024;
 
-/// The number of recent messages per origin whose highest TTL is stored. Once a message is evicted, copies with a
-/// higher TTL are no longer forwarded, so nodes near the hop limit may miss it.
+/// The number of recent messages per origin for which the layer stores the highest TTL. Once a message is evicted,
+/// copies with a higher TTL are no longer forwarded, so nodes near the hop limit may miss the message.
 const MAX_RECENT: usize = 64;
 
 /// Mark: a duplicate had a higher TTL than all earlier copies and was forwarded again.
-const FORWARDED_AGAIN: &str = "flood_again";
+const FORWARDED_AGAIN: &str = "flood_higher_ttl";
 
 /// Mark: a copy arrived with a TTL of 0, which no correct node sends.
-const ZERO_TTL: &str = "flood_no_hops";
+const ZERO_TTL: &str = "flood_ttl_expired";
 
 /// The time to live (TTL) of a message: the number of hops that it may still travel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -88,13 +89,13 @@ pub struct Flooded<M> {
 
 impl<M> Flooded<M> {
     /// Applies a function to the inner message.
-    pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> Flooded<N> {
+    pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Flooded<N> {
         Flooded {
             id: self.id,
             incarnation: self.incarnation,
             to: self.to,
             ttl: self.ttl,
-            msg: to(self.msg),
+            msg: convert(self.msg),
         }
     }
 }
@@ -103,7 +104,7 @@ impl<M: fmt::Display> fmt::Display for Flooded<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Flood{{{}", self.id)?;
         if self.incarnation > 0 {
-            write!(f, " life {}", self.incarnation)?;
+            write!(f, " incarnation {}", self.incarnation)?;
         }
         if let Group::One(to) = self.to {
             write!(f, " to {to}")?;
@@ -120,8 +121,8 @@ impl<M: fmt::Display> fmt::Display for Flooded<M> {
 struct SequenceKey {
     origin: NodeId,
     incarnation: u32,
-    /// Whether the messages are addressed only to neighbors. They need a separate sequence, because more distant nodes
-    /// would otherwise see gaps.
+    /// Whether the messages are addressed only to neighbors. More distant nodes never receive such messages, and would
+    /// see gaps if all messages shared one sequence.
     neighbors_only: bool,
 }
 
@@ -141,7 +142,7 @@ pub struct Flooding<M, Q> {
     neighbor_ids: MsgIdGenerator,
     seen: SeenSet<SequenceKey>,
     /// The highest TTLs of recent messages that have a hop limit, in ascending order of sequence number.
-    recent: BTreeMap<SequenceKey, Vec<HighestTtl>>,
+    highest_ttls: BTreeMap<SequenceKey, Vec<HighestTtl>>,
     marker: PhantomData<fn() -> (M, Q)>,
 }
 
@@ -155,7 +156,7 @@ impl<M, Q> Flooding<M, Q> {
             ids: MsgIdGenerator::new(),
             neighbor_ids: MsgIdGenerator::new(),
             seen: SeenSet::new(),
-            recent: BTreeMap::new(),
+            highest_ttls: BTreeMap::new(),
             marker: PhantomData,
         }
     }
@@ -187,12 +188,16 @@ impl<M: Payload, Q: Guarantee> Flooding<M, Q> {
                 msg: msg.clone(),
             });
         }
-        let near = is_neighbors_only(to);
-        let ttl = if near { Ttl::Hops(1) } else { self.ttl };
+        let neighbors_only = is_neighbors_only(to);
+        let ttl = if neighbors_only {
+            Ttl::Hops(1)
+        } else {
+            self.ttl
+        };
         if to == Group::One(me) || ttl == Ttl::Hops(0) {
             return;
         }
-        let ids = if near {
+        let ids = if neighbors_only {
             &mut self.neighbor_ids
         } else {
             &mut self.ids
@@ -204,7 +209,7 @@ impl<M: Payload, Q: Guarantee> Flooding<M, Q> {
             ttl,
             msg,
         };
-        fx.send(if near { to } else { Group::Neighbours }, flood);
+        fx.send(if neighbors_only { to } else { Group::Neighbors }, flood);
     }
 
     fn on_copy(&mut self, from: NodeId, copy: Flooded<M>, fx: &mut impl Effects<Self>) {
@@ -232,52 +237,52 @@ impl<M: Payload, Q: Guarantee> Flooding<M, Q> {
             return;
         }
         if let Some(ttl) = copy.ttl.decrement() {
-            fx.send(Group::NeighboursBut(from), Flooded { ttl, ..copy });
+            fx.send(Group::NeighborsExcept(from), Flooded { ttl, ..copy });
         }
     }
 
     /// Records a copy. Returns whether it is the first copy of its message.
     fn record_copy(&mut self, copy: &Flooded<M>) -> bool {
-        let (source, seq) = (sequence_key(copy), copy.id.seq);
-        let first = self.seen.insert_bounded(source, seq, MAX_OUT_OF_ORDER);
-        if first && !source.neighbors_only && copy.ttl != Ttl::Unlimited {
-            let recent = self.recent.entry(source).or_default();
-            let index = recent.partition_point(|best| best.seq < seq);
+        let (key, seq) = (sequence_key(copy), copy.id.seq);
+        let is_first_copy = self.seen.insert_bounded(key, seq, MAX_OUT_OF_ORDER);
+        if is_first_copy && !key.neighbors_only && copy.ttl != Ttl::Unlimited {
+            let recent = self.highest_ttls.entry(key).or_default();
+            let index = recent.partition_point(|highest| highest.seq < seq);
             let ttl = copy.ttl;
             recent.insert(index, HighestTtl { seq, ttl });
             if recent.len() > MAX_RECENT {
                 recent.remove(0);
             }
         }
-        first
+        is_first_copy
     }
 
-    /// Records the TTL of a duplicate. Returns whether it is higher than that of all earlier copies.
+    /// Records the TTL of a duplicate. Returns whether it exceeds the TTLs of all earlier copies.
     fn record_higher_ttl(&mut self, copy: &Flooded<M>) -> bool {
-        let Some(recent) = self.recent.get_mut(&sequence_key(copy)) else {
+        let Some(recent) = self.highest_ttls.get_mut(&sequence_key(copy)) else {
             return false;
         };
-        let Ok(index) = recent.binary_search_by_key(&copy.id.seq, |best| best.seq) else {
+        let Ok(index) = recent.binary_search_by_key(&copy.id.seq, |highest| highest.seq) else {
             return false;
         };
-        let best = &mut recent[index];
-        let is_higher = best.ttl < copy.ttl;
-        best.ttl = best.ttl.max(copy.ttl);
+        let highest = &mut recent[index];
+        let is_higher = highest.ttl < copy.ttl;
+        highest.ttl = highest.ttl.max(copy.ttl);
         is_higher
     }
 }
 
 /// Returns whether messages to this group travel exactly one hop.
 const fn is_neighbors_only(to: Group) -> bool {
-    matches!(to, Group::Neighbours | Group::NeighboursBut(_))
+    matches!(to, Group::Neighbors | Group::NeighborsExcept(_))
 }
 
 /// Returns whether `me` should deliver a received message that another node addressed to `to`.
 fn is_addressed_to(to: Group, me: NodeId) -> bool {
     match to {
         Group::One(to) => to == me,
-        Group::All | Group::Others | Group::Neighbours => true,
-        Group::NeighboursBut(excluded) => excluded != me,
+        Group::All | Group::Others | Group::Neighbors => true,
+        Group::NeighborsExcept(excluded) => excluded != me,
     }
 }
 
@@ -321,14 +326,14 @@ mod tests {
         }
     }
 
-    fn delivered(origin: u32) -> Effect<Layer> {
+    fn deliver_effect(origin: u32) -> Effect<Layer> {
         Effect::Indicate(Arrival {
             from: NodeId(origin),
             msg: 7,
         })
     }
 
-    fn sent(to: Group, msg: Flooded<u8>) -> Effect<Layer> {
+    fn send_effect(to: Group, msg: Flooded<u8>) -> Effect<Layer> {
         Effect::Request(Transmit { to, msg })
     }
 
@@ -345,8 +350,8 @@ mod tests {
         assert_eq!(
             harness.indication(from(2, copy.clone())).effects(),
             [
-                delivered(1),
-                sent(Group::NeighboursBut(NodeId(2)), copy.clone())
+                deliver_effect(1),
+                send_effect(Group::NeighborsExcept(NodeId(2)), copy.clone())
             ]
         );
         assert_eq!(harness.indication(from(1, copy)).effects(), []);
@@ -360,7 +365,7 @@ mod tests {
             new_harness(Ttl::Unlimited)
                 .indication(from(1, copy))
                 .effects(),
-            [sent(Group::NeighboursBut(NodeId(1)), forwarded)]
+            [send_effect(Group::NeighborsExcept(NodeId(1)), forwarded)]
         );
     }
 
@@ -370,26 +375,33 @@ mod tests {
     fn delivers_locally_and_sends_to_neighbors() {
         let mut harness = new_harness(Ttl::Hops(4));
         let mut transmit = |to| harness.request(Transmit { to, msg: 7 }).effects();
-        let out = |seq, to| sent(Group::Neighbours, flood(0, seq, to, Ttl::Hops(4)));
-        assert_eq!(transmit(Group::One(NodeId(0))), [delivered(0)]);
-        assert_eq!(transmit(Group::All), [delivered(0), out(0, Group::All)]);
-        assert_eq!(transmit(Group::Others), [out(1, Group::Others)]);
-        let far = Group::One(NodeId(2));
-        assert_eq!(transmit(far), [out(2, far)]);
+        let expected_send =
+            |seq, to| send_effect(Group::Neighbors, flood(0, seq, to, Ttl::Hops(4)));
+        assert_eq!(transmit(Group::One(NodeId(0))), [deliver_effect(0)]);
+        assert_eq!(
+            transmit(Group::All),
+            [deliver_effect(0), expected_send(0, Group::All)]
+        );
+        assert_eq!(transmit(Group::Others), [expected_send(1, Group::Others)]);
+        let remote = Group::One(NodeId(2));
+        assert_eq!(transmit(remote), [expected_send(2, remote)]);
     }
 
     #[test]
     fn exhausted_ttl_stops_forwarding() {
         let mut origin = new_harness(Ttl::Hops(0));
-        let all = Transmit {
+        let broadcast = Transmit {
             to: Group::All,
             msg: 7,
         };
-        assert_eq!(origin.request(all).effects(), [delivered(0)]);
+        assert_eq!(origin.request(broadcast).effects(), [deliver_effect(0)]);
 
         let mut next = new_harness(Ttl::Unlimited);
         let last = flood(1, 0, Group::All, Ttl::Hops(1));
-        assert_eq!(next.indication(from(1, last)).effects(), [delivered(1)]);
+        assert_eq!(
+            next.indication(from(1, last)).effects(),
+            [deliver_effect(1)]
+        );
         let forged = flood(1, 1, Group::All, Ttl::Hops(0));
         assert_eq!(next.indication(from(1, forged)).effects(), []);
         assert_eq!(next.marks(), [ZERO_TTL]);
@@ -402,11 +414,11 @@ mod tests {
         let copy = |hops| flood(1, 0, Group::All, Ttl::Hops(hops));
         assert_eq!(
             harness.indication(from(2, copy(1))).effects(),
-            [delivered(1)]
+            [deliver_effect(1)]
         );
         assert_eq!(
             harness.indication(from(1, copy(3))).effects(),
-            [sent(Group::NeighboursBut(NodeId(1)), copy(2))]
+            [send_effect(Group::NeighborsExcept(NodeId(1)), copy(2))]
         );
         assert_eq!(harness.marks(), [FORWARDED_AGAIN]);
         assert_eq!(harness.indication(from(2, copy(3))).effects(), []);
@@ -417,22 +429,25 @@ mod tests {
     #[test]
     fn neighbor_messages_travel_one_hop() {
         let mut harness = new_harness(Ttl::Unlimited);
-        let near = |seq, to| sent(to, flood(0, seq, to, Ttl::Hops(1)));
-        for (seq, to) in [(0, Group::Neighbours), (1, Group::NeighboursBut(NodeId(2)))] {
+        let neighbors_only = |seq, to| send_effect(to, flood(0, seq, to, Ttl::Hops(1)));
+        for (seq, to) in [
+            (0, Group::Neighbors),
+            (1, Group::NeighborsExcept(NodeId(2))),
+        ] {
             let transmit = harness.request(Transmit { to, msg: 7 }).effects();
-            assert_eq!(transmit, [near(seq, to)]);
+            assert_eq!(transmit, [neighbors_only(seq, to)]);
         }
-        let far = flood(0, 0, Group::Others, Ttl::Unlimited);
+        let remote = flood(0, 0, Group::Others, Ttl::Unlimited);
         let transmit = harness.request(Transmit {
             to: Group::Others,
             msg: 7,
         });
-        assert_eq!(transmit.effects(), [sent(Group::Neighbours, far)]);
+        assert_eq!(transmit.effects(), [send_effect(Group::Neighbors, remote)]);
 
-        let copy = flood(1, 0, Group::Neighbours, Ttl::Hops(1));
+        let copy = flood(1, 0, Group::Neighbors, Ttl::Hops(1));
         assert_eq!(
             harness.indication(from(1, copy.clone())).effects(),
-            [delivered(1)]
+            [deliver_effect(1)]
         );
         assert_eq!(harness.indication(from(1, copy)).effects(), []);
     }
@@ -449,7 +464,7 @@ mod tests {
         };
         for copy in [&second, &first] {
             let effects = harness.indication(from(1, copy.clone())).effects();
-            assert_eq!(effects, [delivered(1)]);
+            assert_eq!(effects, [deliver_effect(1)]);
             assert_eq!(harness.indication(from(2, copy.clone())).effects(), []);
         }
 
@@ -461,7 +476,7 @@ mod tests {
         });
         let own = flood(0, 0, Group::All, Ttl::Unlimited);
         assert_eq!(recovered.indication(from(1, own.clone())).effects(), []);
-        let others = Transmit {
+        let broadcast = Transmit {
             to: Group::All,
             msg: 7,
         };
@@ -470,8 +485,8 @@ mod tests {
             ..own
         };
         assert_eq!(
-            recovered.request(others).effects(),
-            [delivered(0), sent(Group::Neighbours, restarted)]
+            recovered.request(broadcast).effects(),
+            [deliver_effect(0), send_effect(Group::Neighbors, restarted)]
         );
     }
 
@@ -483,7 +498,7 @@ mod tests {
             incarnation: 2,
             ..flood(1, 4, Group::All, Ttl::Unlimited)
         };
-        assert_eq!(format!("{copy}"), "Flood{1.4 life 2 7}");
+        assert_eq!(format!("{copy}"), "Flood{1.4 incarnation 2 7}");
     }
 
     /// A minimal network that simulates a flood from node 0 without the engine.
@@ -519,7 +534,7 @@ mod tests {
                     Effect::Indicate(_) => self.deliveries[me.index()] += 1,
                     Effect::Request(Transmit { to, msg }) => {
                         for other in self.overlay.neighbors(me) {
-                            if to != Group::NeighboursBut(other) {
+                            if to != Group::NeighborsExcept(other) {
                                 self.in_flight.push_back((me, other, msg.clone()));
                                 self.messages += 1;
                             }
@@ -533,15 +548,18 @@ mod tests {
         /// Broadcasts from node 0 and delivers all copies. `next(n)` selects which of the `n` copies in flight arrives
         /// next.
         fn run(mut self, mut next: impl FnMut(usize) -> usize) -> TestNetwork {
-            let all = Transmit {
+            let broadcast = Transmit {
                 to: Group::All,
                 msg: 7,
             };
-            self.harnesses[0].request(all);
+            self.harnesses[0].request(broadcast);
             self.apply_effects(NodeId(0));
             while !self.in_flight.is_empty() {
                 let index = next(self.in_flight.len());
-                let (from, to, msg) = self.in_flight.remove(index).expect("the index is in range");
+                let (from, to, msg) = self
+                    .in_flight
+                    .remove(index)
+                    .expect("the index should be in range");
                 self.harnesses[to.index()].indication(Arrival { from, msg });
                 self.apply_effects(to);
             }
@@ -566,7 +584,10 @@ mod tests {
                 (0..16).flat_map(|i| [1, 2, 4, 8].map(|bit| (i, i ^ bit))),
             ),
             Overlay::complete(6),
-            graph(16, grid.filter_map(|(i, (is, j))| is.then_some((i, j)))),
+            graph(
+                16,
+                grid.filter_map(|(i, (has_edge, j))| has_edge.then_some((i, j))),
+            ),
             graph(
                 9,
                 (0..6)
@@ -593,13 +614,13 @@ mod tests {
     }
 
     /// Returns a random arrival order that is determined by the seed.
-    fn shuffled(seed: u64) -> impl FnMut(usize) -> usize {
+    fn random_arrival_order(seed: u64) -> impl FnMut(usize) -> usize {
         let key = DrawKey::new(seed, Purpose::Delay);
         let mut step = 0;
         move |count| {
             step += 1;
             usize::try_from(key.at(0, step).below(0, count as u64))
-                .expect("the index fits in usize")
+                .expect("the index should fit in usize")
         }
     }
 
@@ -607,25 +628,32 @@ mod tests {
     #[test]
     fn unlimited_flood_message_count_matches_formula() {
         for overlay in overlays() {
-            let links = u32::try_from(overlay.edges().count()).expect("small");
-            let cost = 2 * links - (overlay.nodes() - 1);
+            let edge_count =
+                u32::try_from(overlay.edges().count()).expect("the edge count should fit in u32");
+            let cost = 2 * edge_count - (overlay.nodes() - 1);
             for seed in 0..50 {
-                let network = TestNetwork::new(&overlay, Ttl::Unlimited).run(shuffled(seed));
+                let network =
+                    TestNetwork::new(&overlay, Ttl::Unlimited).run(random_arrival_order(seed));
                 assert!(network.deliveries.iter().all(|count| *count == 1));
                 assert_eq!(network.messages, cost);
             }
         }
     }
 
-    /// A flood reaches exactly the nodes within its TTL. With equal delays, the first copy has the highest TTL, and the
-    /// count is 2E-(N-1) once the TTL exceeds the distance of the farthest node.
+    /// A flood reaches exactly the nodes within its TTL. If all hops have the same delay, the first copy has the
+    /// highest TTL. In that case, the flood takes 2E-(N-1) messages if the initial TTL exceeds the distance to the
+    /// farthest node.
     #[test]
     fn limited_flood_reaches_nodes_within_ttl() {
         let mut forwarded_again = 0;
         for overlay in overlays() {
             let distances = distances(&overlay);
-            let farthest = *distances.iter().max().expect("the overlay is not empty");
-            let links = u32::try_from(overlay.edges().count()).expect("small");
+            let farthest = *distances
+                .iter()
+                .max()
+                .expect("the overlay should not be empty");
+            let edge_count =
+                u32::try_from(overlay.edges().count()).expect("the edge count should fit in u32");
             for hops in 0..=farthest + 2 {
                 let within_ttl: Vec<u32> = distances
                     .iter()
@@ -633,19 +661,19 @@ mod tests {
                     .collect();
                 let in_order = TestNetwork::new(&overlay, Ttl::Hops(hops)).run(|_| 0);
                 assert_eq!(in_order.deliveries, within_ttl);
-                // Each node closer than the hop limit forwards to all neighbors except the one that sent it the
-                // message.
+                // Each node closer than the hop limit forwards to all neighbors except the one from which it received
+                // the message.
                 let cost: u32 = (0..overlay.nodes())
                     .filter(|node| distances[*node as usize] < hops)
                     .map(|node| overlay.degree(NodeId(node)) - u32::from(node > 0))
                     .sum();
                 assert_eq!(in_order.messages, cost);
                 if hops > farthest {
-                    assert_eq!(cost, 2 * links - (overlay.nodes() - 1));
+                    assert_eq!(cost, 2 * edge_count - (overlay.nodes() - 1));
                 }
                 for seed in 0..50 {
                     let mut network =
-                        TestNetwork::new(&overlay, Ttl::Hops(hops)).run(shuffled(seed));
+                        TestNetwork::new(&overlay, Ttl::Hops(hops)).run(random_arrival_order(seed));
                     assert_eq!(network.deliveries, within_ttl);
                     assert!(network.messages >= cost);
                     forwarded_again += network
@@ -658,7 +686,7 @@ mod tests {
         }
         assert!(
             forwarded_again > 0,
-            "at least one duplicate arrived with a higher TTL"
+            "at least one duplicate should arrive with a higher TTL"
         );
     }
 
@@ -676,7 +704,7 @@ mod tests {
         for seq in (1..10_000).step_by(2) {
             harness.indication(from(1, flood(1, seq, Group::All, Ttl::Hops(2))));
         }
-        let recent: usize = harness.layer.recent.values().map(Vec::len).sum();
+        let recent: usize = harness.layer.highest_ttls.values().map(Vec::len).sum();
         assert_eq!(recent, MAX_RECENT);
         harness.effects();
         let old = flood(1, 0, Group::All, Ttl::Hops(2));

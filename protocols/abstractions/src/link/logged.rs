@@ -26,23 +26,23 @@ use super::arq::{
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct DeliveredLog<M> {
     receiver_state: ReceiverState,
-    last: Option<Arrival<M>>,
+    last_delivery: Option<Arrival<M>>,
 }
 
 impl<M> DeliveredLog<M> {
     /// Applies a function to the last delivered message, if any.
-    pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> DeliveredLog<N> {
+    pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> DeliveredLog<N> {
         let DeliveredLog {
             receiver_state,
-            last,
+            last_delivery,
         } = self;
-        let last = last.map(|Arrival { from, msg }| {
-            let msg = to(msg);
+        let last_delivery = last_delivery.map(|Arrival { from, msg }| {
+            let msg = convert(msg);
             Arrival { from, msg }
         });
         DeliveredLog {
             receiver_state,
-            last,
+            last_delivery,
         }
     }
 }
@@ -51,7 +51,7 @@ impl<M> Default for DeliveredLog<M> {
     fn default() -> Self {
         DeliveredLog {
             receiver_state: ReceiverState::EMPTY,
-            last: None,
+            last_delivery: None,
         }
     }
 }
@@ -63,7 +63,7 @@ impl<M: Payload> Disk for DeliveredLog<M> {
         if let Some((stamp, watermark)) = position {
             self.receiver_state.restore(arrival.from, stamp, watermark);
         }
-        self.last = Some(arrival);
+        self.last_delivery = Some(arrival);
     }
 }
 
@@ -109,9 +109,9 @@ impl<M: Payload> Protocol for LoggedLink<M> {
 impl<M: Payload> LoggedLink<M> {
     fn on_boot(&mut self, boot: Boot<DeliveredLog<M>>, fx: &mut impl Effects<Self>) {
         self.arq.boot(boot.incarnation, boot.disk.receiver_state);
-        if let Some(last) = boot.disk.last {
+        if let Some(last) = boot.disk.last_delivery {
             // The crash may have occurred before the indication, so deliver the message again.
-            fx.mark("link_said_again");
+            fx.mark("link_redelivered");
             fx.indicate(last);
         }
     }
@@ -121,8 +121,8 @@ impl<M: Payload> ArqLayer<M> for LoggedLink<M> {
     type Provided = Logged;
     type Required = FairLoss;
 
-    fn persist_delivery(receipt: DeliveryRecord<M>, fx: &mut impl Effects<Self>) {
-        fx.persist(receipt);
+    fn persist_delivery(record: DeliveryRecord<M>, fx: &mut impl Effects<Self>) {
+        fx.persist(record);
     }
 }
 
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
     use sim_core::kernel::test_harness::TestHarness;
 
-    const ONE: NodeId = NodeId(1);
+    const PEER: NodeId = NodeId(1);
 
     fn new_harness() -> TestHarness<LoggedLink<u8>> {
         TestHarness::new(LoggedLink::new(RetransmissionConfig {
@@ -143,17 +143,17 @@ mod tests {
         }))
     }
 
-    fn copy(seq: u64, base: u64) -> Arrival<Frame<u8>> {
+    fn data_arrival(seq: u64, base: u64) -> Arrival<Frame<u8>> {
         let id = TransmissionId {
             incarnation: 0,
             seq,
             attempt: 0,
         };
         let msg = Frame::Msg { id, base, msg: 7 };
-        Arrival { from: ONE, msg }
+        Arrival { from: PEER, msg }
     }
 
-    const DELIVERED: Effect<LoggedLink<u8>> = Effect::Indicate(Arrival { from: ONE, msg: 7 });
+    const DELIVERED: Effect<LoggedLink<u8>> = Effect::Indicate(Arrival { from: PEER, msg: 7 });
 
     /// Applies the writes in `effects` to `disk`.
     fn apply_writes(
@@ -168,11 +168,11 @@ mod tests {
         disk
     }
 
-    /// The order required by LPL: persist the message, deliver it, and only then acknowledge it.
+    /// LPL requires this order: persist the message, deliver it, and only then acknowledge it.
     #[test]
     fn logs_then_delivers_then_acknowledges() {
         let mut harness = new_harness();
-        let effects = harness.boot().indication(copy(0, 0)).effects();
+        let effects = harness.boot().indication(data_arrival(0, 0)).effects();
         assert!(matches!(
             effects[..],
             [Effect::Persist(_), DELIVERED, Effect::Request(_)]
@@ -184,7 +184,7 @@ mod tests {
     #[test]
     fn redelivers_only_last_message_after_restart() {
         let mut harness = new_harness();
-        let effects = harness.boot().indication(copy(3, 1)).effects();
+        let effects = harness.boot().indication(data_arrival(3, 1)).effects();
         let mut disk = apply_writes(&effects, DeliveredLog::default());
         for incarnation in 1..3 {
             let mut restarted = new_harness();
@@ -193,20 +193,21 @@ mod tests {
                 incarnation,
             };
             assert_eq!(restarted.boot_with(boot).effects(), [DELIVERED]);
-            let duplicate_effects = restarted.indication(copy(3, 1)).effects();
+            let duplicate_effects = restarted.indication(data_arrival(3, 1)).effects();
             assert!(
                 matches!(duplicate_effects[..], [Effect::Request(_)]),
                 "a duplicate is only acknowledged"
             );
-            // The sender's base is persisted too, so sequence number 0 counts as already delivered or abandoned.
+            // The log includes the `base` of the sender's window, which is 1. Sequence number 0 is below it, and
+            // therefore counts as already delivered or abandoned.
             assert!(
                 !restarted
-                    .indication(copy(0, 0))
+                    .indication(data_arrival(0, 0))
                     .effects()
                     .contains(&DELIVERED)
             );
             let effects = restarted
-                .indication(copy(3 + u64::from(incarnation), 1))
+                .indication(data_arrival(3 + u64::from(incarnation), 1))
                 .effects();
             assert!(effects.contains(&DELIVERED), "new messages are delivered");
             disk = apply_writes(&effects, disk);
@@ -216,18 +217,18 @@ mod tests {
     #[test]
     fn logs_messages_to_self() {
         let mut harness = new_harness();
-        let own = Arrival {
+        let loopback = Arrival {
             from: NodeId(0),
-            msg: Frame::Own(7),
+            msg: Frame::Loopback(7),
         };
-        let effects = harness.boot().indication(own).effects();
+        let effects = harness.boot().indication(loopback).effects();
         assert!(matches!(
             effects[..],
             [Effect::Persist(_), Effect::Indicate(_)]
         ));
         assert!(
             apply_writes(&effects, DeliveredLog::default())
-                .last
+                .last_delivery
                 .is_some()
         );
     }

@@ -97,7 +97,7 @@ mod tests {
 
     type TestLink = PerfectLink<u16>;
 
-    const ONE: NodeId = NodeId(1);
+    const PEER: NodeId = NodeId(1);
     const MS: SimDuration = SimDuration::from_millis(1);
 
     fn new_harness(rto: Rto, max_attempts: Option<u32>) -> TestHarness<TestLink> {
@@ -116,7 +116,7 @@ mod tests {
         new_harness(Rto::Fixed(MS), None)
     }
 
-    fn stamp(seq: u64, attempt: u32) -> TransmissionId {
+    fn transmission_id(seq: u64, attempt: u32) -> TransmissionId {
         TransmissionId {
             incarnation: 0,
             seq,
@@ -124,40 +124,52 @@ mod tests {
         }
     }
 
-    fn to_one(msg: u16) -> Transmit<u16> {
+    fn transmit_to_peer(msg: u16) -> Transmit<u16> {
         Transmit {
-            to: Group::One(ONE),
+            to: Group::One(PEER),
             msg,
         }
     }
 
-    fn sent(to: u32, msg: Frame<u16>) -> Effect<TestLink> {
+    fn send_effect(to: u32, msg: Frame<u16>) -> Effect<TestLink> {
         let to = Group::One(NodeId(to));
         Effect::Request(Transmit { to, msg })
     }
 
-    fn data(id: TransmissionId, base: u64, msg: u16) -> Frame<u16> {
+    fn data_frame(id: TransmissionId, base: u64, msg: u16) -> Frame<u16> {
         Frame::Msg { id, base, msg }
     }
 
-    fn from_one(msg: Frame<u16>) -> Arrival<Frame<u16>> {
-        Arrival { from: ONE, msg }
+    fn arrival_from_peer(msg: Frame<u16>) -> Arrival<Frame<u16>> {
+        Arrival { from: PEER, msg }
     }
 
-    fn delivered(msg: u16) -> Effect<TestLink> {
-        Effect::Indicate(Arrival { from: ONE, msg })
+    fn deliver_effect(msg: u16) -> Effect<TestLink> {
+        Effect::Indicate(Arrival { from: PEER, msg })
     }
 
     #[test]
     fn retransmits_until_acknowledged() {
         let mut harness = fixed_rto_harness();
-        let first = harness.request(to_one(7)).effects();
-        let armed = Effect::Arm(Retransmit, MS);
-        assert_eq!(first, [sent(1, data(stamp(0, 0), 0, 7)), armed.clone()]);
+        let first = harness.request(transmit_to_peer(7)).effects();
+        let arm_effect = Effect::Arm(Retransmit, MS);
+        assert_eq!(
+            first,
+            [
+                send_effect(1, data_frame(transmission_id(0, 0), 0, 7)),
+                arm_effect.clone()
+            ]
+        );
         let retransmitted = harness.advance(MS).timer(Retransmit).effects();
-        assert_eq!(retransmitted, [sent(1, data(stamp(0, 1), 0, 7)), armed]);
+        assert_eq!(
+            retransmitted,
+            [
+                send_effect(1, data_frame(transmission_id(0, 1), 0, 7)),
+                arm_effect
+            ]
+        );
         assert_eq!(harness.marks(), ["link_retransmitted"]);
-        let ack = from_one(Frame::Ack(stamp(0, 0)));
+        let ack = arrival_from_peer(Frame::Ack(transmission_id(0, 0)));
         let after_ack = harness.indication(ack.clone()).effects();
         assert_eq!(after_ack, [Effect::Disarm(Retransmit)]);
         assert_eq!(
@@ -173,32 +185,41 @@ mod tests {
     fn delivers_reordered_messages() {
         let mut harness = fixed_rto_harness();
         for seq in [1, 0, 2] {
-            let (stamp, msg) = (stamp(seq, 0), 70 + u16::try_from(seq).unwrap());
-            let effects = harness.indication(from_one(data(stamp, 0, msg))).effects();
-            assert_eq!(effects, [delivered(msg), sent(1, Frame::Ack(stamp))]);
+            let (id, msg) = (transmission_id(seq, 0), 70 + u16::try_from(seq).unwrap());
+            let effects = harness
+                .indication(arrival_from_peer(data_frame(id, 0, msg)))
+                .effects();
+            assert_eq!(
+                effects,
+                [deliver_effect(msg), send_effect(1, Frame::Ack(id))]
+            );
         }
     }
 
-    /// PL2: a duplicate is dropped. It is still acknowledged with its own attempt number, because the first ack may
-    /// have been lost.
+    /// PL2: a duplicate is not delivered. The receiver still acknowledges it, because the first ack may have been lost.
+    /// The new ack echoes the duplicate's attempt number.
     #[test]
     fn acknowledges_and_drops_duplicates() {
         let mut harness = fixed_rto_harness();
         harness
-            .indication(from_one(data(stamp(0, 0), 0, 7)))
+            .indication(arrival_from_peer(data_frame(transmission_id(0, 0), 0, 7)))
             .effects();
-        let copy = from_one(data(stamp(0, 1), 0, 7));
+        let copy = arrival_from_peer(data_frame(transmission_id(0, 1), 0, 7));
         let effects = harness.indication(copy).effects();
-        assert_eq!(effects, [sent(1, Frame::Ack(stamp(0, 1)))]);
+        assert_eq!(effects, [send_effect(1, Frame::Ack(transmission_id(0, 1)))]);
     }
 
     #[test]
     fn drops_invalid_frames() {
         let mut harness = fixed_rto_harness();
-        harness.indication(from_one(data(stamp(WINDOW_SIZE, 0), 0, 7)));
+        harness.indication(arrival_from_peer(data_frame(
+            transmission_id(WINDOW_SIZE, 0),
+            0,
+            7,
+        )));
         assert_eq!(harness.marks(), ["link_above_window"]);
-        harness.indication(from_one(Frame::Own(7)));
-        assert_eq!(harness.marks(), ["link_misplaced"]);
+        harness.indication(arrival_from_peer(Frame::Loopback(7)));
+        assert_eq!(harness.marks(), ["link_wrong_frame_type"]);
         assert_eq!(harness.effects(), []);
     }
 
@@ -210,16 +231,22 @@ mod tests {
             msg: 7,
         };
         let effects = harness.request(to_all).effects();
-        let armed = Effect::Arm(Retransmit, MS);
-        let [own, one, two] = [
-            sent(0, Frame::Own(7)),
-            sent(1, data(stamp(0, 0), 0, 7)),
-            sent(2, data(stamp(0, 0), 0, 7)),
+        let arm_effect = Effect::Arm(Retransmit, MS);
+        let [loopback, one, two] = [
+            send_effect(0, Frame::Loopback(7)),
+            send_effect(1, data_frame(transmission_id(0, 0), 0, 7)),
+            send_effect(2, data_frame(transmission_id(0, 0), 0, 7)),
         ];
-        assert_eq!(effects, [own, one.clone(), armed.clone(), two.clone()]);
+        assert_eq!(
+            effects,
+            [loopback, one.clone(), arm_effect.clone(), two.clone()]
+        );
         let retransmitted = harness.advance(MS).timer(Retransmit).effects();
-        let second = |to| sent(to, data(stamp(0, 1), 0, 7));
-        assert_eq!(retransmitted, [second(1), second(2), armed]);
+        let retransmission = |to| send_effect(to, data_frame(transmission_id(0, 1), 0, 7));
+        assert_eq!(
+            retransmitted,
+            [retransmission(1), retransmission(2), arm_effect]
+        );
     }
 
     /// The send window holds 1,024 sequence numbers from the lowest unacknowledged one, and the backlog holds three
@@ -228,19 +255,19 @@ mod tests {
     fn send_window_and_backlog_are_bounded() {
         let mut harness = fixed_rto_harness();
         for msg in 0..1_024 + 5 {
-            harness.request(to_one(msg));
+            harness.request(transmit_to_peer(msg));
         }
         assert_eq!(harness.marks(), ["link_backlog_full"; 2]);
         let is_sent = |effect: &Effect<TestLink>| matches!(effect, Effect::Request(_));
         assert_eq!(harness.effects().into_iter().filter(is_sent).count(), 1_024);
-        harness.indication(from_one(Frame::Ack(stamp(5, 0))));
+        harness.indication(arrival_from_peer(Frame::Ack(transmission_id(5, 0))));
         assert_eq!(
             harness.effects(),
             [],
             "sequence number 0 is still unacknowledged"
         );
-        harness.indication(from_one(Frame::Ack(stamp(0, 0))));
-        let next = sent(1, data(stamp(1_024, 0), 1, 1_024));
+        harness.indication(arrival_from_peer(Frame::Ack(transmission_id(0, 0))));
+        let next = send_effect(1, data_frame(transmission_id(1_024, 0), 1, 1_024));
         assert_eq!(harness.effects(), [next]);
     }
 
@@ -248,14 +275,20 @@ mod tests {
     fn gives_up_after_max_attempts_and_advances_base() {
         let mut harness = new_harness(Rto::Fixed(MS), Some(2));
         harness
-            .request(to_one(7))
+            .request(transmit_to_peer(7))
             .advance(MS)
             .timer(Retransmit)
             .effects();
         assert_eq!(harness.advance(MS).timer(Retransmit).effects(), []);
-        assert_eq!(harness.marks(), ["link_retransmitted", "link_gave_up"]);
-        let next = harness.request(to_one(8)).effects();
-        assert_eq!(next[0], sent(1, data(stamp(1, 0), 1, 8)));
+        assert_eq!(
+            harness.marks(),
+            ["link_retransmitted", "link_retries_exhausted"]
+        );
+        let next = harness.request(transmit_to_peer(8)).effects();
+        assert_eq!(
+            next[0],
+            send_effect(1, data_frame(transmission_id(1, 0), 1, 8))
+        );
     }
 
     /// An ack echoes the attempt number, so RTT samples are never ambiguous.
@@ -270,7 +303,7 @@ mod tests {
             effects.into_iter().filter_map(timeout).collect::<Vec<_>>()
         };
         assert_eq!(
-            timeouts(harness.request(to_one(7)).effects()),
+            timeouts(harness.request(transmit_to_peer(7)).effects()),
             [SimDuration::from_millis(200)]
         );
         // The retransmission doubles the timeout. The scripted draw selects the lowest jitter, -10%.
@@ -280,13 +313,13 @@ mod tests {
             [SimDuration::from_millis(360)]
         );
         // The second transmission is acknowledged after 40 ms, so SRTT = 40 ms and RTTVAR = 20 ms.
-        let ack = from_one(Frame::Ack(stamp(0, 1)));
+        let ack = arrival_from_peer(Frame::Ack(transmission_id(0, 1)));
         harness
             .advance(SimDuration::from_millis(40))
             .indication(ack)
             .effects();
         assert_eq!(
-            timeouts(harness.request(to_one(8)).effects()),
+            timeouts(harness.request(transmit_to_peer(8)).effects()),
             [SimDuration::from_millis(120)]
         );
     }
@@ -295,7 +328,7 @@ mod tests {
     #[test]
     fn backs_off_only_while_the_receiver_is_silent() {
         let mut harness = new_harness(Rto::Estimated, None);
-        let wait = |harness: &mut TestHarness<TestLink>| {
+        let next_timeout = |harness: &mut TestHarness<TestLink>| {
             let effects = harness.choices(&[500]).timer(Retransmit).effects();
             match effects.last() {
                 Some(Effect::Arm(Retransmit, timeout)) => *timeout,
@@ -303,18 +336,18 @@ mod tests {
             }
         };
         harness
-            .request(to_one(7))
+            .request(transmit_to_peer(7))
             .advance(SimDuration::from_millis(200));
-        assert_eq!(wait(&mut harness), SimDuration::from_millis(400));
+        assert_eq!(next_timeout(&mut harness), SimDuration::from_millis(400));
         harness
             .advance(SimDuration::from_millis(390))
-            .request(to_one(8));
+            .request(transmit_to_peer(8));
         // The ack arrives after 10 ms, so SRTT = 10 ms and RTTVAR = 5 ms.
         harness.advance(SimDuration::from_millis(10));
         harness
-            .indication(from_one(Frame::Ack(stamp(1, 0))))
+            .indication(arrival_from_peer(Frame::Ack(transmission_id(1, 0))))
             .effects();
-        assert_eq!(wait(&mut harness), SimDuration::from_millis(30));
+        assert_eq!(next_timeout(&mut harness), SimDuration::from_millis(30));
     }
 
     #[test]
@@ -329,24 +362,31 @@ mod tests {
             disk: (),
             incarnation: 1,
         });
-        harness.request(to_one(7)).effects();
+        harness.request(transmit_to_peer(7)).effects();
         // An ack for a message from the previous incarnation is ignored.
         assert_eq!(
-            harness.indication(from_one(Frame::Ack(id(0, 0)))).effects(),
+            harness
+                .indication(arrival_from_peer(Frame::Ack(id(0, 0))))
+                .effects(),
             []
         );
         // The peer restarts. Its sequence numbers start at 0 again, and frames from its previous incarnation are
         // dropped.
-        for (stamp, new) in [(id(0, 0), true), (id(1, 0), true), (id(0, 1), false)] {
-            let effects = harness.indication(from_one(data(stamp, 0, 7))).effects();
-            assert_eq!(effects.contains(&delivered(7)), new, "{stamp:?}");
+        for (stamp, is_new) in [(id(0, 0), true), (id(1, 0), true), (id(0, 1), false)] {
+            let effects = harness
+                .indication(arrival_from_peer(data_frame(stamp, 0, 7)))
+                .effects();
+            assert_eq!(effects.contains(&deliver_effect(7)), is_new, "{stamp:?}");
         }
-        assert_eq!(harness.marks(), ["link_former_life"]);
-        // This process has no record of the messages that its previous incarnation received, so it resumes from the
-        // sender's base.
+        assert_eq!(harness.marks(), ["link_stale_incarnation"]);
+        // A restarted receiver has no record of the messages that it received earlier, so it resumes at the `base`
+        // that the sender puts in each frame.
         let effects = harness
-            .indication(from_one(data(id(1, 90_000), 89_999, 9)))
+            .indication(arrival_from_peer(data_frame(id(1, 90_000), 89_999, 9)))
             .effects();
-        assert_eq!(effects, [delivered(9), sent(1, Frame::Ack(id(1, 90_000)))]);
+        assert_eq!(
+            effects,
+            [deliver_effect(9), send_effect(1, Frame::Ack(id(1, 90_000)))]
+        );
     }
 }

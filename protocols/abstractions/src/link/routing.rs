@@ -11,12 +11,12 @@ use super::any_message::AnyMessage;
 use super::configured::AnyFrame;
 use super::flooding::{Flooded, Flooding, Ttl};
 
-/// Mark: a message was dropped because it uses the other routing mode.
-const WRONG_ROUTING_MODE: &str = "hop_misplaced";
+/// Mark: a message was dropped because its sender uses a different routing mode than this node.
+const WRONG_ROUTING_MODE: &str = "routing_mode_mismatch";
 
 /// A message between two neighbors.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Either")] // The name `Either` makes the message kind come from the inner value.
+#[serde(rename = "Either")] // If a type's serde name is `Either`, the message kind is taken from the inner value.
 pub enum Hop<M> {
     /// A message addressed to the neighbor itself.
     Direct(M),
@@ -26,10 +26,10 @@ pub enum Hop<M> {
 
 impl<M> Hop<M> {
     /// Applies a function to the inner message.
-    pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> Hop<N> {
+    pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Hop<N> {
         match self {
-            Hop::Direct(msg) => Hop::Direct(to(msg)),
-            Hop::Flooded(flooded) => Hop::Flooded(flooded.map(to)),
+            Hop::Direct(msg) => Hop::Direct(convert(msg)),
+            Hop::Flooded(flooded) => Hop::Flooded(flooded.map(convert)),
         }
     }
 }
@@ -45,7 +45,7 @@ impl<M: fmt::Display> fmt::Display for Hop<M> {
 
 /// The routing layer of one node. All nodes must use the same routing mode.
 ///
-/// A message that uses the other mode is dropped with the mark `hop_misplaced`.
+/// If a message's sender uses a different mode, the layer drops the message with the mark `routing_mode_mismatch`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct RoutingLayer {
     flooding: Option<Flooding<AnyFrame<AnyMessage>, FairLoss>>,
@@ -73,29 +73,29 @@ impl Protocol for RoutingLayer {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         let Some(flooding) = &mut self.flooding else {
-            return direct(event, fx);
+            return handle_direct(event, fx);
         };
-        let flooded = |arrival: Arrival<_>| {
+        let unwrap = |arrival: Arrival<_>| {
             arrival.filter_map(|msg| match msg {
                 Hop::Flooded(msg) => Some(msg),
                 Hop::Direct(_) => None,
             })
         };
-        let outer = |effect: Effect<_>| {
-            let sent = |sent: Transmit<_>| sent.map(Hop::Flooded);
-            effect.map(sent, identity, identity, identity)
+        let to_outer_effect = |effect: Effect<_>| {
+            let wrap = |transmit: Transmit<_>| transmit.map(Hop::Flooded);
+            effect.map(wrap, identity, identity, identity)
         };
-        match event.filter_map(identity, Some, flooded, Some) {
-            Some(event) => flooding.on(event, &mut fx.map_effects(outer)),
+        match event.filter_map(identity, Some, unwrap, Some) {
+            Some(event) => flooding.on(event, &mut fx.map_effects(to_outer_effect)),
             None => fx.mark(WRONG_ROUTING_MODE),
         }
     }
 }
 
-fn direct(event: Event<RoutingLayer>, fx: &mut impl Effects<RoutingLayer>) {
+fn handle_direct(event: Event<RoutingLayer>, fx: &mut impl Effects<RoutingLayer>) {
     match event {
         Event::Boot(_) => (),
-        Event::Request(sent) => fx.request(sent.map(Hop::Direct)),
+        Event::Request(transmit) => fx.request(transmit.map(Hop::Direct)),
         Event::Indication(Arrival { from, msg }) => match msg {
             Hop::Direct(msg) => fx.indicate(Arrival { from, msg }),
             Hop::Flooded(_) => fx.mark(WRONG_ROUTING_MODE),

@@ -7,7 +7,7 @@ use core::marker::PhantomData;
 use sim_core::kernel::prelude::*;
 
 /// A stateless layer that passes on messages of type `M`. It drops messages of type `N` with the mark
-/// `link_message_not_mine`.
+/// `link_wrong_role`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SharedLink<N, M, Q> {
     others: PhantomData<fn() -> N>,
@@ -37,7 +37,7 @@ impl<N: Payload, M: Payload, Q: Guarantee> Protocol for SharedLink<N, M, Q> {
             Event::Request(sent) => fx.request(sent.map(Either::Right)),
             Event::Indication(arrival) => match arrival.filter_map(Either::right) {
                 Some(arrival) => fx.indicate(arrival),
-                None => fx.mark("link_message_not_mine"),
+                None => fx.mark("link_wrong_role"),
             },
             Event::Timer(never) => match never {},
         }

@@ -25,8 +25,8 @@ pub struct StubbornConfig {
     pub interval: SimDuration,
     /// The condition that ends the retransmission of a message.
     pub until: RetransmitUntil,
-    /// The maximum number of messages kept for retransmission. Further messages are dropped. A group send counts once
-    /// without acks, and once per receiver with acks.
+    /// The maximum number of messages kept for retransmission. Further messages are dropped. A group send counts as one
+    /// message with `RetransmitUntil::Forever`, and as one message per receiver with `RetransmitUntil::Acked`.
     pub max_messages: u32,
 }
 
@@ -97,7 +97,7 @@ impl<M: Payload> StubbornLink<M> {
                 let me = fx.me();
                 for to in to.receivers(me, &fx.env().overlay) {
                     if to == me {
-                        fx.send(me, Frame::Own(msg.clone()));
+                        fx.send(me, Frame::Loopback(msg.clone()));
                     } else {
                         self.start_sending(Group::One(to), msg.clone(), fx);
                     }
@@ -144,20 +144,20 @@ impl<M: Payload> StubbornLink<M> {
                     fx.send(from, Frame::Ack(id));
                 }
             }
-            Frame::Own(msg) if from == fx.me() => fx.indicate(Arrival { from, msg }),
-            Frame::Own(_) => fx.mark(UNEXPECTED_FRAME),
+            Frame::Loopback(msg) if from == fx.me() => fx.indicate(Arrival { from, msg }),
+            Frame::Loopback(_) => fx.mark(UNEXPECTED_FRAME),
             Frame::Ack(id) => self.on_ack(from, id, fx),
         }
     }
 
-    fn on_ack(&mut self, from: NodeId, stamp: TransmissionId, fx: &mut impl Effects<Self>) {
+    fn on_ack(&mut self, from: NodeId, id: TransmissionId, fx: &mut impl Effects<Self>) {
         let was_sent_to_peer = |entry: &SentMessage<M>| entry.to == Group::One(from);
-        if stamp.incarnation != self.incarnation
-            || !self.sent.get(&stamp.seq).is_some_and(was_sent_to_peer)
+        if id.incarnation != self.incarnation
+            || !self.sent.get(&id.seq).is_some_and(was_sent_to_peer)
         {
             return;
         }
-        self.sent.remove(&stamp.seq);
+        self.sent.remove(&id.seq);
         if self.sent.is_empty() {
             fx.disarm(Retransmit);
         }
@@ -183,7 +183,7 @@ mod tests {
     use sim_core::kernel::test_harness::TestHarness;
 
     const INTERVAL: SimDuration = SimDuration::from_millis(5);
-    const ARMED: Effect<StubbornLink<u8>> = Effect::Arm(Retransmit, INTERVAL);
+    const ARM_EFFECT: Effect<StubbornLink<u8>> = Effect::Arm(Retransmit, INTERVAL);
 
     fn new_harness(until: RetransmitUntil) -> TestHarness<StubbornLink<u8>> {
         let mut harness = TestHarness::new(StubbornLink::new(StubbornConfig {
@@ -195,7 +195,7 @@ mod tests {
         harness
     }
 
-    fn copy(seq: u64, attempt: u32, msg: u8) -> Frame<u8> {
+    fn data_frame(seq: u64, attempt: u32, msg: u8) -> Frame<u8> {
         let id = TransmissionId {
             incarnation: 0,
             seq,
@@ -213,15 +213,15 @@ mod tests {
         let mut harness = new_harness(RetransmitUntil::Forever);
         let to = Group::Others;
         let first = harness.request(Transmit { to, msg: 7 }).effects();
-        assert_eq!(first, [sent(to, copy(0, 0, 7)), ARMED]);
+        assert_eq!(first, [sent(to, data_frame(0, 0, 7)), ARM_EFFECT]);
         let second = harness.request(Transmit { to, msg: 8 }).effects();
-        assert_eq!(second, [sent(to, copy(1, 0, 8))]);
+        assert_eq!(second, [sent(to, data_frame(1, 0, 8))]);
         harness.request(Transmit { to, msg: 9 });
         assert_eq!(harness.marks(), ["link_backlog_full"]);
         for attempt in 1..5 {
-            let retransmitted =
-                [0, 1].map(|seq| sent(to, copy(seq, attempt, 7 + u8::try_from(seq).unwrap())));
-            let expected = [&retransmitted[..], &[ARMED]].concat();
+            let retransmitted = [0, 1]
+                .map(|seq| sent(to, data_frame(seq, attempt, 7 + u8::try_from(seq).unwrap())));
+            let expected = [&retransmitted[..], &[ARM_EFFECT]].concat();
             assert_eq!(harness.timer(Retransmit).effects(), expected);
         }
     }
@@ -231,7 +231,7 @@ mod tests {
         let mut harness = new_harness(RetransmitUntil::Forever);
         let from = NodeId(1);
         for attempt in 0..3 {
-            let msg = copy(0, attempt, 7);
+            let msg = data_frame(0, attempt, 7);
             let effects = harness.indication(Arrival { from, msg }).effects();
             assert_eq!(effects, [Effect::Indicate(Arrival { from, msg: 7 })]);
         }
@@ -244,19 +244,19 @@ mod tests {
         let to = Group::All;
         let first = harness.request(Transmit { to, msg: 7 }).effects();
         let expected = [
-            sent(Group::One(NodeId(0)), Frame::Own(7)),
-            sent(Group::One(one), copy(0, 0, 7)),
-            ARMED,
-            sent(Group::One(two), copy(1, 0, 7)),
+            sent(Group::One(NodeId(0)), Frame::Loopback(7)),
+            sent(Group::One(one), data_frame(0, 0, 7)),
+            ARM_EFFECT,
+            sent(Group::One(two), data_frame(1, 0, 7)),
         ];
         assert_eq!(first, expected);
         let ack = |from, seq| {
-            let stamp = TransmissionId {
+            let id = TransmissionId {
                 incarnation: 0,
                 seq,
                 attempt: 0,
             };
-            let msg = Frame::Ack(stamp);
+            let msg = Frame::Ack(id);
             Arrival { from, msg }
         };
         assert_eq!(
@@ -266,7 +266,10 @@ mod tests {
         );
         assert_eq!(harness.indication(ack(one, 0)).effects(), []);
         let retransmitted = harness.timer(Retransmit).effects();
-        assert_eq!(retransmitted, [sent(Group::One(two), copy(1, 1, 7)), ARMED]);
+        assert_eq!(
+            retransmitted,
+            [sent(Group::One(two), data_frame(1, 1, 7)), ARM_EFFECT]
+        );
         let after_last_ack = harness.indication(ack(two, 1)).effects();
         assert_eq!(after_last_ack, [Effect::Disarm(Retransmit)]);
     }

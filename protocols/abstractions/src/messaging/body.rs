@@ -5,8 +5,8 @@ use core::fmt;
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// An opaque message body of this many bytes. It is serialized as zeros, so it uses as much bandwidth and disk space as
-/// real data.
+/// An opaque message body, represented by its size in bytes. It is serialized as zeros, so it uses as much bandwidth
+/// and disk space as real data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageBody(pub u32);
 
@@ -18,9 +18,9 @@ impl Serialize for MessageBody {
 
 impl<'de> Deserialize<'de> for MessageBody {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<MessageBody, D::Error> {
-        struct Bytes;
+        struct BodyVisitor;
 
-        impl Visitor<'_> for Bytes {
+        impl Visitor<'_> for BodyVisitor {
             type Value = MessageBody;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -34,6 +34,6 @@ impl<'de> Deserialize<'de> for MessageBody {
             }
         }
 
-        deserializer.deserialize_bytes(Bytes)
+        deserializer.deserialize_bytes(BodyVisitor)
     }
 }

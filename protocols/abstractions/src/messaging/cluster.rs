@@ -23,17 +23,21 @@ pub type MessagingCluster<P> = EitherPort<P, EitherPort<IndicationOnly<P>, Indic
 pub fn adapt_to_cluster<P: Port>(
     property: Box<dyn Property<P>>,
 ) -> Box<dyn Property<MessagingCluster<P>>> {
-    Box::new(Adapted::new(property, request::<P>, indication::<P>))
+    Box::new(Adapted::new(
+        property,
+        extract_request::<P>,
+        extract_indication::<P>,
+    ))
 }
 
-const fn request<P: Port>(request: &Req<MessagingCluster<P>>) -> Option<&Req<P>> {
+const fn extract_request<P: Port>(request: &Req<MessagingCluster<P>>) -> Option<&Req<P>> {
     match request {
         Either::Left(request) => Some(request),
         Either::Right(Either::Left(never) | Either::Right(never)) => match *never {},
     }
 }
 
-const fn indication<P: Port>(indication: &Ind<MessagingCluster<P>>) -> Option<&Ind<P>> {
+const fn extract_indication<P: Port>(indication: &Ind<MessagingCluster<P>>) -> Option<&Ind<P>> {
     let (Either::Left(event) | Either::Right(Either::Left(event) | Either::Right(event))) =
         indication;
     Some(event)

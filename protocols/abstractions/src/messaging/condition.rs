@@ -19,7 +19,7 @@ pub enum HeaderCondition {
     Comparison {
         /// The name of the header.
         name: Text,
-        /// The orderings of the header value relative to `operand` that satisfy the condition.
+        /// The accepted results of comparing the header value with `operand`.
         orderings: &'static [Ordering],
         /// The right-hand side of the comparison, in billionths.
         operand: i128,
@@ -40,8 +40,8 @@ impl HeaderCondition {
     /// Parses a condition. Returns `None` if the right-hand side of a comparison is not a number.
     #[must_use]
     pub fn parse(text: &str) -> Option<HeaderCondition> {
-        let part = |(sign, orderings)| Some((text.split_once(sign)?, orderings));
-        let Some(((name, number), orderings)) = OPERATORS.into_iter().find_map(part) else {
+        let split = |(operator, orderings)| Some((text.split_once(operator)?, orderings));
+        let Some(((name, number), orderings)) = OPERATORS.into_iter().find_map(split) else {
             return Some(HeaderCondition::Exact(Text::from(text)));
         };
         Some(HeaderCondition::Comparison {
@@ -76,14 +76,14 @@ fn parse_billionths(text: &str) -> Option<i128> {
     const DIGITS: usize = 9;
     let text = text.trim();
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |rest| (-1, rest));
-    let (integer_part, part) = digits.split_once('.').unwrap_or((digits, "0"));
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit());
-    if !is_number(integer_part) || !is_number(part) || part.len() > DIGITS {
+    let (integer_part, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    if !is_number(integer_part) || !is_number(fraction) || fraction.len() > DIGITS {
         return None;
     }
     let integer_part = i128::from(integer_part.parse::<u64>().ok()?);
-    let part = alloc::format!("{part:0<DIGITS$}").parse::<u32>().ok()?;
-    Some(sign * (integer_part * 1_000_000_000 + i128::from(part)))
+    let fraction = alloc::format!("{fraction:0<DIGITS$}").parse::<u32>().ok()?;
+    Some(sign * (integer_part * 1_000_000_000 + i128::from(fraction)))
 }
 
 #[cfg(test)]
@@ -97,7 +97,7 @@ mod tests {
         let headers = ["total=120", "urgent", "country=fr", "weight = 9.99"].map(Text::from);
         let matches =
             |text| HeaderCondition::parse(text).map(|condition| condition.matches(&headers));
-        let satisfied = [
+        let satisfied_conditions = [
             "urgent",
             "country=fr",
             "total>=120",
@@ -107,11 +107,11 @@ mod tests {
             "weight<10",
             "weight>=9.99",
         ];
-        let wrong: Vec<_> = satisfied
+        let mismatches: Vec<_> = satisfied_conditions
             .into_iter()
             .filter(|text| matches(text) != Some(true))
             .collect();
-        assert_eq!(wrong, [""; 0]);
+        assert_eq!(mismatches, [""; 0]);
         for text in [
             "country=de",
             "total<120",

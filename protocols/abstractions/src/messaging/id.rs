@@ -33,8 +33,8 @@ pub struct ProducerId {
 pub const MAX_QUEUES: u8 = 200;
 
 /// Decodes the wire format, which packs the queue into the lowest byte of one integer and the incarnation into the
-/// bytes above. For most IDs, this takes no more space than one of the two fields. On real sockets, the incarnation can
-/// be any `u32`.
+/// higher bytes. For most IDs, the packed integer takes no more bytes than either field would alone. The format keeps
+/// all 32 bits of the incarnation, because it can be any `u32` on real sockets.
 impl From<(NodeId, u64)> for ProducerId {
     fn from((node, packed): (NodeId, u64)) -> Self {
         let [queue, a, b, c, d, ..] = packed.to_le_bytes();
@@ -84,8 +84,8 @@ impl MessageId {
 }
 
 impl ProducerId {
-    /// Returns the consumer group that this copy of a record belongs to, starting at 1, or 0 if there is only one
-    /// group.
+    /// Returns the number of the consumer group that this copy of a record belongs to. Groups are numbered from 1.
+    /// Returns 0 if there is only one group.
     #[must_use]
     pub const fn group(self) -> u8 {
         self.queue.saturating_sub(MAX_QUEUES)

@@ -27,17 +27,20 @@ pub enum MessagingRequest {
 /// A selection of stored messages to redeliver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Replay {
-    /// The offset at which the replay starts, in the dead letters of a queue or in each partition of a log.
-    pub from: u64,
+    /// The offset at which the replay starts. It refers to the dead-letter queue, or to each partition of a log.
+    pub start_offset: u64,
     /// The consumer group that receives the replay, starting at 1. The value 0 means all groups.
     pub group: u8,
 }
 
 impl Replay {
-    /// Creates a replay for all consumer groups, starting at offset `from`.
+    /// Creates a replay for all consumer groups that starts at `start_offset`.
     #[must_use]
-    pub const fn for_all_groups(from: u64) -> Self {
-        Replay { from, group: 0 }
+    pub const fn for_all_groups(start_offset: u64) -> Self {
+        Replay {
+            start_offset,
+            group: 0,
+        }
     }
 
     /// Returns whether the replay applies to `group`. If there is only one group, its number is 0.
@@ -49,7 +52,7 @@ impl Replay {
 
 impl fmt::Display for Replay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "from {}", self.from)?;
+        write!(f, "from {}", self.start_offset)?;
         match self.group {
             0 => Ok(()),
             group => write!(f, " for group {group}"),
@@ -135,9 +138,9 @@ pub enum MessageEvent {
     /// A producer received the broker's confirmation. The broker is now responsible for the message.
     Accepted(MessageId),
     /// A producer received the broker's rejection of the message.
-    Refused(MessageId),
-    /// The message was processed. This event represents its side effect. A consumer with an inbox, or a log that stores
-    /// results, repeats its last such event after a restart.
+    Rejected(MessageId),
+    /// The message was processed. This event represents the side effect of processing. Two kinds of nodes repeat their
+    /// last `Processed` event after a restart: a consumer with an inbox, and a log that stores results.
     Processed {
         /// The message ID.
         id: MessageId,
@@ -150,7 +153,7 @@ pub enum MessageEvent {
     },
     /// The broker removed the message. For a queue, this means that no consumer processed it. A log removes both
     /// processed and unprocessed records.
-    Ended {
+    Removed {
         /// The message ID.
         id: MessageId,
         /// The reason for the removal.
@@ -163,7 +166,7 @@ pub enum MessageEvent {
     /// A producer is about to change its state. The message with this ID will announce the change.
     Announced(MessageId),
     /// A producer committed the state change that this message announces. After a restart, the producer repeats its
-    /// last such event.
+    /// last `Committed` event.
     Committed(MessageId),
     /// The broker routed the message to these queues. Each queue holds a copy with a [separate
     /// ID](MessageId::in_queue).
@@ -183,7 +186,7 @@ pub enum MessageEvent {
     Requested(MessageId),
     /// A producer received a reply and correlated it with this message. The event can be repeated after a crash.
     Replied(MessageId),
-    /// The current count of records with a key, according to the node that indicates the event.
+    /// The number of records with a given key, as counted by the node that indicates the event.
     Counted {
         /// The record key.
         key: Text,
@@ -192,7 +195,7 @@ pub enum MessageEvent {
         /// The consumer group, or 0 if there is only one group.
         group: u8,
     },
-    /// A log record was processed. This event represents its side effect.
+    /// A log record was processed. This event represents the side effect of processing.
     Read {
         /// The message ID.
         id: MessageId,
@@ -201,18 +204,18 @@ pub enum MessageEvent {
         /// The partition and offset of the record.
         position: PartitionOffset,
     },
-    /// This broker is now responsible for the results stored in a log. The value is an epoch, which is higher than that
-    /// of every predecessor.
+    /// The broker that indicates this event is now responsible for the processing results that are stored in a log.
+    /// Holds the broker's epoch, which is higher than the epoch of every predecessor.
     ///
-    /// Other events that the broker indicates at the same instant can repeat events from a predecessor or from its own
-    /// earlier incarnation. Its counts replace the earlier counts.
+    /// At the instant of the takeover, the broker may repeat events of a predecessor or of its own earlier incarnation.
+    /// Its `Counted` events replace all earlier counts.
     TookOver(u32),
     /// A consumer with restricted access received a message and can read its fields.
-    Learned {
+    Disclosed {
         /// The message ID.
         id: MessageId,
         /// The first field in the message that this consumer is not authorized to read, if any.
-        forbidden: Option<Text>,
+        forbidden_field: Option<Text>,
     },
 }
 
@@ -228,7 +231,7 @@ pub enum RemovalReason {
     /// The log's retention period expired, regardless of whether the record had been read.
     Deleted,
     /// The record had been read, and log compaction replaced it with a later record with the same key.
-    Replaced,
+    Compacted,
 }
 
 impl fmt::Display for MessageEvent {
@@ -236,7 +239,7 @@ impl fmt::Display for MessageEvent {
         match self {
             MessageEvent::Published(id) => write!(f, "{id} published"),
             MessageEvent::Accepted(id) => write!(f, "{id} accepted"),
-            MessageEvent::Refused(id) => write!(f, "{id} refused"),
+            MessageEvent::Rejected(id) => write!(f, "{id} rejected"),
             MessageEvent::Processed {
                 id, key, attempt, ..
             } => {
@@ -250,7 +253,7 @@ impl fmt::Display for MessageEvent {
                 }
                 Ok(())
             }
-            MessageEvent::Ended {
+            MessageEvent::Removed {
                 id,
                 reason,
                 failures,
@@ -258,16 +261,16 @@ impl fmt::Display for MessageEvent {
                 RemovalReason::Expired => write!(f, "{id} expired"),
                 RemovalReason::Dropped => write!(f, "{id} dropped"),
                 RemovalReason::Deleted => write!(f, "{id} deleted"),
-                RemovalReason::Replaced => write!(f, "{id} replaced by a later one"),
+                RemovalReason::Compacted => write!(f, "{id} removed by compaction"),
                 RemovalReason::DeadLettered => {
-                    write!(f, "{id} is a dead letter, {failures} failures")
+                    write!(f, "{id} dead-lettered, {failures} failures")
                 }
             },
             MessageEvent::Replayed(replay) => write!(f, "replayed {replay}"),
-            MessageEvent::Announced(id) => write!(f, "{id} tells of a change"),
+            MessageEvent::Announced(id) => write!(f, "{id} announces a change"),
             MessageEvent::Committed(id) => write!(f, "change {id} committed"),
-            MessageEvent::Requested(id) => write!(f, "{id} is a request"),
-            MessageEvent::Replied(id) => write!(f, "{id} has its reply"),
+            MessageEvent::Requested(id) => write!(f, "{id} awaits a reply"),
+            MessageEvent::Replied(id) => write!(f, "{id} reply received"),
             MessageEvent::Counted { key, count, group } => {
                 write!(f, "counted {count} of {key}")?;
                 match group {
@@ -282,22 +285,25 @@ impl fmt::Display for MessageEvent {
                 }
                 write!(f, " processed, {position}")
             }
-            MessageEvent::TookOver(_) => f.write_str("answers for the results from now on"),
-            MessageEvent::Learned { id, forbidden } => match forbidden {
+            MessageEvent::TookOver(_) => f.write_str("took over the results"),
+            MessageEvent::Disclosed {
+                id,
+                forbidden_field,
+            } => match forbidden_field {
                 None => write!(f, "{id} leaks nothing"),
                 Some(field) => write!(f, "{id} leaks {field}"),
             },
             MessageEvent::Routed { id, queues } => {
                 let s = if queues.len() == 1 { "" } else { "s" };
                 let groups = queues.iter().filter_map(|it| it.checked_sub(MAX_QUEUES));
-                let (noun, first) = match groups.min() {
+                let (noun, number_offset) = match groups.min() {
                     None | Some(0) => ("queue", 0),
                     Some(_) => ("group", MAX_QUEUES),
                 };
-                write!(f, "{id} goes to {noun}{s}")?;
-                for (queue, place) in queues.iter().zip(0..) {
-                    let comma = if place == 0 { "" } else { "," };
-                    write!(f, "{comma} {}", queue - first)?;
+                write!(f, "{id} routed to {noun}{s}")?;
+                for (queue, index) in queues.iter().zip(0..) {
+                    let separator = if index == 0 { "" } else { "," };
+                    write!(f, "{separator} {}", queue - number_offset)?;
                 }
                 Ok(())
             }

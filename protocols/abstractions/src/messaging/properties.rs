@@ -130,23 +130,23 @@ impl<'de> Deserialize<'de> for Publish {
             }
 
             fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<Publish, A::Error> {
-                fn next<'de, T: Deserialize<'de>, A: SeqAccess<'de>>(
+                fn next_field<'de, T: Deserialize<'de>, A: SeqAccess<'de>>(
                     fields: &mut A,
                 ) -> Result<T, A::Error> {
                     let field = fields.next_element()?;
                     field.ok_or_else(|| A::Error::custom("truncated message"))
                 }
-                let (key, priority) = (next(&mut fields)?, next(&mut fields)?);
-                let flags: u8 = next(&mut fields)?;
+                let (key, priority) = (next_field(&mut fields)?, next_field(&mut fields)?);
+                let flags: u8 = next_field(&mut fields)?;
                 if flags & !(FLAG_POISON | FLAG_PROPERTIES | FLAG_BODY) != 0 {
                     return Err(A::Error::custom("message has unknown flags"));
                 }
                 let mut properties = match flags & FLAG_PROPERTIES {
                     0 => None,
-                    _ => Some(next::<MessageProperties, _>(&mut fields)?),
+                    _ => Some(next_field::<MessageProperties, _>(&mut fields)?),
                 };
                 if flags & FLAG_BODY != 0 {
-                    properties.get_or_insert_default().body = next(&mut fields)?;
+                    properties.get_or_insert_default().body = next_field(&mut fields)?;
                 }
                 Ok(Publish {
                     key,
@@ -170,7 +170,11 @@ mod tests {
     #[test]
     fn absent_properties_take_no_space() {
         let plain = Publish::with_key("ann");
-        assert_eq!(size(&plain), 4 + 1 + 1, "key, priority and flags");
+        assert_eq!(
+            size(&plain),
+            4 + 1 + 1,
+            "only the key, the priority and the flags should be encoded"
+        );
         let with_properties = Publish {
             poison: true,
             properties: Some(Arc::new(MessageProperties {
@@ -189,7 +193,7 @@ mod tests {
         assert_eq!(
             size(&large),
             size(&plain) + 2 + 1000,
-            "length prefix and body"
+            "a body should add only its length prefix and its bytes"
         );
         for publish in [plain, with_properties, large] {
             assert_eq!(decode(&encode(&publish)), Some(publish));

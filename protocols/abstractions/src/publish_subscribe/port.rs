@@ -74,7 +74,7 @@ pub enum Indication {
         node: NodeId,
     },
     /// The broker rejected the event because a subscriber's backlog is full.
-    Refused(MessageId),
+    Rejected(MessageId),
 }
 
 impl fmt::Display for Indication {
@@ -83,11 +83,11 @@ impl fmt::Display for Indication {
             Indication::Published { id, topic } => write!(f, "{id} {topic} published"),
             Indication::Accepted(id) => write!(f, "{id} accepted"),
             Indication::Subscribed(filter) => write!(f, "subscribed to {filter}"),
-            Indication::Unsubscribed(filter) => write!(f, "not subscribed to {filter}"),
+            Indication::Unsubscribed(filter) => write!(f, "unsubscribed from {filter}"),
             Indication::Notified { id, topic } => write!(f, "{id} {topic}"),
             Indication::Watching(watch) => write!(f, "watching {watch}"),
-            Indication::Refused(id) => write!(f, "{id} refused"),
-            Indication::Missed { id, node } => write!(f, "node {} has not heard of {id}", node.0),
+            Indication::Rejected(id) => write!(f, "{id} rejected"),
+            Indication::Missed { id, node } => write!(f, "node {} missed {id}", node.0),
         }
     }
 }

@@ -25,7 +25,8 @@ impl From<&str> for Topic {
     }
 }
 
-/// Separates the name and the headers in the string encoding. A topic without headers is encoded as just its name.
+/// The delimiter between the name and the headers in the string encoding. A topic without headers is encoded as just
+/// its name.
 const SEPARATOR: &str = "\u{1f}";
 
 impl From<Text> for Topic {
@@ -75,11 +76,11 @@ impl TopicFilter {
     #[must_use]
     pub fn matches(&self, topic: &Topic) -> bool {
         let TopicFilter(Topic { name, headers }) = self;
-        let holds = |header: &Text| {
+        let is_satisfied = |header: &Text| {
             let condition = HeaderCondition::parse(header.as_str());
             condition.is_some_and(|condition| condition.matches(&topic.headers))
         };
-        matches(name.as_str(), topic.name.as_str(), '/', "+") && headers.iter().all(holds)
+        matches(name.as_str(), topic.name.as_str(), '/', "+") && headers.iter().all(is_satisfied)
     }
 }
 
@@ -103,10 +104,10 @@ pub fn matches(pattern: &str, topic: &str, separator: char, single_wildcard: &st
                 level += 1;
             }
             _ => {
-                let Some((after_wildcard, from)) = backtrack else {
+                let Some((after_wildcard, resume_level)) = backtrack else {
                     return false;
                 };
-                (pattern_index, level) = (after_wildcard, from + 1);
+                (pattern_index, level) = (after_wildcard, resume_level + 1);
                 backtrack = Some((after_wildcard, level));
             }
         }
@@ -132,7 +133,7 @@ mod tests {
         for pattern in ["a/b", "a/+", "+/+", "a/b/c/+", "#/b", "b/#", "", "a/#/a"] {
             assert!(!matches(pattern, "a/b/c"), "{pattern}");
         }
-        assert!(matches("#/b/c", "b/b/b/c"), "matching backtracks");
+        assert!(matches("#/b/c", "b/b/b/c"), "matching should backtrack");
     }
 
     #[test]
@@ -141,10 +142,10 @@ mod tests {
             headers: headers.iter().map(|header| Text::from(*header)).collect(),
             ..name.into()
         };
-        let hot = TopicFilter(topic_with_headers("+/heat", &["degrees>=30"]));
-        assert!(hot.matches(&topic_with_headers("hall/heat", &["degrees=31", "indoors"])));
-        assert!(!hot.matches(&topic_with_headers("hall/heat", &["degrees=29"])));
-        assert!(!hot.matches(&"hall/heat".into()));
+        let filter = TopicFilter(topic_with_headers("+/heat", &["degrees>=30"]));
+        assert!(filter.matches(&topic_with_headers("hall/heat", &["degrees=31", "indoors"])));
+        assert!(!filter.matches(&topic_with_headers("hall/heat", &["degrees=29"])));
+        assert!(!filter.matches(&"hall/heat".into()));
         for topic in [
             topic_with_headers("a", &[]),
             topic_with_headers("a", &["b", "c=d"]),

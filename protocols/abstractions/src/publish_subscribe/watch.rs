@@ -38,7 +38,7 @@ impl fmt::Display for Watch {
 pub struct WatchCounter(BTreeMap<(NodeId, Watch, Text), VecDeque<LocalTime>>);
 
 impl WatchCounter {
-    /// Records an event. If this reaches the threshold, resets the count and returns `true`.
+    /// Records an event. If the count reaches the threshold, resets the count and returns `true`.
     pub fn record(&mut self, node: NodeId, watch: &Watch, topic: &Text, now: LocalTime) -> bool {
         let key = (node, watch.clone(), topic.clone());
         let times = self.0.entry(key).or_default();
@@ -69,12 +69,12 @@ mod tests {
             window: SimDuration::from_secs(60),
         };
         let mut counter = WatchCounter::default();
-        let mut at = |seconds, topic: &str| {
+        let mut record_at = |seconds, topic: &str| {
             let now = LocalTime::from_nanos(0).after(SimDuration::from_secs(seconds));
             counter.record(NodeId(1), &watch, &topic.into(), now)
         };
-        let fired = [0, 50, 100, 105, 110].map(|seconds| at(seconds, "door/1"));
+        let fired = [0, 50, 100, 105, 110].map(|seconds| record_at(seconds, "door/1"));
         assert_eq!(fired, [false, false, false, true, false]);
-        assert!(!at(111, "door/2"), "topics are counted separately");
+        assert!(!record_at(111, "door/2"), "topics are counted separately");
     }
 }

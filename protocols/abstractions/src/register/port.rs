@@ -30,11 +30,11 @@ impl<V: fmt::Display> fmt::Display for RegisterOperation<V> {
 /// The *content* of a register at a process is a sorted list without duplicates. The list is empty before the first
 /// write and normally holds one value. It holds several values (siblings) if the register keeps concurrent writes.
 ///
-/// [`Reply::Changed`] reports every change of the content, including those from local writes. A read returns the local
-/// content. If the register queries other processes first, a read can return newer content.
+/// [`Reply::Changed`] reports every change of the content, including those from local writes. A read normally returns
+/// the local content. In a register that queries other processes before it responds, a read can return newer content.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Reply<V> {
-    /// The write of this value completed. If the value is not in the local content by now, the write had no local
+    /// The write of the given value completed. If the local content does not contain the value, the write had no local
     /// effect.
     Wrote(V),
     /// A read completed and returned this content.

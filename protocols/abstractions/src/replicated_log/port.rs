@@ -11,8 +11,9 @@ use sim_core::kernel::prelude::*;
 /// A request to a replicated log of commands `C`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum LogRequest<C> {
-    /// Appends a command. While the process is up, it retries until the command is committed, so the command can be
-    /// committed more than once. To execute it only once, include a unique ID and deduplicate.
+    /// Appends a command. As long as the process is up, it retries until the command is committed. Because of these
+    /// retries, the command can be committed more than once. To execute a command only once, include a unique ID and
+    /// deduplicate.
     Append(C),
     /// Compacts the log by replacing a prefix with a snapshot.
     Compact {
@@ -21,12 +22,13 @@ pub enum LogRequest<C> {
         /// The snapshot. The log treats it as opaque and returns it in [`LogIndication::Restored`].
         state: Vec<u8>,
     },
-    /// Starts a linearizable read with this ID. The log indicates [`LogIndication::Readable`] once it has indicated
-    /// every command that any process knew to be committed before the request. Only the leader responds.
+    /// Starts a linearizable read with the given ID. The log first delivers every command that any process knew to be
+    /// committed at the time of the request. It then responds with [`LogIndication::Readable`]. Only the leader
+    /// responds.
     Read(u32),
-    /// Adds this process to the cluster membership.
+    /// Adds the given process to the cluster.
     Add(NodeId),
-    /// Removes this process from the cluster membership.
+    /// Removes the given process from the cluster.
     Remove(NodeId),
 }
 
@@ -45,14 +47,14 @@ impl<C: fmt::Display> fmt::Display for LogRequest<C> {
 /// An indication from a replicated log of commands `C`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum LogIndication<C> {
-    /// The leader that this process knows for a term, if any.
+    /// The leader of a term, as far as the local process knows.
     Leader {
         /// The term. Each term has at most one leader.
         term: u64,
-        /// The leader, which can be this process. `None` if the leader is unknown.
+        /// The leader, which can be the local process. `None` if the leader is unknown.
         leader: Option<NodeId>,
     },
-    /// A command is committed. A process indicates commands in log order, and starts from the beginning again after a
+    /// A command is committed. A process delivers commands in log order, and starts from the beginning again after a
     /// restart.
     Committed {
         /// The log index, starting at 1. Entries other than commands also use indexes, so there can be gaps.
@@ -60,7 +62,7 @@ pub enum LogIndication<C> {
         /// The committed command.
         command: C,
     },
-    /// A snapshot replaces all commands up to an index. Those commands were compacted and will not be indicated.
+    /// A snapshot replaces all commands up to an index. Those commands were compacted and will not be delivered.
     Restored {
         /// The index of the last command in the snapshot.
         index: u64,
@@ -80,7 +82,7 @@ impl<C: fmt::Display> fmt::Display for LogIndication<C> {
             } => write!(f, "{leader} leads in term {term}"),
             LogIndication::Leader { term, leader: None } => write!(f, "no leader in term {term}"),
             LogIndication::Committed { index, command } => write!(f, "{index}: {command}"),
-            LogIndication::Restored { index, .. } => write!(f, "state after {index}"),
+            LogIndication::Restored { index, .. } => write!(f, "snapshot at index {index}"),
             LogIndication::Readable(read_id) => write!(f, "Readable {read_id}"),
         }
     }

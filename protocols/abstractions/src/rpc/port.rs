@@ -21,14 +21,14 @@ pub struct IdempotencyKey {
     /// The call's sequence number within that incarnation, starting at 1.
     pub seq: u32,
     /// The number of the subcall if a server fans the call out to several other servers, and 0 otherwise.
-    pub part: u32,
+    pub subcall: u32,
 }
 
 impl fmt::Display for IdempotencyKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "#{}.{}", self.client.0, self.seq)?;
-        if self.part > 0 {
-            write!(f, "/{}", self.part)?;
+        if self.subcall > 0 {
+            write!(f, "/{}", self.subcall)?;
         }
         if self.incarnation > 0 {
             write!(f, "@{}", self.incarnation)?;
@@ -44,7 +44,7 @@ pub enum CallOutcome<R> {
     Success(R),
     /// The call was not executed: the server rejected every attempt. Over links that can duplicate a request, a client
     /// reports [`Unknown`](Self::Unknown) instead, because the server may reject one copy and execute the other.
-    Refused,
+    Rejected,
     /// The call was not executed because the client never sent it.
     Failed(FailureCause),
     /// The call may or may not have been executed: the server no longer keeps records of calls this old.
@@ -59,15 +59,15 @@ pub enum FailureCause {
     /// The circuit breaker is open.
     BreakerOpen,
     /// The client has reached its limit of calls in flight (bulkhead).
-    TooMany,
+    BulkheadFull,
     /// The call's deadline had already passed.
-    TooLate,
+    DeadlineExceeded,
 }
 
 impl<R> CallOutcome<R> {
     /// Returns whether the client knows that the call was not executed.
     pub const fn is_definite_failure(&self) -> bool {
-        matches!(self, CallOutcome::Refused | CallOutcome::Failed(_))
+        matches!(self, CallOutcome::Rejected | CallOutcome::Failed(_))
     }
 }
 
@@ -75,10 +75,14 @@ impl<R: fmt::Display> fmt::Display for CallOutcome<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             CallOutcome::Success(reply) => write!(f, "Success {reply}"),
-            CallOutcome::Refused => f.write_str("Refused"),
+            CallOutcome::Rejected => f.write_str("Rejected"),
             CallOutcome::Failed(FailureCause::BreakerOpen) => f.write_str("Failed: breaker open"),
-            CallOutcome::Failed(FailureCause::TooMany) => f.write_str("Failed: too many calls"),
-            CallOutcome::Failed(FailureCause::TooLate) => f.write_str("Failed: too late"),
+            CallOutcome::Failed(FailureCause::BulkheadFull) => {
+                f.write_str("Failed: too many calls")
+            }
+            CallOutcome::Failed(FailureCause::DeadlineExceeded) => {
+                f.write_str("Failed: deadline exceeded")
+            }
             CallOutcome::Expired => f.write_str("Expired"),
             CallOutcome::Unknown => f.write_str("Unknown"),
         }
@@ -99,7 +103,7 @@ impl<Q: fmt::Display> fmt::Display for Call<Q> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CallEvent<Q, R> {
     /// A call started. It was either requested directly or is a [follow-up](Service::follow_up) to another call.
-    Begun {
+    Started {
         /// The idempotency key of the call.
         key: IdempotencyKey,
         /// The request sent to the service.
@@ -108,7 +112,7 @@ pub enum CallEvent<Q, R> {
         deadline: Option<SimDuration>,
     },
     /// A call finished.
-    Ended {
+    Finished {
         /// The idempotency key of the call.
         key: IdempotencyKey,
         /// The result that the client observed.
@@ -121,8 +125,8 @@ pub enum CallEvent<Q, R> {
 impl<Q: fmt::Display, R: fmt::Display> fmt::Display for CallEvent<Q, R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            CallEvent::Begun { key, request, .. } => write!(f, "{key} {request} begun"),
-            CallEvent::Ended {
+            CallEvent::Started { key, request, .. } => write!(f, "{key} {request} started"),
+            CallEvent::Finished {
                 key,
                 outcome,
                 attempts,
@@ -158,7 +162,7 @@ pub struct Executed<Q, R> {
 #[serde(from = "u64", into = "u64")]
 pub enum EffectNumber {
     /// A change to the state of a single, unreplicated server.
-    Own(u64),
+    Local(u64),
     /// A change to replicated state. If several replicas report the same number, it counts as one effect.
     Shared(u64),
 }
@@ -169,7 +173,7 @@ const SHARED_BIT: u64 = 1 << 63;
 impl From<u64> for EffectNumber {
     fn from(encoded: u64) -> Self {
         match encoded & SHARED_BIT {
-            0 => EffectNumber::Own(encoded),
+            0 => EffectNumber::Local(encoded),
             _ => EffectNumber::Shared(encoded & !SHARED_BIT),
         }
     }
@@ -178,7 +182,7 @@ impl From<u64> for EffectNumber {
 impl From<EffectNumber> for u64 {
     fn from(effect: EffectNumber) -> u64 {
         match effect {
-            EffectNumber::Own(number) => number,
+            EffectNumber::Local(number) => number,
             EffectNumber::Shared(number) => number | SHARED_BIT,
         }
     }
@@ -187,9 +191,9 @@ impl From<EffectNumber> for u64 {
 impl EffectNumber {
     /// Converts the number to [`EffectNumber::Shared`], for use with replicated state.
     #[must_use]
-    pub const fn shared(self) -> Self {
+    pub const fn into_shared(self) -> Self {
         match self {
-            EffectNumber::Own(number) | EffectNumber::Shared(number) => {
+            EffectNumber::Local(number) | EffectNumber::Shared(number) => {
                 EffectNumber::Shared(number)
             }
         }
@@ -198,7 +202,7 @@ impl EffectNumber {
 
 impl fmt::Display for EffectNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (EffectNumber::Own(number) | EffectNumber::Shared(number)) = self;
+        let (EffectNumber::Local(number) | EffectNumber::Shared(number)) = self;
         number.fmt(f)
     }
 }

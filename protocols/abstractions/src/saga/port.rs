@@ -46,31 +46,31 @@ impl fmt::Display for SagaId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SagaEvent {
     /// A coordinator started the saga and is responsible for finishing it.
-    Begun {
+    Started {
         /// The saga's ID.
         saga: SagaId,
         /// The number of steps. Each step runs at a different service.
         steps: u32,
     },
     /// A service executed its step, and the result is visible to other sagas.
-    Done(SagaId),
+    Executed(SagaId),
     /// A service rejected its step because it has no capacity left.
-    Refused(SagaId),
+    Rejected(SagaId),
     /// A service compensated (undid) its step.
     Compensated(SagaId),
     /// The saga finished: either all steps were executed, or all executed steps were compensated.
-    Ended(SagaId, TransactionOutcome),
+    Finished(SagaId, TransactionOutcome),
 }
 
 impl fmt::Display for SagaEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            SagaEvent::Begun { saga, steps } => write!(f, "{saga} begun, {steps} steps"),
-            SagaEvent::Done(saga) => write!(f, "step of {saga} done"),
-            SagaEvent::Refused(saga) => write!(f, "step of {saga} refused"),
+            SagaEvent::Started { saga, steps } => write!(f, "{saga} started, {steps} steps"),
+            SagaEvent::Executed(saga) => write!(f, "step of {saga} executed"),
+            SagaEvent::Rejected(saga) => write!(f, "step of {saga} rejected"),
             SagaEvent::Compensated(saga) => write!(f, "step of {saga} compensated"),
-            SagaEvent::Ended(saga, TransactionOutcome::Commit) => write!(f, "{saga} committed"),
-            SagaEvent::Ended(saga, TransactionOutcome::Abort) => write!(f, "{saga} aborted"),
+            SagaEvent::Finished(saga, TransactionOutcome::Commit) => write!(f, "{saga} committed"),
+            SagaEvent::Finished(saga, TransactionOutcome::Abort) => write!(f, "{saga} aborted"),
         }
     }
 }
@@ -86,7 +86,7 @@ impl fmt::Display for SagaEvent {
 /// /// Returns the ID of the saga if the event reports that it was rolled back.
 /// fn aborted(event: SagaEvent) -> Option<SagaId> {
 ///     match event {
-///         SagaEvent::Ended(saga, TransactionOutcome::Abort) => Some(saga),
+///         SagaEvent::Finished(saga, TransactionOutcome::Abort) => Some(saga),
 ///         _ => None,
 ///     }
 /// }
@@ -105,17 +105,17 @@ pub type SagaCluster = EitherPort<Sagas, IndicationOnly<Sagas>>;
 /// Adapts a saga property so that it observes both coordinators and services.
 #[must_use]
 pub fn adapt_to_cluster(property: Box<dyn Property<Sagas>>) -> Box<dyn Property<SagaCluster>> {
-    Box::new(Adapted::new(property, request, indication))
+    Box::new(Adapted::new(property, extract_request, extract_indication))
 }
 
-const fn request(request: &Req<SagaCluster>) -> Option<&Begin> {
+const fn extract_request(request: &Req<SagaCluster>) -> Option<&Begin> {
     match request {
         Either::Left(request) => Some(request),
         Either::Right(never) => match *never {},
     }
 }
 
-const fn indication(indication: &Ind<SagaCluster>) -> Option<&SagaEvent> {
+const fn extract_indication(indication: &Ind<SagaCluster>) -> Option<&SagaEvent> {
     let (Either::Left(event) | Either::Right(event)) = indication;
     Some(event)
 }

@@ -12,11 +12,12 @@ use super::message::{Ballot, DiskWrite, Message, PersistentState, RetryTimer, Vo
 /// Paxos settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// Minimum time that a process waits for a decision, after it has proposed or voted, before it starts a new ballot.
-    /// The process adds random jitter, whose upper bound doubles with each ballot that it starts.
+    /// Minimum time that a process waits for a decision before it starts a new ballot. The wait begins when the process
+    /// proposes or votes. The process adds random jitter, whose upper bound doubles with each ballot that the process
+    /// starts.
     pub timeout: SimDuration,
     /// Base for the random backoff after a higher ballot preempts a proposer. The upper bound doubles with each ballot
-    /// that the proposer starts. With zero, the proposer retries immediately.
+    /// that the proposer starts. If the base is zero, the proposer retries immediately.
     pub backoff: SimDuration,
     /// Deliberate bug to enable, if any.
     pub bug: Option<Bug>,
@@ -37,15 +38,15 @@ const MAX_BACKOFF_EXPONENT: u32 = 6;
 /// A process in one instance of Paxos that chooses a value `V`, over links `Q`.
 ///
 /// Marks:
-/// * `ballot_begun`: the proposer started a ballot.
-/// * `ballot_overtaken`: a higher ballot preempted the proposer's ballot.
-/// * `vote_refused`: the acceptor rejected a ballot that is lower than its promise.
-/// * `paxos_message_refused`: the process dropped an invalid message.
+/// * `ballot_started`: the proposer started a ballot.
+/// * `ballot_preempted`: a higher ballot preempted the proposer's ballot.
+/// * `ballot_rejected`: the acceptor rejected a ballot that is lower than its promise.
+/// * `paxos_message_rejected`: the process dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Paxos<V, Q> {
     settings: Settings,
     /// In-memory copy of the persistent state.
-    persistent: PersistentState<V>,
+    persistent_state: PersistentState<V>,
     /// The value from the local `Propose` request.
     proposal: Option<V>,
     /// The ballot that this process is currently conducting.
@@ -73,7 +74,7 @@ impl<V, Q> Paxos<V, Q> {
     pub fn new(settings: Settings) -> Self {
         Paxos {
             settings,
-            persistent: PersistentState::default(),
+            persistent_state: PersistentState::default(),
             proposal: None,
             proposer: None,
             ballots_started: 0,
@@ -92,8 +93,8 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for Paxos<V, Q> {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
             Event::Request(Propose(value)) => {
-                if let Some(decided) = &self.persistent.decided {
-                    // See `learn`.
+                if let Some(decided) = &self.persistent_state.decision {
+                    // Every proposer announces the decision. See `learn` for the reason.
                     fx.send(Group::Others, Message::Learn(decided.clone()));
                 } else if self.proposal.is_none() {
                     self.proposal = Some(value);
@@ -102,7 +103,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for Paxos<V, Q> {
             }
             Event::Indication(Arrival { from, msg }) => {
                 if !msg.is_valid(from, fx.nodes()) {
-                    return fx.mark("paxos_message_refused");
+                    return fx.mark("paxos_message_rejected");
                 }
                 self.on_message(from, msg, fx);
             }
@@ -114,18 +115,18 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for Paxos<V, Q> {
 impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
     fn on_boot(&mut self, boot: Boot<PersistentState<V>>, fx: &mut impl Effects<Self>) {
         let is_recovery = boot.is_recovery();
-        self.persistent = boot.disk;
+        self.persistent_state = boot.disk;
         if !is_recovery {
             return;
         }
         // The process may have missed the decision, or may be the only one that knows it.
-        match self.persistent.decided.clone() {
+        match self.persistent_state.decision.clone() {
             Some(value) => {
                 fx.indicate(Decide(value.clone()));
                 fx.send(Group::Others, Message::Learn(value));
             }
             None => {
-                fx.send(Group::Others, Message::Ask);
+                fx.send(Group::Others, Message::QueryDecision);
                 self.arm_retry_timer(fx);
             }
         }
@@ -135,10 +136,13 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
         if let Message::Learn(value) = msg {
             return self.learn(from, value, fx);
         }
-        if let Some(value) = &self.persistent.decided {
-            // The sender of these requests has not learned the decision yet. Late `Promise` and `Accepted` messages
-            // need no reply, because the decision is broadcast to their senders.
-            if matches!(msg, Message::Prepare(_) | Message::Accept(_) | Message::Ask) {
+        if let Some(value) = &self.persistent_state.decision {
+            // A process that sends one of these requests has not learned the decision yet, so reply with `Learn`. Late
+            // `Promise` and `Accepted` messages need no reply, because their senders receive the broadcast decision.
+            if matches!(
+                msg,
+                Message::Prepare(_) | Message::Accept(_) | Message::QueryDecision
+            ) {
                 fx.send(from, Message::Learn(value.clone()));
             }
             return;
@@ -147,10 +151,10 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
             // Phase 1b: unless a higher ballot was promised, promise this one and report the last vote.
             Message::Prepare(ballot) => {
                 if !self.has_promised_higher(ballot, fx) {
-                    if ballot > self.persistent.promised {
+                    if ballot > self.persistent_state.promised_ballot {
                         self.persist(DiskWrite::Promise(ballot), fx);
                     }
-                    let vote = self.persistent.last_vote.clone();
+                    let vote = self.persistent_state.last_vote.clone();
                     fx.send(from, Message::Promise(ballot, vote));
                     self.yield_to_ballot(ballot, fx);
                 }
@@ -166,15 +170,15 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
             }
             Message::Promise(ballot, vote) => self.on_promise(from, ballot, vote, fx),
             Message::Accepted(ballot) => self.on_accepted(from, ballot, fx),
-            Message::Learn(_) | Message::Ask => (),
+            Message::Learn(_) | Message::QueryDecision => (),
         }
     }
 
     /// Returns whether the acceptor must reject `ballot` because it has promised a higher one.
     fn has_promised_higher(&self, ballot: Ballot, fx: &mut impl Effects<Self>) -> bool {
-        let is_rejected = ballot < self.persistent.promised;
+        let is_rejected = ballot < self.persistent_state.promised_ballot;
         if is_rejected {
-            fx.mark("vote_refused");
+            fx.mark("ballot_rejected");
         }
         is_rejected
     }
@@ -185,12 +189,12 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
     /// Phase 1a: starts a ballot higher than any seen so far. Does nothing if there is no value to propose, or a value
     /// is already chosen.
     fn start_ballot(&mut self, fx: &mut impl Effects<Self>) {
-        if self.persistent.decided.is_some() || !self.has_value() {
+        if self.persistent_state.decision.is_some() || !self.has_value() {
             return;
         }
-        fx.mark("ballot_begun");
+        fx.mark("ballot_started");
         let ballot = Ballot {
-            round: self.persistent.promised.round + 1,
+            round: self.persistent_state.promised_ballot.round + 1,
             proposer: fx.me(),
         };
         self.ballots_started += 1;
@@ -200,14 +204,14 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
             highest_vote: None,
             value: None,
         });
-        // Persist before sending, or the process could reuse the ballot number after a crash.
+        // Persist the ballot before sending it, so that the process cannot reuse the ballot number after a crash.
         self.persist(DiskWrite::Promise(ballot), fx);
         self.arm_retry_timer(fx);
         fx.send(Group::All, Message::Prepare(ballot));
     }
 
-    /// Phase 2a: once a majority has promised, proposes the value of the highest reported vote, or else the local
-    /// value.
+    /// Phase 2a: once a majority has promised, proposes the value of the reported vote with the highest ballot. If no
+    /// acceptor reported a vote, proposes the local value.
     fn on_promise(
         &mut self,
         from: NodeId,
@@ -215,7 +219,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
         vote: Option<Vote<V>>,
         fx: &mut impl Effects<Self>,
     ) {
-        let own = self.proposal.clone();
+        let own_value = self.proposal.clone();
         let Some(proposer) = &mut self.proposer else {
             return;
         };
@@ -227,14 +231,19 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
         if 2 * proposer.responders.len() <= fx.nodes() as usize {
             return;
         }
-        let voted = proposer.highest_vote.take().map(|vote| vote.value);
+        let voted_value = proposer.highest_vote.take().map(|vote| vote.value);
         let value = match self.settings.bug {
-            Some(Bug::IgnoresVotes) => own.or(voted),
-            _ => voted.or(own),
+            Some(Bug::IgnoresVotes) => own_value.or(voted_value),
+            _ => voted_value.or(own_value),
         };
-        // A process without a proposal only starts a ballot after it has voted. Fall back to that vote if no acceptor
-        // reported one.
-        let value = value.or_else(|| self.persistent.last_vote.clone().map(|vote| vote.value));
+        // A process without a proposal starts a ballot only if it has voted before. If no acceptor reported a vote,
+        // use the value of the process's own last vote.
+        let value = value.or_else(|| {
+            self.persistent_state
+                .last_vote
+                .clone()
+                .map(|vote| vote.value)
+        });
         let Some(value) = value else { return };
         proposer.value = Some(value.clone());
         proposer.responders.clear();
@@ -258,7 +267,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
         }
     }
 
-    /// Yields to another proposer's ballot. If that preempts the local ballot, retries after a random backoff.
+    /// Yields to another proposer's ballot. If the local ballot is preempted, retries after a random backoff.
     fn yield_to_ballot(&mut self, ballot: Ballot, fx: &mut impl Effects<Self>) {
         if ballot.proposer == fx.me() {
             return;
@@ -266,7 +275,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
         if self.proposer.take().is_none() {
             return self.arm_retry_timer(fx);
         }
-        fx.mark("ballot_overtaken");
+        fx.mark("ballot_preempted");
         if self.settings.backoff == SimDuration::ZERO {
             return self.start_ballot(fx);
         }
@@ -285,7 +294,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
     }
 
     const fn has_value(&self) -> bool {
-        self.proposal.is_some() || self.persistent.last_vote.is_some()
+        self.proposal.is_some() || self.persistent_state.last_vote.is_some()
     }
 
     fn exponential_backoff(&self, duration: SimDuration) -> SimDuration {
@@ -296,14 +305,14 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
 /// Learner role and persistence.
 impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
     fn learn(&mut self, from: NodeId, value: V, fx: &mut impl Effects<Self>) {
-        if self.persistent.decided.is_some() {
+        if self.persistent_state.decision.is_some() {
             return;
         }
         self.proposer = None;
         self.persist(DiskWrite::Decision(value.clone()), fx);
         fx.disarm(RetryTimer);
-        // The sender may crash before all its messages arrive. Termination assumes a correct proposer,
-        // so every proposer makes sure that all nodes learn the decision.
+        // The sender may crash before its `Learn` reaches every process. Termination assumes only that some proposer
+        // is correct, so every proposer forwards the decision to all other processes.
         if self.proposal.is_some() && from != fx.me() {
             fx.send(Group::Others, Message::Learn(value.clone()));
         }
@@ -312,7 +321,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
 
     /// Applies a write to the in-memory state and persists it.
     fn persist(&mut self, write: DiskWrite<V>, fx: &mut impl Effects<Self>) {
-        self.persistent.apply(write.clone());
+        self.persistent_state.apply(write.clone());
         let persists_votes = self.settings.bug != Some(Bug::KeepsVotesInMemory);
         if persists_votes || matches!(write, DiskWrite::Decision(_)) {
             fx.persist(write);

@@ -5,11 +5,11 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-/// A ballot number ("proposal number" in "Paxos made simple"). It includes the proposer's id, so no two proposers use
-/// the same one.
+/// A ballot number ("proposal number" in "Paxos made simple"). It includes the proposer's ID, so no two proposers use
+/// the same ballot number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ballot {
-    /// A counter that is higher than in any ballot the proposer has seen.
+    /// The round number. A proposer chooses a round that is higher than the round of every ballot that it has seen.
     pub round: u64,
     /// The proposer that started the ballot. Breaks ties between equal rounds.
     pub proposer: NodeId,
@@ -57,8 +57,8 @@ pub enum Message<V> {
     Accepted(Ballot),
     /// Announces the chosen value to the learners.
     Learn(V),
-    /// Asks whether a value has been chosen. A process sends it after a restart.
-    Ask,
+    /// Asks whether a value has been chosen. A process sends this message after a restart.
+    QueryDecision,
 }
 
 /// Upper bound for the round in a valid message. No real run reaches it.
@@ -82,7 +82,7 @@ impl<V> Message<V> {
                         .is_none_or(|vote| is_valid_ballot(&vote.ballot))
             }
             Message::Accepted(ballot) => is_valid_ballot(ballot),
-            Message::Learn(_) | Message::Ask => from.0 < nodes,
+            Message::Learn(_) | Message::QueryDecision => from.0 < nodes,
         }
     }
 }
@@ -96,7 +96,7 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             Message::Accept(vote) => write!(f, "Accept{{{vote}}}"),
             Message::Accepted(ballot) => write!(f, "Accepted{{{ballot}}}"),
             Message::Learn(value) => write!(f, "Learn{{{value}}}"),
-            Message::Ask => f.write_str("Ask"),
+            Message::QueryDecision => f.write_str("QueryDecision"),
         }
     }
 }
@@ -115,20 +115,20 @@ impl fmt::Display for RetryTimer {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct PersistentState<V> {
     /// The highest ballot promised (*nextBal* in "The part-time parliament"). The acceptor rejects lower ballots.
-    pub promised: Ballot,
+    pub promised_ballot: Ballot,
     /// The acceptor's last vote (*prevVote*).
     pub last_vote: Option<Vote<V>>,
     /// The chosen value, if the process has learned it.
-    pub decided: Option<V>,
+    pub decision: Option<V>,
 }
 
 // A derived impl would require `V: Default`.
 impl<V> Default for PersistentState<V> {
     fn default() -> Self {
         PersistentState {
-            promised: Ballot::NONE,
+            promised_ballot: Ballot::NONE,
             last_vote: None,
-            decided: None,
+            decision: None,
         }
     }
 }
@@ -159,9 +159,11 @@ impl<V: Payload> Disk for PersistentState<V> {
 
     fn apply(&mut self, write: DiskWrite<V>) {
         match write {
-            DiskWrite::Promise(ballot) => self.promised = ballot,
-            DiskWrite::Vote(vote) => (self.promised, self.last_vote) = (vote.ballot, Some(vote)),
-            DiskWrite::Decision(value) => self.decided = Some(value),
+            DiskWrite::Promise(ballot) => self.promised_ballot = ballot,
+            DiskWrite::Vote(vote) => {
+                (self.promised_ballot, self.last_vote) = (vote.ballot, Some(vote))
+            }
+            DiskWrite::Decision(value) => self.decision = Some(value),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The arbiter role. A process arbitrates among the processes whose quorums contain it, and locks for one request at a
-//! time.
+//! The arbiter role. A process arbitrates among all processes whose quorums contain it. The arbiter has a single lock,
+//! which it grants to one request at a time.
 
 use alloc::collections::BTreeSet;
 
@@ -14,10 +14,10 @@ pub(super) struct Arbiter {
     bug: Option<Bug>,
     lock: Option<Lock>,
     /// The waiting queue, ordered by timestamp. The oldest request is served next.
-    waiting: BTreeSet<LamportTime>,
+    waiting_queue: BTreeSet<LamportTime>,
 }
 
-/// The request for which the arbiter is locked (the paper's *locking request*).
+/// The request that holds the arbiter's lock (the paper's *locking request*).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Lock {
     request: LamportTime,
@@ -30,23 +30,23 @@ impl Arbiter {
         Arbiter {
             bug,
             lock: None,
-            waiting: BTreeSet::new(),
+            waiting_queue: BTreeSet::new(),
         }
     }
 
     pub(super) fn on_request(&mut self, request: LamportTime, fx: &mut impl Effects<Maekawa>) {
-        let next = self.waiting.first().copied();
-        self.waiting.insert(request);
+        let queue_head = self.waiting_queue.first().copied();
+        self.waiting_queue.insert(request);
         let Some(lock) = &mut self.lock else {
             return self.lock_next(fx);
         };
-        if request > lock.request || next.is_some_and(|next| request > next) {
+        if request > lock.request || queue_head.is_some_and(|queue_head| request > queue_head) {
             return fx.send(request.node, Message::Failed);
         }
-        // The new request displaces the head of the queue. If that request is older than the locking request, its
-        // sender has not received `Failed` yet (Sanders 1987).
-        if let Some(displaced) = next.filter(|next| *next < lock.request)
-            && self.bug != Some(Bug::HidesOvertaking)
+        // The new request displaces the head of the queue. If the displaced request is older than the locking request,
+        // its sender has not received `Failed` yet, so send `Failed` now (Sanders 1987).
+        if let Some(displaced) = queue_head.filter(|queue_head| *queue_head < lock.request)
+            && self.bug != Some(Bug::OmitsFailed)
         {
             fx.send(displaced.node, Message::Failed);
         }
@@ -56,17 +56,18 @@ impl Arbiter {
         }
     }
 
-    /// Requeues the locking request and locks for the oldest one. Returns `false` if `from` does not hold the lock.
+    /// Requeues the locking request and grants the lock to the oldest waiting request. Returns `false` if `from` does
+    /// not hold the lock.
     pub(super) fn on_relinquish(&mut self, from: NodeId, fx: &mut impl Effects<Maekawa>) -> bool {
         let lock = self.lock.take_if(|lock| lock.request.node == from);
         if let Some(lock) = lock {
-            self.waiting.insert(lock.request);
+            self.waiting_queue.insert(lock.request);
             self.lock_next(fx);
         }
         lock.is_some()
     }
 
-    /// Unlocks, and locks for the oldest waiting request. Returns `false` if `from` does not hold the lock.
+    /// Releases the lock and grants it to the oldest waiting request. Returns `false` if `from` does not hold the lock.
     pub(super) fn on_release(&mut self, from: NodeId, fx: &mut impl Effects<Maekawa>) -> bool {
         let lock = self.lock.take_if(|lock| lock.request.node == from);
         if lock.is_some() {
@@ -76,7 +77,7 @@ impl Arbiter {
     }
 
     fn lock_next(&mut self, fx: &mut impl Effects<Maekawa>) {
-        if let Some(request) = self.waiting.pop_first() {
+        if let Some(request) = self.waiting_queue.pop_first() {
             let inquire_sent = false;
             self.lock = Some(Lock {
                 request,

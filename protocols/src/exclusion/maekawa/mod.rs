@@ -33,9 +33,10 @@ use requester::Requester;
 pub enum Bug {
     /// The arbiter never sends `Inquire`. Processes that each hold some of the locks can then deadlock.
     NeverInquires,
-    /// The arbiter sends `Failed` only when a request arrives, and not when an older request later displaces it, as in
-    /// Maekawa 1985. The displaced process keeps locks that others need, which can cause a deadlock (Sanders 1987).
-    HidesOvertaking,
+    /// The arbiter sends `Failed` only when a request arrives, as in Maekawa 1985. It sends no `Failed` when an older
+    /// request later displaces a queued one. The displaced process keeps locks that others need, which can cause a
+    /// deadlock (Sanders 1987).
+    OmitsFailed,
 }
 
 /// A message between a requester and an arbiter.
@@ -47,8 +48,8 @@ pub enum Message {
     Locked,
     /// The arbiter has an older request, so the requester must wait.
     Failed,
-    /// The arbiter has received an older request, and asks whether the lock holder with this timestamp has locked its
-    /// whole quorum.
+    /// The arbiter has received an older request, and asks the lock holder whether it has locked its whole quorum. The
+    /// timestamp identifies the holder's request.
     Inquire(LamportTime),
     /// The requester cannot enter yet, and returns the lock in response to `Inquire`.
     Relinquish,
@@ -72,7 +73,7 @@ impl fmt::Display for Message {
 ///
 /// Marks:
 /// * `lock_relinquished`: the process returned a lock to an arbiter.
-/// * `exclusion_message_refused`: the process dropped an unexpected message.
+/// * `exclusion_message_rejected`: the process dropped an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Maekawa {
     clock: LamportClock,
@@ -111,7 +112,7 @@ impl Protocol for Maekawa {
             Event::Request(ExclusionRequest::Exit) => self.requester.exit(fx),
             Event::Indication(Arrival { from, msg }) => {
                 if !self.on_message(from, msg, fx) {
-                    fx.mark("exclusion_message_refused");
+                    fx.mark("exclusion_message_rejected");
                 }
             }
             Event::Timer(never) => match never {},

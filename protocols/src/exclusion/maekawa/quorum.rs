@@ -6,8 +6,9 @@ use sim_core::kernel::id::NodeId;
 
 /// Returns the quorum of `me` in a cluster of `nodes` nodes, in ascending order. The quorum includes `me`.
 ///
-/// The processes fill a square grid row by row, so only the last row can have gaps. Any two quorums intersect: either
-/// one of the two processes is in a full row, or both are in the last row.
+/// The processes fill a square grid row by row, so only the last row can have gaps. Any two quorums intersect. If one
+/// of the two processes is in a full row, that row crosses the other process's column. If neither is, both are in the
+/// last row, which belongs to both quorums.
 pub(super) fn quorum(me: NodeId, nodes: u32) -> Vec<NodeId> {
     let width = (1..nodes)
         .find(|width| width * width >= nodes)
@@ -26,17 +27,18 @@ mod tests {
     #[test]
     fn any_two_quorums_intersect() {
         for nodes in 1..60 {
-            let all: Vec<Vec<NodeId>> = (0..nodes).map(|me| quorum(NodeId(me), nodes)).collect();
-            for (me, own) in (0..).map(NodeId).zip(&all) {
+            let quorums: Vec<Vec<NodeId>> =
+                (0..nodes).map(|me| quorum(NodeId(me), nodes)).collect();
+            for (me, own_quorum) in (0..).map(NodeId).zip(&quorums) {
                 assert!(
-                    own.contains(&me),
-                    "the quorum of {me} does not contain it with {nodes} nodes"
+                    own_quorum.contains(&me),
+                    "with {nodes} nodes, {me} should be in its own quorum"
                 );
-                for other in &all {
-                    let common = own.iter().any(|node| other.contains(node));
+                for other in &quorums {
+                    let intersects = own_quorum.iter().any(|node| other.contains(node));
                     assert!(
-                        common,
-                        "{own:?} and {other:?} are disjoint with {nodes} nodes"
+                        intersects,
+                        "{own_quorum:?} and {other:?} are disjoint with {nodes} nodes"
                     );
                 }
             }

@@ -4,26 +4,26 @@ use sim_core::kernel::test_harness::TestHarness;
 
 use super::*;
 
-type Fx = Effect<Maekawa>;
+type TestEffect = Effect<Maekawa>;
 
 /// Boots process `me` of 4. The quorum of process 0 is {0, 1, 2}.
-fn process(me: u32, bug: Option<Bug>) -> TestHarness<Maekawa> {
+fn boot_process(me: u32, bug: Option<Bug>) -> TestHarness<Maekawa> {
     let mut harness = TestHarness::new(Maekawa::new(bug));
     harness.as_node(NodeId(me), 4).boot();
     harness
 }
 
-fn receive(harness: &mut TestHarness<Maekawa>, from: u32, msg: Message) -> Vec<Fx> {
+fn receive(harness: &mut TestHarness<Maekawa>, from: u32, msg: Message) -> Vec<TestEffect> {
     let from = NodeId(from);
     harness.indication(Arrival { from, msg }).effects()
 }
 
-fn send(to: u32, msg: Message) -> Fx {
+fn send_effect(to: u32, msg: Message) -> TestEffect {
     let to = Group::One(NodeId(to));
     Effect::Request(Transmit { to, msg })
 }
 
-fn time(count: u64, node: u32) -> LamportTime {
+fn timestamp(count: u64, node: u32) -> LamportTime {
     let node = NodeId(node);
     LamportTime { count, node }
 }
@@ -32,10 +32,17 @@ use Message::{Failed, Inquire, Locked, Release, Relinquish, Request};
 
 #[test]
 fn enters_when_entire_quorum_is_locked() {
-    let mut harness = process(0, None);
-    let own = Request(time(1, 0));
+    let mut harness = boot_process(0, None);
+    let own_request = Request(timestamp(1, 0));
     let requests = harness.request(ExclusionRequest::Enter).effects();
-    assert_eq!(requests, [send(0, own), send(1, own), send(2, own)]);
+    assert_eq!(
+        requests,
+        [
+            send_effect(0, own_request),
+            send_effect(1, own_request),
+            send_effect(2, own_request)
+        ]
+    );
     assert_eq!(
         harness.request(ExclusionRequest::Enter).effects(),
         [],
@@ -48,14 +55,18 @@ fn enters_when_entire_quorum_is_locked() {
     )];
     assert_eq!(receive(&mut harness, 1, Locked), entered);
     assert_eq!(
-        receive(&mut harness, 1, Inquire(time(1, 0))),
+        receive(&mut harness, 1, Inquire(timestamp(1, 0))),
         [],
         "the process has already entered"
     );
     let exited = harness.request(ExclusionRequest::Exit).effects();
     assert_eq!(
         exited[1..],
-        [send(0, Release), send(1, Release), send(2, Release)]
+        [
+            send_effect(0, Release),
+            send_effect(1, Release),
+            send_effect(2, Release)
+        ]
     );
 }
 
@@ -63,18 +74,21 @@ fn enters_when_entire_quorum_is_locked() {
 /// immediately.
 #[test]
 fn relinquishes_inquired_locks_after_failed() {
-    let mut harness = process(0, None);
+    let mut harness = boot_process(0, None);
     harness.request(ExclusionRequest::Enter).effects();
     receive(&mut harness, 0, Locked);
     receive(&mut harness, 1, Locked);
     assert_eq!(
-        receive(&mut harness, 1, Inquire(time(1, 0))),
+        receive(&mut harness, 1, Inquire(timestamp(1, 0))),
         [],
         "the request can still succeed"
     );
-    assert_eq!(receive(&mut harness, 2, Failed), [send(1, Relinquish)]);
-    let again = receive(&mut harness, 0, Inquire(time(1, 0)));
-    assert_eq!(again, [send(0, Relinquish)]);
+    assert_eq!(
+        receive(&mut harness, 2, Failed),
+        [send_effect(1, Relinquish)]
+    );
+    let second_inquiry_effects = receive(&mut harness, 0, Inquire(timestamp(1, 0)));
+    assert_eq!(second_inquiry_effects, [send_effect(0, Relinquish)]);
     assert_eq!(harness.marks(), ["lock_relinquished", "lock_relinquished"]);
 }
 
@@ -82,24 +96,24 @@ fn relinquishes_inquired_locks_after_failed() {
 #[test]
 fn arbiter_prefers_oldest_request() {
     let run_requests = |bug| {
-        let mut harness = process(0, bug);
+        let mut harness = boot_process(0, bug);
         assert_eq!(
-            receive(&mut harness, 1, Request(time(5, 1))),
-            [send(1, Locked)]
+            receive(&mut harness, 1, Request(timestamp(5, 1))),
+            [send_effect(1, Locked)]
         );
         assert_eq!(
-            receive(&mut harness, 2, Request(time(6, 2))),
-            [send(2, Failed)]
+            receive(&mut harness, 2, Request(timestamp(6, 2))),
+            [send_effect(2, Failed)]
         );
-        let inquired = receive(&mut harness, 3, Request(time(4, 3)));
-        let displaced = receive(&mut harness, 0, Request(time(3, 0)));
+        let inquired = receive(&mut harness, 3, Request(timestamp(4, 3)));
+        let displaced = receive(&mut harness, 0, Request(timestamp(3, 0)));
         (harness, inquired, displaced)
     };
     let (mut harness, inquired, displaced) = run_requests(None);
-    assert_eq!(inquired, [send(1, Inquire(time(5, 1)))]);
+    assert_eq!(inquired, [send_effect(1, Inquire(timestamp(5, 1)))]);
     assert_eq!(
         displaced,
-        [send(3, Failed)],
+        [send_effect(3, Failed)],
         "the arbiter sends only one Inquire"
     );
     assert_eq!(
@@ -107,24 +121,30 @@ fn arbiter_prefers_oldest_request() {
         [],
         "process 3 does not hold the lock"
     );
-    assert_eq!(harness.marks(), ["exclusion_message_refused"]);
-    assert_eq!(receive(&mut harness, 1, Relinquish), [send(0, Locked)]);
-    for (last, next) in [(0, 3), (3, 1), (1, 2)] {
-        assert_eq!(receive(&mut harness, last, Release), [send(next, Locked)]);
+    assert_eq!(harness.marks(), ["exclusion_message_rejected"]);
+    assert_eq!(
+        receive(&mut harness, 1, Relinquish),
+        [send_effect(0, Locked)]
+    );
+    for (holder, next) in [(0, 3), (3, 1), (1, 2)] {
+        assert_eq!(
+            receive(&mut harness, holder, Release),
+            [send_effect(next, Locked)]
+        );
     }
     let (_, inquired, displaced) = run_requests(Some(Bug::NeverInquires));
     assert_eq!(
         (inquired, displaced),
-        (Vec::new(), [send(3, Failed)].into())
+        (Vec::new(), [send_effect(3, Failed)].into())
     );
-    let (_, inquired, displaced) = run_requests(Some(Bug::HidesOvertaking));
+    let (_, inquired, displaced) = run_requests(Some(Bug::OmitsFailed));
     assert_eq!((inquired.len(), displaced), (1, Vec::new()));
 }
 
 #[test]
 fn drops_spoofed_and_unexpected_messages() {
-    let mut harness = process(0, None);
-    assert_eq!(receive(&mut harness, 1, Request(time(5, 2))), []);
+    let mut harness = boot_process(0, None);
+    assert_eq!(receive(&mut harness, 1, Request(timestamp(5, 2))), []);
     assert_eq!(
         receive(&mut harness, 1, Locked),
         [],

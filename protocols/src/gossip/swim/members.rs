@@ -7,35 +7,36 @@ use sim_core::kernel::id::NodeId;
 
 use super::message::{Incarnation, MemberRecord, MemberState, MembershipUpdate};
 
-/// A sparse membership list. It stores records only for members whose state has changed. Initially, founders are alive
-/// in their first incarnation and all other nodes have not joined.
+/// A sparse membership list. It stores records only for members whose state has changed. At the start, the initial
+/// members are alive in their first incarnation, and all other nodes have not joined.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct MembershipList {
     records: BTreeMap<NodeId, MemberRecord>,
-    failed: BTreeSet<NodeId>,
-    left: BTreeSet<NodeId>,
+    failed_members: BTreeSet<NodeId>,
+    departed_members: BTreeSet<NodeId>,
 }
 
 impl MembershipList {
     pub(super) const fn new() -> Self {
         MembershipList {
             records: BTreeMap::new(),
-            failed: BTreeSet::new(),
-            left: BTreeSet::new(),
+            failed_members: BTreeSet::new(),
+            departed_members: BTreeSet::new(),
         }
     }
 
-    /// Returns the record of a member. Without a stored record, a founder is `Alive` and any other node is `Left`.
-    pub(super) fn record(&self, member: NodeId, is_founder: bool) -> MemberRecord {
+    /// Returns the record of `member`. If no record is stored, the state is `Alive` for an initial member and `Left`
+    /// for any other node.
+    pub(super) fn record(&self, member: NodeId, is_initial_member: bool) -> MemberRecord {
         let initial = || MemberRecord {
             incarnation: Incarnation::default(),
-            state: match is_founder {
+            state: match is_initial_member {
                 true => MemberState::Alive,
                 false => MemberState::Left,
             },
         };
-        let known = self.records.get(&member).copied();
-        known.unwrap_or_else(initial)
+        let stored_record = self.records.get(&member).copied();
+        stored_record.unwrap_or_else(initial)
     }
 
     /// Applies an update if it overrides the current record, and returns the previous record. Returns `None` if the
@@ -45,19 +46,19 @@ impl MembershipList {
     pub(super) fn apply(
         &mut self,
         update: MembershipUpdate,
-        is_founder: bool,
+        is_initial_member: bool,
     ) -> Option<MemberRecord> {
         let MembershipUpdate { member, record, .. } = update;
-        let before = self.record(member, is_founder);
+        let previous = self.record(member, is_initial_member);
         let is_final =
-            before.state == MemberState::Confirm && record.incarnation == before.incarnation;
-        if record <= before || is_final {
+            previous.state == MemberState::Confirm && record.incarnation == previous.incarnation;
+        if record <= previous || is_final {
             return None;
         }
         self.records.insert(member, record);
         for (state, set) in [
-            (MemberState::Confirm, &mut self.failed),
-            (MemberState::Left, &mut self.left),
+            (MemberState::Confirm, &mut self.failed_members),
+            (MemberState::Left, &mut self.departed_members),
         ] {
             if record.state == state {
                 set.insert(member);
@@ -65,7 +66,7 @@ impl MembershipList {
                 set.remove(&member);
             }
         }
-        Some(before)
+        Some(previous)
     }
 
     /// Returns an update for every stored record, with `reporter` as its source.
@@ -81,28 +82,36 @@ impl MembershipList {
         self.records.iter().map(update)
     }
 
-    pub(super) const fn failed(&self) -> &BTreeSet<NodeId> {
-        &self.failed
+    pub(super) const fn failed_members(&self) -> &BTreeSet<NodeId> {
+        &self.failed_members
     }
 
-    /// Returns the nodes to exclude from random selection: members that failed or left, `newcomers` that have not
-    /// joined, and `others`.
-    pub(super) fn excluded(&self, others: &[NodeId], newcomers: &[NodeId]) -> Excluded {
+    /// Returns the nodes to exclude from random selection: members that failed or left, `late_joiners` that have not
+    /// joined yet, and `extra_exclusions`.
+    pub(super) fn exclusion_list(
+        &self,
+        extra_exclusions: &[NodeId],
+        late_joiners: &[NodeId],
+    ) -> ExclusionList {
         let is_unknown = |member: &&NodeId| !self.records.contains_key(member);
-        let missing = newcomers.iter().filter(is_unknown);
-        let gone = self.failed.iter().chain(&self.left).chain(missing);
-        let mut excluded: Vec<NodeId> = gone.chain(others).copied().collect();
+        let not_joined = late_joiners.iter().filter(is_unknown);
+        let absent_nodes = self
+            .failed_members
+            .iter()
+            .chain(&self.departed_members)
+            .chain(not_joined);
+        let mut excluded: Vec<NodeId> = absent_nodes.chain(extra_exclusions).copied().collect();
         excluded.sort();
         excluded.dedup();
-        Excluded(excluded)
+        ExclusionList(excluded)
     }
 }
 
 /// A sorted list of nodes that are excluded from random selection.
 #[derive(Clone, Debug)]
-pub(super) struct Excluded(Vec<NodeId>);
+pub(super) struct ExclusionList(Vec<NodeId>);
 
-impl Excluded {
+impl ExclusionList {
     /// Returns the number of eligible nodes in a group of size `nodes`.
     pub(super) fn eligible_count(&self, nodes: u32) -> u32 {
         let excluded = u32::try_from(self.0.len()).unwrap_or(u32::MAX);
@@ -112,15 +121,15 @@ impl Excluded {
     /// Returns the eligible node at `index` and excludes it from further selection.
     pub(super) fn take(&mut self, index: u32) -> NodeId {
         let mut node = index;
-        let mut before = 0;
+        let mut position = 0;
         for excluded in &self.0 {
             if excluded.0 > node {
                 break;
             }
             node += 1;
-            before += 1;
+            position += 1;
         }
-        self.0.insert(before, NodeId(node));
+        self.0.insert(position, NodeId(node));
         NodeId(node)
     }
 }
@@ -166,14 +175,14 @@ mod tests {
             );
         }
         assert_eq!(
-            members.failed().iter().copied().collect::<Vec<_>>(),
+            members.failed_members().iter().copied().collect::<Vec<_>>(),
             [NodeId(3)]
         );
         assert!(
             members.apply(update_with(2, Alive), true).is_some(),
             "a member that was falsely confirmed as failed can rejoin"
         );
-        assert!(members.failed().is_empty());
+        assert!(members.failed_members().is_empty());
         assert!(members.apply(update_with(2, Left), true).is_some());
         assert!(
             members.apply(update_with(2, Confirm), true).is_none(),
@@ -185,8 +194,8 @@ mod tests {
     fn selects_each_eligible_member_once() {
         let mut members = MembershipList::new();
         members.apply(update_with(0, MemberState::Confirm), true);
-        let newcomers = [NodeId(3), NodeId(7)];
-        let mut excluded = members.excluded(&[NodeId(0), NodeId(5)], &newcomers);
+        let late_joiners = [NodeId(3), NodeId(7)];
+        let mut excluded = members.exclusion_list(&[NodeId(0), NodeId(5)], &late_joiners);
         assert_eq!(excluded.eligible_count(8), 4);
         let picked = [2, 0, 0, 0].map(|index| excluded.take(index));
         assert_eq!(picked, [4, 1, 2, 6].map(NodeId));

@@ -101,7 +101,7 @@ impl fmt::Display for MembershipUpdate {
 pub struct ProbeId {
     /// The member that started the probe.
     pub prober: NodeId,
-    /// The prober's restart count. It prevents an ack from before a restart from matching a new probe.
+    /// The prober's restart count, which ensures that an ack sent before a restart does not match a new probe.
     pub restarts: u32,
     /// The prober's sequence number for this probe.
     pub seq: u32,
@@ -137,7 +137,7 @@ pub enum Message {
     PingRequest(ProbeId, NodeId, Piggyback),
     /// `ack`: the response to a ping, sent by the target or relayed by a proxy.
     Ack(ProbeId, Piggyback),
-    /// `nack` (Lifeguard): a proxy's notice that the target has not responded to it either.
+    /// `nack` (Lifeguard): a proxy reports that its own ping to the target timed out.
     Nack(ProbeId, Piggyback),
 }
 

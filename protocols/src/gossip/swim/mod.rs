@@ -5,9 +5,9 @@
 //! Protocol* (2002). Uses fair-loss links. Implements the eventually perfect failure detector ◇P (EPFD1, EPFD2),
 //! provided that members learn of suspicions in time to refute them.
 //!
-//! Cost: 2 messages per member per period without loss, and at most 4k+2 with k proxies (members that probe
-//! indirectly), regardless of group size. A crash is first detected after e/(e−1) periods on average and is known to
-//! all members O(log n) periods later.
+//! Cost: 2 messages per member per period if no message is lost. With k proxies (members that probe indirectly), the
+//! cost is at most 4k+2 messages. Neither number depends on the group size. A crash is first detected after e/(e−1)
+//! periods on average and is known to all members O(log n) periods later.
 //!
 //! Model: crash-stop or crash-recovery, any number of crashes.
 //!
@@ -24,8 +24,8 @@
 //!
 //! * A `Confirm` update carries an incarnation number, so a member that was falsely confirmed as failed can rejoin (as
 //!   in Serf).
-//! * Every message carries the sender's incarnation number, and notifies the receiver if it is suspected or confirmed
-//!   as failed. This is the Buddy System of Lifeguard (Dadgar et al. 2018).
+//! * Every message carries the sender's incarnation number. If the receiver is suspected or confirmed as failed, the
+//!   message also notifies it of that state. This is the Buddy System of Lifeguard (Dadgar et al. 2018).
 //! * Members periodically ping a failed member. Otherwise the two sides of a healed partition would never reconnect.
 //!
 //! # Lifeguard
@@ -40,11 +40,11 @@
 //!
 //! # Joining and leaving
 //!
-//! A leaving member notifies a few members, which disseminate the update (§4.1). The group then stops probing it and
-//! does not suspect it.
+//! A leaving member notifies a few members, which disseminate the update (§4.1). The group then neither probes nor
+//! suspects the departed member.
 //!
-//! A joining member is added to a membership list when a message or update from it arrives. Members that first learn of
-//! it from its ping reply with all their membership changes, similar to Serf's state exchange.
+//! A member adds a newcomer to its list when it receives a message from the newcomer or an update about the newcomer.
+//! If the newcomer's message is a ping, the response contains all membership changes, similar to Serf's state exchange.
 
 mod members;
 mod message;
@@ -80,7 +80,7 @@ pub enum ProbeOrder {
 /// Controls whether a member refutes suspicions about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Refutation {
-    /// Refutation is enabled, as published.
+    /// Refutation is enabled, as in the paper.
     On,
     /// Refutation is disabled, for teaching. Every suspicion ends with the member confirmed as failed.
     Off,
@@ -100,8 +100,9 @@ pub struct Settings {
     /// Time that a suspected member has to refute the suspicion. If zero, a failed probe immediately confirms the
     /// member as failed.
     pub suspicion_timeout: SimDuration,
-    /// The initial suspicion timeout (Max in Lifeguard). It shrinks to `suspicion_timeout` after three independent
-    /// suspicions. If this value does not exceed `suspicion_timeout`, the timeout is fixed, as in SWIM.
+    /// The initial suspicion timeout (Max in Lifeguard). The timeout shrinks to `suspicion_timeout` after three
+    /// independent suspicions. If `max_suspicion_timeout` does not exceed `suspicion_timeout`, the timeout is fixed, as
+    /// in SWIM.
     pub max_suspicion_timeout: SimDuration,
     /// Whether members refute suspicions.
     pub refutation: Refutation,
@@ -122,8 +123,8 @@ pub enum Timer {
     /// The start of the next protocol period.
     Period,
     /// The timeout for a direct ping.
-    Timeout,
-    /// The suspicion timeout for this member.
+    PingTimeout,
+    /// The suspicion timeout for the given member.
     Suspicion(NodeId),
     /// The next attempt to reconnect to a failed member.
     Reconnect,
@@ -135,7 +136,7 @@ impl fmt::Display for Timer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Timer::Period => f.write_str("period"),
-            Timer::Timeout => f.write_str("timeout"),
+            Timer::PingTimeout => f.write_str("ping timeout"),
             Timer::Suspicion(node) => write!(f, "suspicion of {node}"),
             Timer::Reconnect => f.write_str("reconnect"),
             Timer::Proxy(probe) => write!(f, "proxy for {probe}"),
@@ -152,7 +153,7 @@ pub struct Swim {
     buffer: UpdateBuffer,
     /// Sequence number of the latest probe.
     probe_seq: u32,
-    /// The target of this period's probe, until its ack arrives.
+    /// The target of this period's probe. Reset to `None` when the ack arrives.
     probe_target: Option<NodeId>,
     /// Proxies asked in this period that have not sent a nack. `None` if no indirect probe was started.
     awaiting_nack: Option<Vec<NodeId>>,
@@ -165,7 +166,7 @@ pub struct Swim {
 }
 
 impl Swim {
-    /// Creates a member that considers all founders alive.
+    /// Creates a member that considers all initial members alive.
     #[must_use]
     pub const fn new(settings: Settings) -> Self {
         Swim {
@@ -209,8 +210,8 @@ impl Protocol for Swim {
         match event {
             Event::Boot(boot) => {
                 self.incarnation.restarts = boot.incarnation;
-                // Other members treat a non-founder as `Left` in the initial incarnation, so it must start with a
-                // higher one.
+                // Other members treat a late joiner as `Left` in the initial incarnation, so the joiner must start
+                // with a higher incarnation.
                 let me = fx.me();
                 self.incarnation.refutations = u32::from(!fx.is_initial_member(me));
                 self.on_period(fx);
@@ -218,7 +219,7 @@ impl Protocol for Swim {
             Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
             Event::Timer(Timer::Period) => self.on_period(fx),
-            Event::Timer(Timer::Timeout) => self.on_ping_timeout(fx),
+            Event::Timer(Timer::PingTimeout) => self.on_ping_timeout(fx),
             Event::Timer(Timer::Suspicion(suspect)) => self.on_suspicion_timeout(suspect, fx),
             Event::Timer(Timer::Reconnect) => self.on_reconnect(fx),
             Event::Timer(Timer::Proxy(probe)) => {
@@ -259,7 +260,8 @@ impl Swim {
     fn on_period(&mut self, fx: &mut impl Effects<Self>) {
         if let Some(target) = self.probe_target.take() {
             fx.mark("probe_failed");
-            // Only missing nacks raise the LHM. If every proxy sent a nack, the fault lies with the target.
+            // If proxies were asked, the LHM rises by the number of missing nacks. If every proxy sent a nack, the
+            // fault lies with the target.
             let missing_nacks = self.awaiting_nack.as_ref().map_or(1, Vec::len);
             self.increase_health_multiplier(u32::try_from(missing_nacks).unwrap_or(u32::MAX));
             self.on_failed_probe(target, fx);
@@ -274,7 +276,7 @@ impl Swim {
                 fx,
             );
             fx.arm(
-                Timer::Timeout,
+                Timer::PingTimeout,
                 self.scale_by_health(self.settings.ping_timeout),
             );
         }
@@ -291,16 +293,18 @@ impl Swim {
         self.awaiting_nack = Some(proxies).filter(|proxies| !proxies.is_empty());
     }
 
-    /// Sends a message to up to `count` random members that are not in `others`. Returns the recipients.
+    /// Sends a message to up to `count` random members that are not in `extra_exclusions`. Returns the recipients.
     fn send_to_random_members(
         &mut self,
         count: u32,
-        others: &[NodeId],
+        extra_exclusions: &[NodeId],
         message: impl Fn(Piggyback, ProbeId) -> Message,
         fx: &mut impl Effects<Self>,
     ) -> Vec<NodeId> {
         let nodes = fx.nodes();
-        let mut excluded = self.members.excluded(others, &fx.env().late_joiners);
+        let mut excluded = self
+            .members
+            .exclusion_list(extra_exclusions, &fx.env().late_joiners);
         let mut recipients = Vec::new();
         for _ in 0..count.min(excluded.eligible_count(nodes)) {
             let index = fx.pick("proxy", excluded.eligible_count(nodes));
@@ -313,19 +317,19 @@ impl Swim {
 
     fn next_target(&mut self, fx: &mut impl Effects<Self>) -> Option<NodeId> {
         let (me, nodes) = (fx.me(), fx.nodes());
-        let mut excluded = self.members.excluded(&[me], &fx.env().late_joiners);
-        let eligible = excluded.eligible_count(nodes);
-        if eligible == 0 {
+        let mut excluded = self.members.exclusion_list(&[me], &fx.env().late_joiners);
+        let eligible_count = excluded.eligible_count(nodes);
+        if eligible_count == 0 {
             return None;
         }
         match self.settings.probe_order {
-            ProbeOrder::Random => Some(excluded.take(fx.pick("target", eligible))),
+            ProbeOrder::Random => Some(excluded.take(fx.pick("target", eligible_count))),
             ProbeOrder::RoundRobin => loop {
                 if self.probe_list.is_empty() {
-                    self.probe_list = shuffled(me, nodes, fx);
+                    self.probe_list = shuffled_peers(me, nodes, fx);
                 }
                 let target = self.probe_list.pop()?;
-                if !self.is_gone(target, fx) {
+                if !self.is_absent(target, fx) {
                     return Some(target);
                 }
             },
@@ -341,9 +345,9 @@ impl Swim {
         let probe = *probe;
         let was_absent = self.record_of(from, fx).state == MemberState::Left;
         self.apply_piggyback(from, piggyback, fx);
-        let has_joined = was_absent && !self.is_gone(from, fx);
+        let has_joined = was_absent && !self.is_absent(from, fx);
         match message {
-            // The sender has just joined and knows only the founders, so send it all membership changes.
+            // The sender has just joined and knows only the initial members, so send it all membership changes.
             Message::Ping(..) if has_joined => {
                 let updates = self
                     .members
@@ -396,12 +400,12 @@ impl Swim {
     }
 
     fn on_reconnect(&mut self, fx: &mut impl Effects<Self>) {
-        let failed = u32::try_from(self.members.failed().len()).unwrap_or(u32::MAX);
-        if failed == 0 {
+        let failed_count = u32::try_from(self.members.failed_members().len()).unwrap_or(u32::MAX);
+        if failed_count == 0 {
             return;
         }
-        let index = fx.pick("reconnect", failed) as usize;
-        if let Some(target) = self.members.failed().iter().nth(index).copied() {
+        let index = fx.pick("reconnect", failed_count) as usize;
+        if let Some(target) = self.members.failed_members().iter().nth(index).copied() {
             // Sequence number 0 matches no probe. Only the incarnation number piggybacked on the ack matters.
             let untracked_probe = ProbeId {
                 seq: 0,
@@ -437,7 +441,7 @@ impl Swim {
 }
 
 /// Returns all nodes except `me` in random order (Fisher–Yates shuffle).
-fn shuffled(me: NodeId, nodes: u32, fx: &mut impl Effects<Swim>) -> Vec<NodeId> {
+fn shuffled_peers(me: NodeId, nodes: u32, fx: &mut impl Effects<Swim>) -> Vec<NodeId> {
     let mut list: Vec<NodeId> = (0..nodes).map(NodeId).filter(|node| *node != me).collect();
     for (last, choices) in (1..nodes.saturating_sub(1))
         .map(|last| (last as usize, last + 1))
@@ -457,7 +461,7 @@ impl Swim {
     }
 
     /// Returns whether the member has failed, has left or has not joined yet.
-    fn is_gone(&self, member: NodeId, fx: &mut impl Effects<Self>) -> bool {
+    fn is_absent(&self, member: NodeId, fx: &mut impl Effects<Self>) -> bool {
         self.record_of(member, fx).state >= MemberState::Confirm
     }
 
@@ -466,17 +470,22 @@ impl Swim {
             SimDuration::ZERO => MemberState::Confirm,
             _ => MemberState::Suspect,
         };
-        self.declare(target, state, fx);
+        self.originate_update(target, state, fx);
     }
 
     fn on_suspicion_timeout(&mut self, suspect: NodeId, fx: &mut impl Effects<Self>) {
         if self.record_of(suspect, fx).state == MemberState::Suspect {
-            self.declare(suspect, MemberState::Confirm, fx);
+            self.originate_update(suspect, MemberState::Confirm, fx);
         }
     }
 
     /// Originates an update that sets the state of `member` in its latest known incarnation.
-    fn declare(&mut self, member: NodeId, state: MemberState, fx: &mut impl Effects<Self>) {
+    fn originate_update(
+        &mut self,
+        member: NodeId,
+        state: MemberState,
+        fx: &mut impl Effects<Self>,
+    ) {
         let incarnation = self.record_of(member, fx).incarnation;
         let record = MemberRecord { incarnation, state };
         let reporter = fx.me();
@@ -515,15 +524,15 @@ impl Swim {
         }
     }
 
-    fn on_update_about_self(&mut self, received: MemberRecord, fx: &mut impl Effects<Self>) {
-        let needs_refutation =
-            received.state > MemberState::Alive && received.incarnation >= self.incarnation;
+    fn on_update_about_self(&mut self, received_record: MemberRecord, fx: &mut impl Effects<Self>) {
+        let needs_refutation = received_record.state > MemberState::Alive
+            && received_record.incarnation >= self.incarnation;
         if !needs_refutation || self.settings.refutation == Refutation::Off {
             return;
         }
         fx.mark("suspicion_refuted");
         self.increase_health_multiplier(1);
-        self.incarnation = received.incarnation.next();
+        self.incarnation = received_record.incarnation.next();
         let record = MemberRecord {
             incarnation: self.incarnation,
             state: MemberState::Alive,
@@ -537,8 +546,8 @@ impl Swim {
     }
 
     fn apply_update(&mut self, update: MembershipUpdate, fx: &mut impl Effects<Self>) {
-        let is_founder = fx.is_initial_member(update.member);
-        let Some(before) = self.members.apply(update, is_founder) else {
+        let is_initial_member = fx.is_initial_member(update.member);
+        let Some(previous_record) = self.members.apply(update, is_initial_member) else {
             return self.on_independent_suspicion(update, fx);
         };
         self.buffer.add(update);
@@ -547,7 +556,7 @@ impl Swim {
             record,
             reporter,
         } = update;
-        if before.state == MemberState::Suspect {
+        if previous_record.state == MemberState::Suspect {
             fx.disarm(Timer::Suspicion(member));
             self.suspicions.remove(&member);
         }
@@ -563,8 +572,8 @@ impl Swim {
             }
             self.arm_suspicion_timer(member, fx);
         }
-        let failed = |record: MemberRecord| record.state == MemberState::Confirm;
-        match (failed(before), failed(record)) {
+        let is_failed = |record: MemberRecord| record.state == MemberState::Confirm;
+        match (is_failed(previous_record), is_failed(record)) {
             (false, true) => {
                 fx.indicate(DetectorEvent::Suspect(member));
                 if self.settings.reconnect_interval > SimDuration::ZERO {
@@ -594,18 +603,20 @@ impl Swim {
         }
     }
 
-    /// Arms the suspicion timer with the time that the suspected member has left.
+    /// Arms the suspicion timer with the remaining suspicion timeout.
     fn arm_suspicion_timer(&mut self, suspect: NodeId, fx: &mut impl Effects<Self>) {
         let [min_timeout, max_timeout] = [
             self.settings.suspicion_timeout,
             self.settings.max_suspicion_timeout,
         ]
-        .map(|time| self.scale_by_health(time));
-        let time = match self.suspicions.get(&suspect) {
-            Some(suspicion) => suspicion.remaining(fx.now(), fx.nodes(), min_timeout, max_timeout),
+        .map(|timeout| self.scale_by_health(timeout));
+        let timeout = match self.suspicions.get(&suspect) {
+            Some(suspicion) => {
+                suspicion.remaining_timeout(fx.now(), fx.nodes(), min_timeout, max_timeout)
+            }
             None => min_timeout,
         };
-        fx.arm(Timer::Suspicion(suspect), time);
+        fx.arm(Timer::Suspicion(suspect), timeout);
     }
 
     /// Sends a message with piggybacked updates. If the receiver is not considered alive, the first update is about the

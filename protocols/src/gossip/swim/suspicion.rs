@@ -44,9 +44,9 @@ impl Suspicion {
         is_new
     }
 
-    /// Returns the time until the suspicion expires in a group of size `nodes`. The timeout is `max_timeout` without
-    /// independent suspicions and shrinks to `min_timeout`.
-    pub(super) fn remaining(
+    /// Returns the time until the suspicion expires in a group of size `nodes`. The timeout starts at `max_timeout` and
+    /// shrinks toward `min_timeout` with each independent suspicion.
+    pub(super) fn remaining_timeout(
         &self,
         now: LocalTime,
         nodes: u32,
@@ -55,8 +55,8 @@ impl Suspicion {
     ) -> SimDuration {
         let reduction = TIMEOUT_REDUCTION[required_confirmations(nodes)][self.reporters.len() - 1];
         let [min_timeout, max_timeout] = [min_timeout, max_timeout].map(SimDuration::as_nanos);
-        let time = max_timeout - max_timeout.saturating_sub(min_timeout) / 1_000 * reduction;
-        SimDuration::from_nanos(time.saturating_sub(now.since(self.started_at).as_nanos()))
+        let timeout_ns = max_timeout - max_timeout.saturating_sub(min_timeout) / 1_000 * reduction;
+        SimDuration::from_nanos(timeout_ns.saturating_sub(now.since(self.started_at).as_nanos()))
     }
 }
 
@@ -80,7 +80,7 @@ mod tests {
             suspicion.confirm(NodeId(reporter), 9);
             remaining.push(
                 suspicion
-                    .remaining(start, 9, min_timeout, max_timeout)
+                    .remaining_timeout(start, 9, min_timeout, max_timeout)
                     .as_nanos()
                     / 1_000_000,
             );
@@ -88,7 +88,7 @@ mod tests {
         assert_eq!(remaining, [5_000, 3_000, 3_000, 1_832, 1_000, 1_000]);
         let in_group_of_two = Suspicion::new(start, NodeId(0));
         assert_eq!(
-            in_group_of_two.remaining(start, 2, min_timeout, max_timeout),
+            in_group_of_two.remaining_timeout(start, 2, min_timeout, max_timeout),
             min_timeout,
             "a group of two has no independent suspicions"
         );

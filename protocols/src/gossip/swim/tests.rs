@@ -44,15 +44,15 @@ fn piggyback_of(updates: &[MembershipUpdate]) -> Piggyback {
     }
 }
 
-const fn probe(reporter: u32, seq: u32) -> ProbeId {
+const fn probe(prober: u32, seq: u32) -> ProbeId {
     ProbeId {
-        prober: NodeId(reporter),
+        prober: NodeId(prober),
         restarts: 0,
         seq,
     }
 }
 
-fn sends(to: u32, msg: Message) -> Effect<Swim> {
+fn send_effect(to: u32, msg: Message) -> Effect<Swim> {
     Effect::Request(Transmit {
         to: NodeId(to).into(),
         msg,
@@ -70,9 +70,9 @@ fn arrival(from: u32, msg: Message) -> Arrival<Message> {
 fn setup(settings: Settings) -> TestHarness<Swim> {
     let mut harness = TestHarness::new(Swim::new(settings));
     let effects = harness.as_node(NodeId(0), 4).choices(&[1]).boot().effects();
-    let ping = sends(2, Message::Ping(probe(0, 1), piggyback_of(&[])));
+    let ping = send_effect(2, Message::Ping(probe(0, 1), piggyback_of(&[])));
     let timers = [
-        Effect::Arm(Timer::Timeout, MS(30)),
+        Effect::Arm(Timer::PingTimeout, MS(30)),
         Effect::Arm(Timer::Period, MS(100)),
     ];
     assert_eq!(effects[0], ping);
@@ -84,10 +84,10 @@ fn setup(settings: Settings) -> TestHarness<Swim> {
 fn ping_timeout_starts_indirect_probe() {
     let mut harness = setup(settings());
     // Index 1 selects node 3 from the candidates 1 and 3.
-    let effects = harness.choices(&[1]).timer(Timer::Timeout).effects();
+    let effects = harness.choices(&[1]).timer(Timer::PingTimeout).effects();
     assert_eq!(
         effects,
-        [sends(
+        [send_effect(
             3,
             Message::PingRequest(probe(0, 1), NodeId(2), piggyback_of(&[]))
         )]
@@ -108,14 +108,17 @@ fn proxy_pings_target_and_relays_ack() {
         .effects();
     assert_eq!(
         effects,
-        [sends(3, Message::Ping(probe(1, 7), piggyback_of(&[])))]
+        [send_effect(
+            3,
+            Message::Ping(probe(1, 7), piggyback_of(&[]))
+        )]
     );
     let relayed = harness
         .indication(arrival(3, Message::Ack(probe(1, 7), piggyback_of(&[]))))
         .effects();
     assert_eq!(
         relayed,
-        [sends(1, Message::Ack(probe(1, 7), piggyback_of(&[])))]
+        [send_effect(1, Message::Ack(probe(1, 7), piggyback_of(&[])))]
     );
 }
 
@@ -124,7 +127,7 @@ fn proxy_pings_target_and_relays_ack() {
 #[test]
 fn unresponsive_member_is_suspected_then_confirmed() {
     let mut harness = setup(settings());
-    harness.choices(&[0, 0]).timer(Timer::Timeout).effects();
+    harness.choices(&[0, 0]).timer(Timer::PingTimeout).effects();
     let suspected = harness.timer(Timer::Period).effects();
     assert_eq!(
         suspected[0],
@@ -133,7 +136,7 @@ fn unresponsive_member_is_suspected_then_confirmed() {
     let piggyback = piggyback_of(&[update(2, 0, MemberState::Suspect)]);
     assert_eq!(
         suspected[1],
-        sends(1, Message::Ping(probe(0, 2), piggyback)),
+        send_effect(1, Message::Ping(probe(0, 2), piggyback)),
         "the suspicion is piggybacked on the next ping"
     );
     assert_eq!(harness.marks(), ["probe_failed", "member_suspected"]);
@@ -190,7 +193,7 @@ fn refutes_suspicion_about_itself() {
             refutations: 1,
         };
         let updates = updates.to_vec();
-        sends(
+        send_effect(
             1,
             Message::Ack(
                 probe(1, 1),
@@ -231,7 +234,7 @@ fn buddy_system_notifies_suspected_member() {
             .effects();
         assert_eq!(
             response,
-            [sends(
+            [send_effect(
                 3,
                 Message::Ack(probe(3, 1), piggyback_of(&[suspect]))
             )]
@@ -266,26 +269,29 @@ fn leaving_member_is_not_probed_or_suspected() {
     let effects = leaver.choices(&[2]).leave().effects();
     assert_eq!(
         effects,
-        [sends(3, Message::Ping(probe(0, 1), leave_update))]
+        [send_effect(3, Message::Ping(probe(0, 1), leave_update))]
     );
 
     let leave_update = piggyback_of(&[update(2, 0, MemberState::Left)]);
     harness.indication(arrival(2, Message::Ping(probe(2, 1), leave_update)));
     harness.effects();
-    assert_eq!(harness.choices(&[1]).timer(Timer::Timeout).effects(), []);
+    assert_eq!(
+        harness.choices(&[1]).timer(Timer::PingTimeout).effects(),
+        []
+    );
     let next = harness.timer(Timer::Period).effects();
     let is_suspicion = |effect: &Effect<_>| matches!(effect, Effect::Arm(Timer::Suspicion(_), _));
     assert!(!next.iter().any(is_suspicion), "{next:?}");
-    let after = piggyback_of(&[update(2, 0, MemberState::Left)]);
+    let piggyback = piggyback_of(&[update(2, 0, MemberState::Left)]);
     assert_eq!(
         next[0],
-        sends(3, Message::Ping(probe(0, 2), after)),
+        send_effect(3, Message::Ping(probe(0, 2), piggyback)),
         "the only candidates are nodes 1 and 3"
     );
 }
 
-/// A non-founder is not probed until it joins. It then receives all membership changes, but no records for nodes that
-/// have not joined.
+/// A late joiner is not probed until it joins. Once it has joined, it receives all membership changes, but no records
+/// for nodes that have not joined.
 #[test]
 fn joining_member_receives_membership_changes() {
     let mut harness = TestHarness::new(Swim::new(settings()));
@@ -293,7 +299,7 @@ fn joining_member_receives_membership_changes() {
     let first = harness.choices(&[0]).boot().effects();
     assert_eq!(
         first[0],
-        sends(1, Message::Ping(probe(0, 1), piggyback_of(&[])))
+        send_effect(1, Message::Ping(probe(0, 1), piggyback_of(&[])))
     );
     harness.indication(arrival(
         1,
@@ -314,7 +320,10 @@ fn joining_member_receives_membership_changes() {
         .indication(arrival(2, Message::Ping(probe(2, 1), join)))
         .effects();
     let changes = piggyback_of(&[update(1, 0, MemberState::Suspect)]);
-    assert_eq!(response, [sends(2, Message::Ack(probe(2, 1), changes))]);
+    assert_eq!(
+        response,
+        [send_effect(2, Message::Ack(probe(2, 1), changes))]
+    );
 }
 
 /// Lifeguard: failed probes raise the Local Health Multiplier up to its limit, and a successful probe lowers it.
@@ -323,16 +332,16 @@ fn failed_probes_raise_health_multiplier() {
     let mut lifeguard = settings();
     lifeguard.max_health_multiplier = 2;
     let mut harness = setup(lifeguard);
-    for (times, failed) in [(2, 1), (3, 2), (3, 3)] {
+    for (multiplier, failed) in [(2, 1), (3, 2), (3, 3)] {
         let armed = harness.choices(&[0]).timer(Timer::Period).effects();
         assert_eq!(
             armed.last(),
-            Some(&Effect::Arm(Timer::Period, MS(100 * times))),
+            Some(&Effect::Arm(Timer::Period, MS(100 * multiplier))),
             "after {failed} failed probes"
         );
     }
-    let number = harness.layer.probe_seq;
-    let ack = Message::Ack(probe(0, number), piggyback_of(&[]));
+    let probe_seq = harness.layer.probe_seq;
+    let ack = Message::Ack(probe(0, probe_seq), piggyback_of(&[]));
     harness.indication(arrival(1, ack.clone()));
     harness.indication(arrival(1, ack)).effects();
     assert_eq!(
@@ -381,9 +390,9 @@ fn nack_keeps_health_multiplier_from_rising() {
     let nack_timer = Timer::Proxy(probe(1, 7));
     assert_eq!(effects[1], Effect::Arm(nack_timer, MS(24)));
     let nack = Message::Nack(probe(1, 7), piggyback_of(&[]));
-    assert_eq!(proxy.timer(nack_timer).effects(), [sends(1, nack)]);
+    assert_eq!(proxy.timer(nack_timer).effects(), [send_effect(1, nack)]);
 
-    harness.choices(&[1, 0]).timer(Timer::Timeout).effects();
+    harness.choices(&[1, 0]).timer(Timer::PingTimeout).effects();
     let mut without_nack = harness.clone();
     without_nack.timer(Timer::Period).effects();
     assert_eq!(

@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn transmission_limit_uses_bit_length() {
-        let digits = [1, 2, 3, 4, 1_000, 1_024].map(|nodes| transmission_limit(1, nodes));
-        assert_eq!(digits, [1, 2, 2, 3, 10, 11]);
+        let limits = [1, 2, 3, 4, 1_000, 1_024].map(|nodes| transmission_limit(1, nodes));
+        assert_eq!(limits, [1, 2, 2, 3, 10, 11]);
     }
 }

@@ -9,10 +9,11 @@
 //! Model: asynchronous, f Byzantine processes, N > 3f.
 //!
 //! Totality relies on the amplification step. A process that delivers has received more than 2f `Ready` messages, and
-//! more than f of them came from correct processes. Every correct process eventually receives those and sends `Ready`
-//! too.
+//! more than f of them came from correct processes. Every correct process eventually receives the `Ready` messages of
+//! those correct processes, and then sends its own `Ready`.
 //!
-//! Limitations: with N = 3f or a smaller quorum, the algorithm fails in the same way as authenticated echo broadcast.
+//! Limitations: if N = 3f, or if the quorum size is set too low, the algorithm fails in the same way as authenticated
+//! echo broadcast.
 //!
 //! Memory: a delivered message takes a few bits. State for an instance that never completes is kept forever, and
 //! Byzantine processes can start any number of instances.
@@ -66,7 +67,7 @@ impl<P: fmt::Display> fmt::Display for DoubleEchoMessage<P> {
 /// Controls the amplification step, in which a process sends `Ready` after it receives more than f `Ready` messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Amplification {
-    /// Amplification is enabled, as published.
+    /// Amplification is enabled, as in the paper.
     On,
     /// Amplification is disabled, for teaching. A sender that omits some receivers can then violate totality.
     Off,
@@ -200,7 +201,7 @@ mod tests {
         DoubleEchoMessage::Ready { id: ID, payload }
     }
 
-    fn to_all(msg: Message) -> Effect<Layer> {
+    fn broadcast_effect(msg: Message) -> Effect<Layer> {
         Effect::Request(Transmit {
             to: Group::All,
             msg,
@@ -217,12 +218,18 @@ mod tests {
     #[test]
     fn echoes_sends_ready_and_delivers_once() {
         let mut harness = setup(Amplification::On);
-        assert_eq!(receive(&mut harness, 1, send(7)), [to_all(echo(7))]);
+        assert_eq!(
+            receive(&mut harness, 1, send(7)),
+            [broadcast_effect(echo(7))]
+        );
         assert_eq!(receive(&mut harness, 1, send(8)), []);
         assert_eq!(receive(&mut harness, 0, echo(7)), []);
         assert_eq!(receive(&mut harness, 1, echo(8)), []);
         assert_eq!(receive(&mut harness, 2, echo(7)), []);
-        assert_eq!(receive(&mut harness, 3, echo(7)), [to_all(ready(7))]);
+        assert_eq!(
+            receive(&mut harness, 3, echo(7)),
+            [broadcast_effect(ready(7))]
+        );
         assert_eq!(receive(&mut harness, 0, ready(7)), []);
         assert_eq!(
             receive(&mut harness, 1, ready(7)),
@@ -246,7 +253,10 @@ mod tests {
         let mut harness = setup(Amplification::On);
         assert_eq!(receive(&mut harness, 1, ready(8)), []);
         assert_eq!(receive(&mut harness, 2, ready(7)), []);
-        assert_eq!(receive(&mut harness, 3, ready(7)), [to_all(ready(7))]);
+        assert_eq!(
+            receive(&mut harness, 3, ready(7)),
+            [broadcast_effect(ready(7))]
+        );
         assert_eq!(harness.marks(), ["ready_amplified"]);
         assert_eq!(receive(&mut harness, 0, ready(7)), [delivery(7)]);
         for from in 0..4 {
@@ -264,11 +274,14 @@ mod tests {
         assert_eq!(receive(&mut harness, 2, ready(7)), []);
         assert_eq!(receive(&mut harness, 3, ready(7)), []);
         assert_eq!(receive(&mut harness, 1, ready(7)), [delivery(7)]);
-        // The process has delivered but must still send `Ready` for the others.
+        // The process has delivered but must still send `Ready`, because other processes may need its vote.
         for from in 1..3 {
             assert_eq!(receive(&mut harness, from, echo(7)), []);
         }
-        assert_eq!(receive(&mut harness, 3, echo(7)), [to_all(ready(7))]);
+        assert_eq!(
+            receive(&mut harness, 3, echo(7)),
+            [broadcast_effect(ready(7))]
+        );
     }
 
     #[test]
@@ -288,9 +301,12 @@ mod tests {
             receive(&mut harness, 2, DoubleEchoMessage::Ready { id, payload }),
             []
         );
-        let marks = ["not_from_its_origin", "no_such_origin", "no_such_origin"];
+        let marks = ["wrong_origin", "no_such_origin", "no_such_origin"];
         assert_eq!(harness.marks(), marks);
-        assert_eq!(receive(&mut harness, 1, send(7)), [to_all(echo(7))]);
+        assert_eq!(
+            receive(&mut harness, 1, send(7)),
+            [broadcast_effect(echo(7))]
+        );
     }
 
     #[test]

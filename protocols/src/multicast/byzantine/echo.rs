@@ -9,8 +9,8 @@
 //!
 //! Limitations: there is no totality. If the sender omits some receivers, some correct processes may deliver while
 //! others never do. With N = 3f, the correct processes alone do not form a quorum, so silent Byzantine processes block
-//! all delivery. With a smaller quorum, an equivocating sender can make two halves of the group deliver different
-//! payloads.
+//! all delivery. If the quorum size is set too low, an equivocating sender can make two halves of the group deliver
+//! different payloads.
 //!
 //! Memory: a delivered message takes a few bits. State for an instance that never reaches a quorum is kept forever. The
 //! algorithm does not limit how many instances Byzantine processes can start.
@@ -139,7 +139,7 @@ mod tests {
         harness
     }
 
-    fn send(
+    fn receive_send(
         harness: &mut TestHarness<Layer>,
         from: u32,
         id: MsgId,
@@ -150,7 +150,7 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn echo(
+    fn receive_echo(
         harness: &mut TestHarness<Layer>,
         from: u32,
         id: MsgId,
@@ -161,7 +161,7 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    fn to_all(msg: EchoMessage<u8>) -> Effect<Layer> {
+    fn broadcast_effect(msg: EchoMessage<u8>) -> Effect<Layer> {
         Effect::Request(Transmit {
             to: Group::All,
             msg,
@@ -181,64 +181,68 @@ mod tests {
         for (seq, payload) in [(0, 7), (1, 7)] {
             let id = id(0, seq);
             let sent = harness.request(Broadcast(payload)).effects();
-            assert_eq!(sent, [to_all(EchoMessage::Send { id, payload })]);
+            assert_eq!(sent, [broadcast_effect(EchoMessage::Send { id, payload })]);
         }
     }
 
-    /// Otherwise an equivocating sender could collect votes for two payloads from one process.
+    /// If a process echoed twice, an equivocating sender could collect votes for two payloads from that process.
     #[test]
     fn echoes_only_the_first_send() {
         let (mut harness, id) = (setup(), id(1, 0));
         let payload = 7;
         assert_eq!(
-            send(&mut harness, 1, id, payload),
-            [to_all(EchoMessage::Echo { id, payload })]
+            receive_send(&mut harness, 1, id, payload),
+            [broadcast_effect(EchoMessage::Echo { id, payload })]
         );
-        assert_eq!(send(&mut harness, 1, id, 8), []);
-        assert_eq!(send(&mut harness, 1, id, payload), []);
+        assert_eq!(receive_send(&mut harness, 1, id, 8), []);
+        assert_eq!(receive_send(&mut harness, 1, id, payload), []);
     }
 
     /// BCB3 Integrity: the authenticated link is the only evidence of the sender's identity.
     #[test]
     fn rejects_spoofed_origin() {
         let mut harness = setup();
-        assert_eq!(send(&mut harness, 2, id(1, 0), 7), []);
-        assert_eq!(harness.marks(), ["not_from_its_origin"]);
+        assert_eq!(receive_send(&mut harness, 2, id(1, 0), 7), []);
+        assert_eq!(harness.marks(), ["wrong_origin"]);
         assert_eq!(
-            send(&mut harness, 1, id(1, 0), 8).len(),
+            receive_send(&mut harness, 1, id(1, 0), 8).len(),
             1,
             "the real origin is accepted"
         );
-        assert_eq!(echo(&mut harness, 2, id(4, 0), 7), []);
+        assert_eq!(receive_echo(&mut harness, 2, id(4, 0), 7), []);
         assert_eq!(harness.marks(), ["no_such_origin"]);
     }
 
     #[test]
     fn delivers_once_at_a_quorum_for_one_payload() {
         let (mut harness, id) = (setup(), id(1, 0));
-        assert_eq!(echo(&mut harness, 0, id, 7), []);
-        assert_eq!(echo(&mut harness, 1, id, 8), []);
-        assert_eq!(echo(&mut harness, 2, id, 7), []);
+        assert_eq!(receive_echo(&mut harness, 0, id, 7), []);
+        assert_eq!(receive_echo(&mut harness, 1, id, 8), []);
+        assert_eq!(receive_echo(&mut harness, 2, id, 7), []);
         assert_eq!(
-            echo(&mut harness, 2, id, 7),
+            receive_echo(&mut harness, 2, id, 7),
             [],
             "a duplicate vote is ignored"
         );
-        assert_eq!(echo(&mut harness, 1, id, 7), [], "a vote cannot be changed");
-        assert_eq!(echo(&mut harness, 3, id, 7), [delivery(1, 7)]);
-        assert_eq!(echo(&mut harness, 3, id, 7), []);
+        assert_eq!(
+            receive_echo(&mut harness, 1, id, 7),
+            [],
+            "a vote cannot be changed"
+        );
+        assert_eq!(receive_echo(&mut harness, 3, id, 7), [delivery(1, 7)]);
+        assert_eq!(receive_echo(&mut harness, 3, id, 7), []);
     }
 
-    /// Only the ID of a delivered message is kept, and late echoes do not recreate its state. The message is still
-    /// echoed, because other processes may need the vote.
+    /// Only the ID of a delivered message is kept, and late echoes do not recreate the vote tally. A late `Send` is
+    /// still echoed, because other processes may need the vote.
     #[test]
     fn discards_echoes_after_delivery() {
         let mut harness = setup();
         for seq in 0..100 {
             for from in 0..4 {
-                echo(&mut harness, from, id(1, seq), 7);
+                receive_echo(&mut harness, from, id(1, seq), 7);
             }
-            assert_eq!(send(&mut harness, 1, id(1, seq), 7).len(), 1);
+            assert_eq!(receive_send(&mut harness, 1, id(1, seq), 7).len(), 1);
         }
         let mut expected = AuthenticatedEcho::new(Quorums::new(None, None));
         for seq in 0..100 {

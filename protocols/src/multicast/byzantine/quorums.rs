@@ -15,7 +15,7 @@ pub struct Quorums {
 impl Quorums {
     /// Creates quorums that tolerate `f` Byzantine processes. If `f` is `None`, uses the largest f with N > 3f.
     ///
-    /// If `quorum` is set, it overrides the published thresholds. A value that is too small demonstrates how the
+    /// If `quorum` is set, it overrides the thresholds from the book. A value that is too small demonstrates how the
     /// algorithms fail.
     #[must_use]
     pub const fn new(f: Option<u32>, quorum: Option<u32>) -> Self {
@@ -30,8 +30,11 @@ impl Quorums {
 
     /// Returns the number of Byzantine processes that these quorums actually tolerate.
     ///
-    /// This is the largest number, up to f and within N > 3f, for which any two quorums intersect in a correct process
-    /// and the correct processes form a quorum.
+    /// The result is the largest number of Byzantine processes that meets three conditions:
+    ///
+    /// * The number is at most f and less than N/3.
+    /// * Any two quorums intersect in a correct process.
+    /// * The correct processes form a quorum.
     #[must_use]
     pub fn fault_tolerance(&self, nodes: u32) -> u32 {
         let quorum = self.echo_quorum(nodes);
@@ -41,20 +44,21 @@ impl Quorums {
             .min(nodes.saturating_sub(quorum))
     }
 
-    /// Returns the number of echoes that form a quorum: more than (N+f)/2, unless overridden.
+    /// Returns the number of echoes that form a quorum. This is the smallest integer above (N+f)/2, unless `quorum`
+    /// overrides it.
     #[must_use]
     pub fn echo_quorum(&self, nodes: u32) -> u32 {
-        let published = nodes.saturating_add(self.max_faulty(nodes)) / 2 + 1;
-        self.quorum.unwrap_or(published)
+        let default_threshold = nodes.saturating_add(self.max_faulty(nodes)) / 2 + 1;
+        self.quorum.unwrap_or(default_threshold)
     }
 
     /// Returns the number of `Ready` messages required for delivery: more than 2f, so that more than f come from
     /// correct processes. A quorum override caps this number.
     #[must_use]
     pub fn ready_quorum(&self, nodes: u32) -> u32 {
-        let published = self.max_faulty(nodes).saturating_mul(2).saturating_add(1);
+        let default_threshold = self.max_faulty(nodes).saturating_mul(2).saturating_add(1);
         self.quorum
-            .map_or(published, |quorum| published.min(quorum))
+            .map_or(default_threshold, |quorum| default_threshold.min(quorum))
     }
 
     /// Returns f+1, the size of the smallest set that must contain a correct process.
@@ -87,8 +91,8 @@ mod tests {
         }
     }
 
-    /// The default tolerates the maximum that N > 3f allows. An f that is too large or a quorum that is too small
-    /// tolerates fewer faults.
+    /// The default quorums tolerate the largest f with N > 3f. If f is set too high or the quorum size too low, fewer
+    /// faults are tolerated.
     #[test]
     fn fault_tolerance_depends_on_quorum_size() {
         for n in 1..=100 {
@@ -131,11 +135,14 @@ mod tests {
 
     #[test]
     fn quorum_override_caps_thresholds() {
-        let lowered = Quorums::new(Some(2), Some(4));
-        assert_eq!((lowered.echo_quorum(6), lowered.ready_quorum(6)), (4, 4));
-        let still_enough = Quorums::new(Some(1), Some(8));
+        let small_quorum = Quorums::new(Some(2), Some(4));
         assert_eq!(
-            (still_enough.echo_quorum(12), still_enough.ready_quorum(12)),
+            (small_quorum.echo_quorum(6), small_quorum.ready_quorum(6)),
+            (4, 4)
+        );
+        let large_quorum = Quorums::new(Some(1), Some(8));
+        assert_eq!(
+            (large_quorum.echo_quorum(12), large_quorum.ready_quorum(12)),
             (8, 3)
         );
     }

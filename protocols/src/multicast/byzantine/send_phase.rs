@@ -42,7 +42,7 @@ impl SendPhase {
     }
 }
 
-/// Returns whether `origin` is the origin of `id`. Records the mark `not_from_its_origin` if it is not.
+/// Returns whether `origin` is the origin of `id`. Records the mark `wrong_origin` if it is not.
 pub(super) fn check_origin<L: Protocol>(
     origin: NodeId,
     id: MsgId,
@@ -50,7 +50,7 @@ pub(super) fn check_origin<L: Protocol>(
 ) -> bool {
     let is_origin = id.origin == origin;
     if !is_origin {
-        fx.mark("not_from_its_origin");
+        fx.mark("wrong_origin");
     }
     is_origin
 }

@@ -91,7 +91,7 @@ impl<P: fmt::Display> fmt::Display for SignedEchoMessage<P> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SignedEcho<P> {
     quorums: Quorums,
-    signatures: SignatureKeys,
+    keys: SignatureKeys,
     send_phase: SendPhase,
     delivered: SeenSet,
     /// Local broadcasts that do not yet have a quorum of signatures, by sequence number.
@@ -108,10 +108,10 @@ struct PendingBroadcast<P> {
 impl<P> SignedEcho<P> {
     /// Creates the layer with the given quorum sizes and the keys for signing and verification.
     #[must_use]
-    pub const fn new(quorums: Quorums, signatures: SignatureKeys) -> Self {
+    pub const fn new(quorums: Quorums, keys: SignatureKeys) -> Self {
         SignedEcho {
             quorums,
-            signatures,
+            keys,
             send_phase: SendPhase::new(),
             delivered: SeenSet::new(),
             pending: BTreeMap::new(),
@@ -156,7 +156,7 @@ impl<P: Payload> SignedEcho<P> {
 
     fn on_send(&mut self, from: NodeId, id: MsgId, payload: &P, fx: &mut impl Effects<Self>) {
         if self.send_phase.accept_send(from, id, fx) {
-            let signature = self.signatures.sign(fx.me(), &(ECHO_DOMAIN, id, payload));
+            let signature = self.keys.sign(fx.me(), &(ECHO_DOMAIN, id, payload));
             fx.send(from, SignedEchoMessage::Echo { id, signature });
         }
     }
@@ -176,8 +176,8 @@ impl<P: Payload> SignedEcho<P> {
             return;
         };
         let statement = (ECHO_DOMAIN, id, &pending.payload);
-        if !self.signatures.verify(from, &statement, &signature) {
-            fx.mark("signature_refused");
+        if !self.keys.verify(from, &statement, &signature) {
+            fx.mark("signature_rejected");
             return;
         }
         pending.certificate.insert(from, signature);
@@ -215,7 +215,7 @@ impl<P: Payload> SignedEcho<P> {
             return;
         }
         if !self.verify_certificate(fx.nodes(), id, &payload, certificate) {
-            fx.mark("signature_refused");
+            fx.mark("signature_rejected");
             return;
         }
         self.delivered.insert(id);
@@ -236,16 +236,16 @@ impl<P: Payload> SignedEcho<P> {
         certificate: &[EchoSignature],
     ) -> bool {
         let mut signers = BTreeSet::new();
-        let valid = certificate
+        let valid_signatures = certificate
             .iter()
             .filter(|EchoSignature { signer, signature }| {
                 let is_new = signer.0 < nodes && signers.insert(*signer);
                 is_new
                     && self
-                        .signatures
+                        .keys
                         .verify(*signer, &(ECHO_DOMAIN, id, payload), signature)
             });
-        valid.count() >= self.quorums.echo_quorum(nodes) as usize
+        valid_signatures.count() >= self.quorums.echo_quorum(nodes) as usize
     }
 }
 
@@ -269,8 +269,8 @@ mod tests {
         SignatureKeys::from_dealer_secret(scheme, [7; 32])
     }
 
-    fn sign(by: u32, id: MsgId, payload: u8) -> Signature {
-        keys(SignatureScheme::Symbolic).sign(NodeId(by), &(ECHO_DOMAIN, id, &payload))
+    fn sign(signer: u32, id: MsgId, payload: u8) -> Signature {
+        keys(SignatureScheme::Symbolic).sign(NodeId(signer), &(ECHO_DOMAIN, id, &payload))
     }
 
     /// Returns a harness for process 0 of 4 with f = 1. A quorum is three signatures.
@@ -285,11 +285,12 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    /// Builds a `Final` message for `payload` in which the processes in `by` have signed `signed_payload`.
-    fn final_message(id: MsgId, payload: u8, by: &[u32], signed_payload: u8) -> Message {
-        let certificate = by.iter().map(|by| EchoSignature {
-            signer: NodeId(*by),
-            signature: sign(*by, id, signed_payload),
+    /// Builds a `Final` message for `payload`. Its certificate contains the signatures of `signers` over
+    /// `signed_payload`.
+    fn final_message(id: MsgId, payload: u8, signers: &[u32], signed_payload: u8) -> Message {
+        let certificate = signers.iter().map(|signer| EchoSignature {
+            signer: NodeId(*signer),
+            signature: sign(*signer, id, signed_payload),
         });
         SignedEchoMessage::Final {
             id,
@@ -338,7 +339,11 @@ mod tests {
                 payload: 7,
             });
             assert_eq!(receive(&mut sender, 0, msg.clone()), [delivered]);
-            assert_eq!(receive(&mut sender, 0, msg), [], "once");
+            assert_eq!(
+                receive(&mut sender, 0, msg),
+                [],
+                "a duplicate Final should be ignored"
+            );
             assert_eq!(sender.marks(), [""; 0]);
             assert!(sender.layer.pending.is_empty());
         }
@@ -352,7 +357,7 @@ mod tests {
             payload,
         };
         assert_eq!(receive(&mut harness, 2, send(7)), []);
-        assert_eq!(harness.marks(), ["not_from_its_origin"]);
+        assert_eq!(harness.marks(), ["wrong_origin"]);
         assert_eq!(receive(&mut harness, 1, send(7)).len(), 1);
         assert_eq!(receive(&mut harness, 1, send(8)), []);
     }
@@ -361,11 +366,14 @@ mod tests {
     fn rejects_invalid_echo_signature() {
         let mut harness = setup(SignatureScheme::Symbolic);
         harness.request(Broadcast(7)).effects();
-        let own = id(0, 0);
-        for signature in [sign(1, own, 8), sign(2, own, 7), sign(1, id(0, 1), 7)] {
-            let echo = SignedEchoMessage::Echo { id: own, signature };
+        let own_id = id(0, 0);
+        for signature in [sign(1, own_id, 8), sign(2, own_id, 7), sign(1, id(0, 1), 7)] {
+            let echo = SignedEchoMessage::Echo {
+                id: own_id,
+                signature,
+            };
             assert_eq!(receive(&mut harness, 1, echo), []);
-            assert_eq!(harness.marks(), ["signature_refused"]);
+            assert_eq!(harness.marks(), ["signature_rejected"]);
         }
         let signature = sign(1, id(1, 0), 7);
         let misdirected = SignedEchoMessage::Echo {
@@ -373,7 +381,7 @@ mod tests {
             signature,
         };
         assert_eq!(receive(&mut harness, 1, misdirected), []);
-        assert_eq!(harness.marks(), ["not_from_its_origin"]);
+        assert_eq!(harness.marks(), ["wrong_origin"]);
     }
 
     /// BCB4 Consistency: a payload without a quorum of valid signatures is never delivered.
@@ -386,11 +394,11 @@ mod tests {
         let wrong_payload = final_message(id, 8, &[0, 1, 2], 7);
         for forged in [too_few, duplicate_signers, unknown_signers, wrong_payload] {
             assert_eq!(receive(&mut harness, 1, forged), []);
-            assert_eq!(harness.marks(), ["signature_refused"]);
+            assert_eq!(harness.marks(), ["signature_rejected"]);
         }
         let genuine = final_message(id, 7, &[0, 1, 2], 7);
         assert_eq!(receive(&mut harness, 2, genuine.clone()), []);
-        assert_eq!(harness.marks(), ["not_from_its_origin"]);
+        assert_eq!(harness.marks(), ["wrong_origin"]);
         assert_eq!(receive(&mut harness, 1, genuine).len(), 1);
     }
 }

@@ -16,8 +16,8 @@
 //! # NACK-based repair
 //!
 //! Receivers detect gaps in the sender's sequence numbers and request the missing messages. Losing the last message
-//! leaves no gap, so the sender also announces its message count in periodic session messages. These never stop,
-//! because the sender never learns that all receivers are up to date.
+//! leaves no gap, so the sender also announces its message count in periodic session messages. Session messages never
+//! stop, because the sender never learns that all receivers are up to date.
 //!
 //! Cost: N−1 messages per multicast, or one frame on a bus. Each session message costs the same.
 //!
@@ -25,12 +25,13 @@
 //!
 //! Peer repair extends NACK-based repair: any process that has a message can retransmit it. A receiver sends one
 //! request per period, first to the sender and then, if that fails, to the other processes in round-robin order. If a
-//! sender is silent for two to six periods, a receiver reports that sender's message count.
+//! sender is silent for two to six periods, a receiver announces that sender's message count to the group in a `Report`
+//! message.
 //!
 //! Cost: no extra messages while there is no loss and all senders send session messages. Once a sender is silent, the
 //! group sends one report (N−1 messages) every two to three periods, forever. A process that receives a report
-//! suppresses its own. Concurrent or lost reports defeat suppression, in the worst case causing one report per process
-//! every two periods. Every process buffers the most recent messages of every sender.
+//! suppresses its own. Suppression fails if reports are sent concurrently or are lost. In the worst case, every process
+//! then sends a report every two periods. Every process buffers the most recent messages of every sender.
 //!
 //! # Limitations
 //!
@@ -39,12 +40,13 @@
 //! which violates BEB1.
 //!
 //! In the textbook algorithm, every receiver keeps all delivered messages and can retransmit them, which provides
-//! agreement (RB4). This requires keeping a message for as long as any process that may be alive is missing it. This
+//! agreement (RB4). A receiver must then keep each message until every live process has received it. This
 //! implementation bounds memory, so its port guarantees only best-effort broadcast in every mode.
 //!
 //! With peer repair, agreement still holds if every missing message is among the last `history` messages of its sender.
-//! Some correct process then buffers the message, reports it and eventually receives a request for it. A message that
-//! reached no surviving process cannot be repaired, and processes that know of it request it forever.
+//! In that case, a correct process that has delivered the message still buffers it. That process reports the sender's
+//! message count and eventually receives a request for the message. A message that reached no surviving process cannot
+//! be repaired, and any process that has noticed the gap keeps requesting the message forever.
 
 mod message;
 mod receive_window;
@@ -64,10 +66,10 @@ use receive_window::ReceiveWindow;
 
 /// Maximum number of sequence numbers per NACK or repair request, chosen to fit one datagram. The oldest are requested
 /// first.
-const NACK_MAX: usize = 64;
+const MAX_NACK_ENTRIES: usize = 64;
 
 /// Maximum number of senders per report, chosen to fit one datagram.
-const REPORT_MAX: usize = 64;
+const MAX_REPORT_ENTRIES: usize = 64;
 
 /// Minimum number of periods that a sender must be silent before receivers report its message count.
 const SILENCE_PERIODS: u64 = 2;
@@ -105,11 +107,11 @@ pub struct Settings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
     /// The sender retransmits unacknowledged messages.
-    Repeat,
+    Retransmit,
     /// The sender sends a session message.
-    Tell,
+    Session,
     /// The receiver requests missing messages.
-    Ask,
+    Request,
     /// The receiver reports the message counts of silent senders (peer repair only).
     Report,
 }
@@ -117,9 +119,9 @@ pub enum Timer {
 impl fmt::Display for Timer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Timer::Repeat => "repeat",
-            Timer::Tell => "tell the number",
-            Timer::Ask => "ask",
+            Timer::Retransmit => "retransmit",
+            Timer::Session => "session",
+            Timer::Request => "request",
             Timer::Report => "report",
         })
     }
@@ -127,19 +129,20 @@ impl fmt::Display for Timer {
 
 /// The reliable IP multicast layer of one process, which acts as both sender and receiver.
 ///
-/// A sender records the mark `cast_repaired` when it retransmits a message. It records `cast_too_old` when a requested
-/// or unacknowledged message has left the history. A receiver records `gap_given_up` when it abandons a missing
-/// message, and `peer_repaired` when it retransmits a message for another sender.
+/// A sender records the mark `sender_retransmitted` when it retransmits a message. It records `history_exceeded` when a
+/// requested or unacknowledged message is no longer among its last `history` messages. A receiver records `gap_skipped`
+/// when it abandons a missing message, and `peer_retransmitted` when it retransmits a message for another sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct IpMulticast<P, Q> {
     settings: Settings,
     /// Number of messages that this process has multicast, which is also the next sequence number.
     next_seq: u32,
-    /// This process's recent messages. With ACK-based repair, only those that are not fully acknowledged.
+    /// This process's recent messages. With ACK-based repair, the buffer holds only messages that are not fully
+    /// acknowledged.
     send_buffer: BTreeMap<u32, BufferedMessage<P>>,
     /// Receive state per sender.
     windows: BTreeMap<NodeId, ReceiveWindow<P>>,
-    /// Whether [`Timer::Ask`] is armed.
+    /// Whether [`Timer::Request`] is armed.
     request_timer_armed: bool,
     /// Whether [`Timer::Report`] is armed. Once armed, it is rearmed forever.
     report_timer_armed: bool,
@@ -152,8 +155,9 @@ struct BufferedMessage<P> {
     payload: P,
     /// Receivers that have not acknowledged the message.
     unacked_by: BTreeSet<NodeId>,
-    /// Whether the message was sent after the timer last fired. Its acknowledgments may still be in flight.
-    fresh: bool,
+    /// Whether the message was sent after [`Timer::Retransmit`] last fired. If so, its acknowledgments may still be in
+    /// flight.
+    sent_this_period: bool,
 }
 
 impl<P, Q> IpMulticast<P, Q> {
@@ -197,17 +201,17 @@ impl<P: Payload, Q: AtLeast<FairLoss>> Protocol for IpMulticast<P, Q> {
                 } => self.on_repair(origin, seq, payload, fx),
                 IpMulticastMessage::Report { counts } => self.on_report(&counts, fx),
             },
-            Event::Timer(Timer::Repeat) => self.on_retransmit_timer(fx),
-            Event::Timer(Timer::Tell) => {
+            Event::Timer(Timer::Retransmit) => self.on_retransmit_timer(fx),
+            Event::Timer(Timer::Session) => {
                 fx.send(
                     Group::Others,
                     IpMulticastMessage::Session {
                         count: self.next_seq,
                     },
                 );
-                fx.arm(Timer::Tell, self.settings.period);
+                fx.arm(Timer::Session, self.settings.period);
             }
-            Event::Timer(Timer::Ask) => self.on_request_timer(fx),
+            Event::Timer(Timer::Request) => self.on_request_timer(fx),
             Event::Timer(Timer::Report) => self.on_report_timer(fx),
         }
     }
@@ -240,7 +244,7 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
         let buffered = BufferedMessage {
             payload,
             unacked_by,
-            fresh: true,
+            sent_this_period: true,
         };
         self.send_buffer.insert(seq, buffered);
         self.trim_send_buffer(fx);
@@ -252,8 +256,8 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
     /// Returns the sender's periodic timer for the configured repair mode.
     const fn sender_timer(&self) -> Timer {
         match self.settings.repair {
-            RepairMode::Acks => Timer::Repeat,
-            RepairMode::Nacks(_) => Timer::Tell,
+            RepairMode::Acks => Timer::Retransmit,
+            RepairMode::Nacks(_) => Timer::Session,
         }
     }
 
@@ -266,7 +270,7 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
             .values()
             .any(|buffered| !buffered.unacked_by.is_empty())
         {
-            fx.mark("cast_too_old");
+            fx.mark("history_exceeded");
         }
     }
 
@@ -278,35 +282,35 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
         if buffered.unacked_by.remove(&from) && buffered.unacked_by.is_empty() {
             self.send_buffer.remove(&seq);
             if self.send_buffer.is_empty() {
-                fx.disarm(Timer::Repeat);
+                fx.disarm(Timer::Retransmit);
             }
         }
     }
 
     fn on_retransmit_timer(&mut self, fx: &mut impl Effects<Self>) {
         for (seq, buffered) in &mut self.send_buffer {
-            if core::mem::replace(&mut buffered.fresh, false) {
+            if core::mem::replace(&mut buffered.sent_this_period, false) {
                 continue;
             }
             for node in &buffered.unacked_by {
-                fx.mark("cast_repaired");
+                fx.mark("sender_retransmitted");
                 let (seq, payload) = (*seq, buffered.payload.clone());
                 fx.send(*node, IpMulticastMessage::Data { seq, payload });
             }
         }
         if !self.send_buffer.is_empty() {
-            fx.arm(Timer::Repeat, self.settings.period);
+            fx.arm(Timer::Retransmit, self.settings.period);
         }
     }
 
     fn on_nack(&mut self, from: NodeId, missing: &[u32], fx: &mut impl Effects<Self>) {
-        for seq in missing.iter().copied().take(NACK_MAX) {
+        for seq in missing.iter().copied().take(MAX_NACK_ENTRIES) {
             if let Some(buffered) = self.send_buffer.get(&seq) {
-                fx.mark("cast_repaired");
+                fx.mark("sender_retransmitted");
                 let payload = buffered.payload.clone();
                 fx.send(from, IpMulticastMessage::Data { seq, payload });
             } else if seq < self.next_seq {
-                fx.mark("cast_too_old");
+                fx.mark("history_exceeded");
             }
         }
     }
@@ -347,7 +351,7 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
     fn update_count(&mut self, origin: NodeId, count: u32, fx: &mut impl Effects<Self>) {
         let window = self.windows.entry(origin).or_default();
         if window.update_count(count, self.settings.history) {
-            fx.mark("gap_given_up");
+            fx.mark("gap_skipped");
         }
     }
 
@@ -356,9 +360,9 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
     fn schedule_request(&mut self, origin: NodeId, fx: &mut impl Effects<Self>) {
         let window = self.windows.entry(origin).or_default();
         let uses_nacks = matches!(self.settings.repair, RepairMode::Nacks(_));
-        if uses_nacks && !self.request_timer_armed && window.missing().next().is_some() {
+        if uses_nacks && !self.request_timer_armed && window.missing_seqs().next().is_some() {
             self.request_timer_armed = true;
-            fx.arm(Timer::Ask, self.settings.period);
+            fx.arm(Timer::Request, self.settings.period);
         }
         self.schedule_report(fx);
     }
@@ -367,7 +371,7 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
         let (me, nodes, peer_repair) = (fx.me(), fx.nodes(), self.uses_peer_repair());
         self.request_timer_armed = false;
         for (sender, window) in &mut self.windows {
-            let missing: Vec<u32> = window.missing().take(NACK_MAX).collect();
+            let missing: Vec<u32> = window.missing_seqs().take(MAX_NACK_ENTRIES).collect();
             let Some(oldest) = missing.first() else {
                 window.last_requested = None;
                 continue;
@@ -387,7 +391,7 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
             }
         }
         if self.request_timer_armed {
-            fx.arm(Timer::Ask, self.settings.period);
+            fx.arm(Timer::Request, self.settings.period);
         }
     }
 }
@@ -400,8 +404,8 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
 
     /// Returns whether to accept repairs and reports about `origin` from peers.
     ///
-    /// A process needs none for its own messages. Unknown node IDs are rejected so that invalid input cannot exhaust
-    /// memory.
+    /// A process needs no repairs or reports for its own messages. Unknown node IDs are rejected so that invalid input
+    /// cannot exhaust memory.
     fn accepts_peer_messages_about(&self, origin: NodeId, fx: &mut impl Effects<Self>) -> bool {
         self.uses_peer_repair() && origin != fx.me() && origin.0 < fx.nodes()
     }
@@ -416,9 +420,9 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
         let Some(window) = self.windows.get(&origin) else {
             return;
         };
-        for seq in missing.iter().copied().take(NACK_MAX) {
+        for seq in missing.iter().copied().take(MAX_NACK_ENTRIES) {
             if let Some(payload) = window.buffer.get(&seq) {
-                fx.mark("peer_repaired");
+                fx.mark("peer_retransmitted");
                 let payload = payload.clone();
                 fx.send(
                     from,
@@ -439,22 +443,23 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
     }
 
     fn on_report(&mut self, counts: &[SenderCount], fx: &mut impl Effects<Self>) {
-        for SenderCount { origin, count } in counts.iter().copied().take(REPORT_MAX) {
+        for SenderCount { origin, count } in counts.iter().copied().take(MAX_REPORT_ENTRIES) {
             if self.accepts_peer_messages_about(origin, fx) {
                 self.update_count(origin, count, fx);
                 let window = self.windows.entry(origin).or_default();
-                // A lower count means that the reporter is missing a message buffered here, so do not suppress our
-                // report.
-                window.announced |= window.buffered_end().is_none_or(|end| end <= count);
+                // If `count` is below the end of the local buffer, the reporter is missing a message that this process
+                // has. In that case, do not suppress the local report.
+                window.count_announced |= window.buffered_end().is_none_or(|end| end <= count);
                 self.schedule_request(origin, fx);
             }
         }
     }
 
-    /// Records that a message came directly from `origin`, which suppresses the next report about it.
+    /// Records that a message came directly from `origin`. This suppresses the next report of that sender's message
+    /// count.
     fn record_sender_activity(&mut self, origin: NodeId) {
         if self.uses_peer_repair() {
-            self.windows.entry(origin).or_default().announced = true;
+            self.windows.entry(origin).or_default().count_announced = true;
         }
     }
 
@@ -467,15 +472,16 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
         }
     }
 
-    /// Arms the report timer with a random delay, so that the first report suppresses those of other processes.
+    /// Arms the report timer. The delay is random so that one process reports first and suppresses the reports of the
+    /// others.
     fn arm_report(&self, fx: &mut impl Effects<Self>) {
-        let silence = Delay::Uniform {
+        let distribution = Delay::Uniform {
             min: self.settings.period.saturating_mul(SILENCE_PERIODS),
             max: self.settings.period.saturating_mul(SILENCE_PERIODS + 1),
         };
-        let sampler = silence
+        let sampler = distribution
             .sampler()
-            .expect("the minimum delay does not exceed the maximum");
+            .expect("the minimum delay should not exceed the maximum");
         let delay = fx.draw("report", &sampler);
         fx.arm(Timer::Report, delay);
     }
@@ -483,13 +489,13 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
     fn on_report_timer(&mut self, fx: &mut impl Effects<Self>) {
         let mut counts = Vec::new();
         for (origin, window) in &mut self.windows {
-            let announced = core::mem::replace(&mut window.announced, false);
+            let announced = core::mem::replace(&mut window.count_announced, false);
             if let (false, Some(count)) = (announced, window.buffered_end()) {
                 let origin = *origin;
                 counts.push(SenderCount { origin, count });
             }
         }
-        for chunk in counts.chunks(REPORT_MAX) {
+        for chunk in counts.chunks(MAX_REPORT_ENTRIES) {
             let counts = chunk.to_vec();
             fx.send(Group::Others, IpMulticastMessage::Report { counts });
         }
@@ -511,7 +517,7 @@ fn repair_target(turn: u32, sender: NodeId, me: NodeId, nodes: u32) -> NodeId {
     let offset = offset + u64::from(offset >= sender_offset);
     NodeId(
         u32::try_from((me + offset) % nodes)
-            .expect("the remainder is less than the number of processes"),
+            .expect("the remainder should be less than the number of processes"),
     )
 }
 

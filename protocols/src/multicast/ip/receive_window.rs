@@ -2,22 +2,22 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-/// The messages received from one sender. All sequence numbers below `next_expected` have been received or abandoned,
-/// and `out_of_order` holds the received ones above it.
+/// The messages received from one sender. All sequence numbers below `next_expected` have been received or abandoned.
+/// `out_of_order` holds the higher sequence numbers that have been received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ReceiveWindow<P> {
     pub(super) next_expected: u32,
     pub(super) out_of_order: BTreeSet<u32>,
     /// Highest known message count of the sender.
     pub(super) count: u32,
-    /// Received messages that are still within the history. Used only for peer repair.
+    /// Received messages that are among the sender's last `history` messages. Used only for peer repair.
     pub(super) buffer: BTreeMap<u32, P>,
-    /// Whether the count has been announced since the report timer last fired, either by the sender or by a peer that
-    /// is at least as up to date.
-    pub(super) announced: bool,
+    /// Whether the sender's message count has been announced since the report timer last fired. The announcement can
+    /// come from the sender, or from a peer that is at least as up to date as this process.
+    pub(super) count_announced: bool,
     /// The oldest sequence number in the previous repair request.
     pub(super) last_requested: Option<u32>,
-    /// Position in the round-robin order of the process that was last asked for a repair. 0 is the sender.
+    /// The round-robin position of the last process asked for a repair. Position 0 is the sender.
     request_turn: u32,
 }
 
@@ -28,7 +28,7 @@ impl<P> Default for ReceiveWindow<P> {
             out_of_order: BTreeSet::new(),
             count: 0,
             buffer: BTreeMap::new(),
-            announced: false,
+            count_announced: false,
             last_requested: None,
             request_turn: 0,
         }
@@ -52,16 +52,17 @@ impl<P> ReceiveWindow<P> {
             return false;
         }
         let out_of_order = self.out_of_order.split_off(&oldest);
-        let received = core::mem::replace(&mut self.out_of_order, out_of_order).len();
-        let abandoned = received < (oldest - self.next_expected) as usize;
+        let received_count = core::mem::replace(&mut self.out_of_order, out_of_order).len();
+        let has_abandoned = received_count < (oldest - self.next_expected) as usize;
         self.next_expected = oldest;
         self.advance();
-        abandoned
+        has_abandoned
     }
 
     /// Records a received message. Returns `false` if it is a duplicate or was already abandoned.
     pub(super) fn insert(&mut self, seq: u32) -> bool {
-        // No correct sender reaches `u32::MAX`, and its successor would overflow.
+        // Reject `u32::MAX` as well. No correct sender reaches that sequence number, and incrementing it would
+        // overflow.
         if seq < self.next_expected || seq == u32::MAX || !self.out_of_order.insert(seq) {
             return false;
         }
@@ -76,7 +77,7 @@ impl<P> ReceiveWindow<P> {
         }
     }
 
-    pub(super) fn missing(&self) -> impl Iterator<Item = u32> + '_ {
+    pub(super) fn missing_seqs(&self) -> impl Iterator<Item = u32> + '_ {
         (self.next_expected..self.count).filter(|seq| !self.out_of_order.contains(seq))
     }
 
@@ -89,7 +90,8 @@ impl<P> ReceiveWindow<P> {
     /// Returns the round-robin position of the process to ask next, where 0 is the sender. `oldest` is the oldest
     /// missing sequence number.
     ///
-    /// If the previous request made progress, the same process is asked again.
+    /// If the oldest missing message has changed since the previous request, that request made progress, so the same
+    /// process is asked again.
     pub(super) fn request_turn(&mut self, oldest: u32, nodes: u32) -> u32 {
         self.request_turn = match self.last_requested {
             None => 0,

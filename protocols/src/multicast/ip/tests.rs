@@ -22,7 +22,7 @@ fn setup(repair: RepairMode, history: u32) -> TestHarness<Layer> {
     harness
 }
 
-fn from(from: u32, msg: IpMulticastMessage<u8>) -> Arrival<IpMulticastMessage<u8>> {
+fn arrival_from(from: u32, msg: IpMulticastMessage<u8>) -> Arrival<IpMulticastMessage<u8>> {
     Arrival {
         from: NodeId(from),
         msg,
@@ -33,11 +33,11 @@ fn data(seq: u32) -> IpMulticastMessage<u8> {
     IpMulticastMessage::Data { seq, payload: 7 }
 }
 
-fn sends(to: impl Into<Group>, msg: IpMulticastMessage<u8>) -> Effect<Layer> {
+fn send_effect(to: impl Into<Group>, msg: IpMulticastMessage<u8>) -> Effect<Layer> {
     Effect::Request(Transmit { to: to.into(), msg })
 }
 
-fn delivers(origin: u32) -> Effect<Layer> {
+fn deliver_effect(origin: u32) -> Effect<Layer> {
     Effect::Indicate(Deliver {
         origin: NodeId(origin),
         payload: 7,
@@ -60,11 +60,11 @@ fn repair(origin: u32, seq: u32) -> IpMulticastMessage<u8> {
 }
 
 fn report(counts: &[(u32, u32)]) -> IpMulticastMessage<u8> {
-    let number = |(origin, count): &(u32, u32)| SenderCount {
+    let to_sender_count = |(origin, count): &(u32, u32)| SenderCount {
         origin: NodeId(*origin),
         count: *count,
     };
-    let counts = counts.iter().map(number).collect();
+    let counts = counts.iter().map(to_sender_count).collect();
     IpMulticastMessage::Report { counts }
 }
 
@@ -73,14 +73,14 @@ fn nack(missing: &[u32]) -> IpMulticastMessage<u8> {
     IpMulticastMessage::Nack { missing }
 }
 
-fn arms_report() -> Effect<Layer> {
+fn arm_report_effect() -> Effect<Layer> {
     Effect::Arm(
         Timer::Report,
         SimDuration::from_micros(u64::from(REPORT_DELAY_US)),
     )
 }
 
-fn arms(timer: Timer) -> Effect<Layer> {
+fn arm_effect(timer: Timer) -> Effect<Layer> {
     Effect::Arm(timer, PERIOD)
 }
 
@@ -88,65 +88,74 @@ fn arms(timer: Timer) -> Effect<Layer> {
 fn sender_retransmits_unacknowledged_messages() {
     let mut harness = setup(RepairMode::Acks, 8);
     let effects = harness.request(Broadcast(7)).effects();
-    let sent = sends(Group::Others, data(0));
-    assert_eq!(effects, [delivers(0), sent, arms(Timer::Repeat)]);
-
-    harness.indication(from(1, IpMulticastMessage::Ack { seq: 0 }));
-    let fresh = harness.timer(Timer::Repeat).effects();
+    let sent = send_effect(Group::Others, data(0));
     assert_eq!(
-        fresh,
-        [arms(Timer::Repeat)],
+        effects,
+        [deliver_effect(0), sent, arm_effect(Timer::Retransmit)]
+    );
+
+    harness.indication(arrival_from(1, IpMulticastMessage::Ack { seq: 0 }));
+    let first_timeout_effects = harness.timer(Timer::Retransmit).effects();
+    assert_eq!(
+        first_timeout_effects,
+        [arm_effect(Timer::Retransmit)],
         "a full period has not elapsed yet"
     );
-    let retransmitted = harness.timer(Timer::Repeat).effects();
+    let retransmitted = harness.timer(Timer::Retransmit).effects();
     assert_eq!(
         retransmitted,
-        [sends(NodeId(2), data(0)), arms(Timer::Repeat)]
+        [
+            send_effect(NodeId(2), data(0)),
+            arm_effect(Timer::Retransmit)
+        ]
     );
 
     let acked = harness
-        .indication(from(2, IpMulticastMessage::Ack { seq: 0 }))
+        .indication(arrival_from(2, IpMulticastMessage::Ack { seq: 0 }))
         .effects();
-    assert_eq!(acked, [Effect::Disarm(Timer::Repeat)]);
-    assert_eq!(harness.marks(), ["cast_repaired"]);
+    assert_eq!(acked, [Effect::Disarm(Timer::Retransmit)]);
+    assert_eq!(harness.marks(), ["sender_retransmitted"]);
 }
 
 /// BEB2 No duplication. The duplicate is acknowledged because the first acknowledgment may have been lost.
 #[test]
 fn duplicate_is_acknowledged_but_not_delivered() {
     let mut harness = setup(RepairMode::Acks, 8);
-    let ack = || sends(NodeId(1), IpMulticastMessage::Ack { seq: 0 });
-    let first = harness.indication(from(1, data(0))).effects();
-    assert_eq!(first, [ack(), delivers(1)]);
-    assert_eq!(harness.indication(from(1, data(0))).effects(), [ack()]);
+    let ack = || send_effect(NodeId(1), IpMulticastMessage::Ack { seq: 0 });
+    let first = harness.indication(arrival_from(1, data(0))).effects();
+    assert_eq!(first, [ack(), deliver_effect(1)]);
+    assert_eq!(
+        harness.indication(arrival_from(1, data(0))).effects(),
+        [ack()]
+    );
 }
 
 #[test]
 fn receiver_nacks_sequence_gap() {
     let mut harness = setup(NACKS, 8);
     assert_eq!(
-        harness.indication(from(1, data(0))).effects(),
-        [delivers(1)]
+        harness.indication(arrival_from(1, data(0))).effects(),
+        [deliver_effect(1)]
     );
-    let gap = harness.indication(from(1, data(3))).effects();
-    assert_eq!(gap, [delivers(1), arms(Timer::Ask)]);
-    let late = harness.indication(from(1, data(2))).effects();
-    assert_eq!(late, [delivers(1)], "the message was only reordered");
+    let gap = harness.indication(arrival_from(1, data(3))).effects();
+    assert_eq!(gap, [deliver_effect(1), arm_effect(Timer::Request)]);
+    let late = harness.indication(arrival_from(1, data(2))).effects();
+    assert_eq!(late, [deliver_effect(1)], "the message was only reordered");
     let missing = [1].into();
-    let effects = harness.timer(Timer::Ask).effects();
+    let effects = harness.timer(Timer::Request).effects();
     assert_eq!(
         effects,
         [
-            sends(NodeId(1), IpMulticastMessage::Nack { missing }),
-            arms(Timer::Ask)
+            send_effect(NodeId(1), IpMulticastMessage::Nack { missing }),
+            arm_effect(Timer::Request)
         ]
     );
     assert_eq!(
-        harness.indication(from(1, data(1))).effects(),
-        [delivers(1)]
+        harness.indication(arrival_from(1, data(1))).effects(),
+        [deliver_effect(1)]
     );
     assert_eq!(
-        harness.timer(Timer::Ask).effects(),
+        harness.timer(Timer::Request).effects(),
         [],
         "no message is missing"
     );
@@ -157,22 +166,25 @@ fn receiver_nacks_sequence_gap() {
 fn session_message_reveals_tail_loss() {
     let mut sender = setup(NACKS, 8);
     sender.request(Broadcast(7)).effects();
-    let effects = sender.timer(Timer::Tell).effects();
-    let number = IpMulticastMessage::Session { count: 1 };
+    let effects = sender.timer(Timer::Session).effects();
+    let session = IpMulticastMessage::Session { count: 1 };
     assert_eq!(
         effects,
-        [sends(Group::Others, number.clone()), arms(Timer::Tell)]
+        [
+            send_effect(Group::Others, session.clone()),
+            arm_effect(Timer::Session)
+        ]
     );
 
     let mut receiver = setup(NACKS, 8);
-    let observed = receiver.indication(from(1, number)).effects();
-    assert_eq!(observed, [arms(Timer::Ask)]);
+    let session_effects = receiver.indication(arrival_from(1, session)).effects();
+    assert_eq!(session_effects, [arm_effect(Timer::Request)]);
 
     let missing = [0, 5].into();
     let repaired = sender
-        .indication(from(2, IpMulticastMessage::Nack { missing }))
+        .indication(arrival_from(2, IpMulticastMessage::Nack { missing }))
         .effects();
-    assert_eq!(repaired, [sends(NodeId(2), data(0))]);
+    assert_eq!(repaired, [send_effect(NodeId(2), data(0))]);
 }
 
 /// Memory is bounded: the sender evicts messages older than the history, and receivers abandon them.
@@ -185,48 +197,51 @@ fn messages_older_than_history_are_lost() {
     sender.effects();
     let missing = [0, 1].into();
     let repaired = sender
-        .indication(from(2, IpMulticastMessage::Nack { missing }))
+        .indication(arrival_from(2, IpMulticastMessage::Nack { missing }))
         .effects();
-    assert_eq!(repaired, [sends(NodeId(2), data(1))]);
-    assert_eq!(sender.marks(), ["cast_too_old", "cast_repaired"]);
+    assert_eq!(repaired, [send_effect(NodeId(2), data(1))]);
+    assert_eq!(sender.marks(), ["history_exceeded", "sender_retransmitted"]);
 
     let mut receiver = setup(NACKS, 2);
-    receiver.indication(from(1, data(2)));
-    assert_eq!(receiver.marks(), ["gap_given_up"]);
+    receiver.indication(arrival_from(1, data(2)));
+    assert_eq!(receiver.marks(), ["gap_skipped"]);
     receiver.effects();
-    assert_eq!(receiver.indication(from(1, data(0))).effects(), []);
+    assert_eq!(receiver.indication(arrival_from(1, data(0))).effects(), []);
     assert_eq!(
-        receiver.indication(from(1, data(1))).effects(),
-        [delivers(1)]
+        receiver.indication(arrival_from(1, data(1))).effects(),
+        [deliver_effect(1)]
     );
 
     let mut sender = setup(RepairMode::Acks, 2);
     for _ in 0..3 {
         sender.request(Broadcast(7));
     }
-    assert_eq!(sender.marks(), ["cast_too_old"]);
+    assert_eq!(sender.marks(), ["history_exceeded"]);
     assert_eq!(sender.layer.send_buffer.len(), 2);
 }
 
 /// Sequence numbers are untrusted input. No value may cause a panic or exhaust memory.
 #[test]
 fn handles_maximum_sequence_numbers() {
-    for settings in [RepairMode::Acks, NACKS, PEER_REPAIR] {
-        let mut harness = setup(settings, 4);
+    for mode in [RepairMode::Acks, NACKS, PEER_REPAIR] {
+        let mut harness = setup(mode, 4);
         harness
-            .indication(from(1, data(u32::MAX)))
-            .indication(from(1, data(u32::MAX - 1)))
-            .indication(from(1, IpMulticastMessage::Session { count: u32::MAX }))
-            .indication(from(1, IpMulticastMessage::Ack { seq: u32::MAX }));
+            .indication(arrival_from(1, data(u32::MAX)))
+            .indication(arrival_from(1, data(u32::MAX - 1)))
+            .indication(arrival_from(
+                1,
+                IpMulticastMessage::Session { count: u32::MAX },
+            ))
+            .indication(arrival_from(1, IpMulticastMessage::Ack { seq: u32::MAX }));
         harness
-            .indication(from(1, nack(&[u32::MAX])))
-            .indication(from(2, request(1, &[u32::MAX])))
-            .indication(from(2, repair(1, u32::MAX)))
-            .indication(from(2, report(&[(1, u32::MAX)])));
-        harness.timer(Timer::Ask).timer(Timer::Ask);
-        let observed = &harness.layer.windows[&NodeId(1)];
-        assert!(observed.missing().count() <= 4 && observed.out_of_order.len() <= 4);
-        assert!(observed.buffer.len() <= 4);
+            .indication(arrival_from(1, nack(&[u32::MAX])))
+            .indication(arrival_from(2, request(1, &[u32::MAX])))
+            .indication(arrival_from(2, repair(1, u32::MAX)))
+            .indication(arrival_from(2, report(&[(1, u32::MAX)])));
+        harness.timer(Timer::Request).timer(Timer::Request);
+        let window = &harness.layer.windows[&NodeId(1)];
+        assert!(window.missing_seqs().count() <= 4 && window.out_of_order.len() <= 4);
+        assert!(window.buffer.len() <= 4);
     }
 }
 
@@ -234,17 +249,19 @@ fn handles_maximum_sequence_numbers() {
 #[test]
 fn peer_responds_to_repair_request() {
     let mut peer = setup(PEER_REPAIR, 8);
-    let effects = peer.indication(from(1, data(0))).effects();
-    assert_eq!(effects, [delivers(1), arms_report()]);
-    let response = peer.indication(from(2, request(1, &[0, 5]))).effects();
-    assert_eq!(response, [sends(NodeId(2), repair(1, 0))]);
-    assert_eq!(peer.marks(), ["peer_repaired"]);
-    let other_origin = peer.indication(from(1, request(2, &[0]))).effects();
+    let effects = peer.indication(arrival_from(1, data(0))).effects();
+    assert_eq!(effects, [deliver_effect(1), arm_report_effect()]);
+    let response = peer
+        .indication(arrival_from(2, request(1, &[0, 5])))
+        .effects();
+    assert_eq!(response, [send_effect(NodeId(2), repair(1, 0))]);
+    assert_eq!(peer.marks(), ["peer_retransmitted"]);
+    let other_origin = peer.indication(arrival_from(1, request(2, &[0]))).effects();
     assert_eq!(other_origin, [], "no message from process 2 is buffered");
 
     let mut nack_only = setup(NACKS, 8);
-    nack_only.indication(from(1, data(0))).effects();
-    let response = nack_only.indication(from(2, request(1, &[0])));
+    nack_only.indication(arrival_from(1, data(0))).effects();
+    let response = nack_only.indication(arrival_from(2, request(1, &[0])));
     assert_eq!(response.effects(), []);
 }
 
@@ -253,12 +270,17 @@ fn peer_responds_to_repair_request() {
 #[test]
 fn repair_is_delivered_once_and_buffered() {
     let mut harness = setup(PEER_REPAIR, 8);
-    let effects = harness.indication(from(2, repair(1, 0))).effects();
-    assert_eq!(effects, [delivers(1), arms_report()]);
-    assert_eq!(harness.indication(from(2, repair(1, 0))).effects(), []);
-    assert_eq!(harness.indication(from(1, data(0))).effects(), []);
-    let response = harness.indication(from(2, request(1, &[0]))).effects();
-    assert_eq!(response, [sends(NodeId(2), repair(1, 0))]);
+    let effects = harness.indication(arrival_from(2, repair(1, 0))).effects();
+    assert_eq!(effects, [deliver_effect(1), arm_report_effect()]);
+    assert_eq!(
+        harness.indication(arrival_from(2, repair(1, 0))).effects(),
+        []
+    );
+    assert_eq!(harness.indication(arrival_from(1, data(0))).effects(), []);
+    let response = harness
+        .indication(arrival_from(2, request(1, &[0])))
+        .effects();
+    assert_eq!(response, [send_effect(NodeId(2), repair(1, 0))]);
 }
 
 /// A receiver sends one request per period, starting with the sender. It asks the same process again only if the
@@ -267,11 +289,15 @@ fn repair_is_delivered_once_and_buffered() {
 fn requests_sender_first_then_peers_round_robin() {
     let mut harness = setup(PEER_REPAIR, 8);
     harness.as_node(NodeId(1), 5);
-    let effects = harness.indication(from(3, IpMulticastMessage::Session { count: 2 }));
-    assert_eq!(effects.effects(), [arms(Timer::Ask), arms_report()]);
+    let effects = harness.indication(arrival_from(3, IpMulticastMessage::Session { count: 2 }));
+    assert_eq!(
+        effects.effects(),
+        [arm_effect(Timer::Request), arm_report_effect()]
+    );
 
-    let fire_request_timer = |harness: &mut TestHarness<Layer>| harness.timer(Timer::Ask).effects();
-    let requests = |node, frame| [sends(NodeId(node), frame), arms(Timer::Ask)];
+    let fire_request_timer =
+        |harness: &mut TestHarness<Layer>| harness.timer(Timer::Request).effects();
+    let requests = |node, frame| [send_effect(NodeId(node), frame), arm_effect(Timer::Request)];
     assert_eq!(fire_request_timer(&mut harness), requests(3, nack(&[0, 1])));
     assert_eq!(
         fire_request_timer(&mut harness),
@@ -281,7 +307,7 @@ fn requests_sender_first_then_peers_round_robin() {
         fire_request_timer(&mut harness),
         requests(4, request(3, &[0, 1]))
     );
-    harness.indication(from(4, repair(3, 0))).effects();
+    harness.indication(arrival_from(4, repair(3, 0))).effects();
     assert_eq!(
         fire_request_timer(&mut harness),
         requests(4, request(3, &[1]))
@@ -299,14 +325,16 @@ fn requests_sender_first_then_peers_round_robin() {
         fire_request_timer(&mut harness),
         requests(2, request(3, &[1]))
     );
-    harness.indication(from(2, repair(3, 1))).effects();
+    harness.indication(arrival_from(2, repair(3, 1))).effects();
     assert_eq!(
         fire_request_timer(&mut harness),
         [],
         "no message is missing"
     );
 
-    harness.indication(from(0, report(&[(3, 3)]))).effects();
+    harness
+        .indication(arrival_from(0, report(&[(3, 3)])))
+        .effects();
     assert_eq!(
         fire_request_timer(&mut harness),
         requests(3, nack(&[2])),
@@ -324,64 +352,84 @@ fn round_robin_covers_every_other_process() {
             }
             let turns =
                 (0..nodes - 1).map(|turn| repair_target(turn, NodeId(sender), NodeId(me), nodes));
-            let effects: BTreeSet<NodeId> = turns.collect();
+            let targets: BTreeSet<NodeId> = turns.collect();
             let others: BTreeSet<NodeId> =
                 (0..nodes).filter(|node| *node != me).map(NodeId).collect();
             assert_eq!(
-                effects, others,
+                targets, others,
                 "requester {me}, {nodes} processes, sender {sender}"
             );
         }
     }
 }
 
-/// A crashed sender sends no session messages. Without reports, a receiver could not detect the loss of its last
-/// message.
+/// A crashed sender sends no session messages. Without reports, a receiver could not detect that it missed the sender's
+/// last message.
 #[test]
 fn receiver_reports_count_of_silent_sender() {
     let mut harness = setup(PEER_REPAIR, 8);
-    harness.indication(from(1, data(0))).effects();
+    harness.indication(arrival_from(1, data(0))).effects();
     let active = harness.timer(Timer::Report).effects();
     assert_eq!(
         active,
-        [arms_report()],
+        [arm_report_effect()],
         "the sender was active in this interval"
     );
     let silent = harness.timer(Timer::Report).effects();
-    let reports = [sends(Group::Others, report(&[(1, 1)])), arms_report()];
+    let reports = [
+        send_effect(Group::Others, report(&[(1, 1)])),
+        arm_report_effect(),
+    ];
     assert_eq!(silent, reports);
 
-    harness.indication(from(2, report(&[(1, 1)]))).effects();
+    harness
+        .indication(arrival_from(2, report(&[(1, 1)])))
+        .effects();
     let effects = harness.timer(Timer::Report).effects();
     assert_eq!(
         effects,
-        [arms_report()],
-        "a peer's report suppresses this one"
+        [arm_report_effect()],
+        "a peer's report should suppress the local report"
     );
 
-    harness.indication(from(1, data(1))).timer(Timer::Report);
-    harness.indication(from(2, report(&[(1, 1)]))).effects();
-    let more = harness.timer(Timer::Report).effects();
-    let reports = [sends(Group::Others, report(&[(1, 2)])), arms_report()];
+    harness
+        .indication(arrival_from(1, data(1)))
+        .timer(Timer::Report);
+    harness
+        .indication(arrival_from(2, report(&[(1, 1)])))
+        .effects();
+    let second_report_effects = harness.timer(Timer::Report).effects();
+    let reports = [
+        send_effect(Group::Others, report(&[(1, 2)])),
+        arm_report_effect(),
+    ];
     assert_eq!(
-        more, reports,
-        "a report with a lower count does not suppress this one"
+        second_report_effects, reports,
+        "a report with a lower count should not suppress the local report"
     );
 
-    let behind = harness.indication(from(2, report(&[(1, 3)]))).effects();
-    assert_eq!(behind, [arms(Timer::Ask)]);
-    harness.indication(from(1, IpMulticastMessage::Session { count: 3 }));
-    assert_eq!(harness.timer(Timer::Report).effects(), [arms_report()]);
+    let catch_up_effects = harness
+        .indication(arrival_from(2, report(&[(1, 3)])))
+        .effects();
+    assert_eq!(catch_up_effects, [arm_effect(Timer::Request)]);
+    harness.indication(arrival_from(1, IpMulticastMessage::Session { count: 3 }));
+    assert_eq!(
+        harness.timer(Timer::Report).effects(),
+        [arm_report_effect()]
+    );
 }
 
-/// A process reports only messages that it can repair. Otherwise all processes would request messages that none of them
-/// has.
+/// A process reports only messages that it can repair. If it reported others, all processes could end up requesting a
+/// message that no process has.
 #[test]
 fn does_not_report_unbuffered_messages() {
     let mut harness = setup(PEER_REPAIR, 8);
-    harness.indication(from(1, IpMulticastMessage::Session { count: 2 }));
+    harness.indication(arrival_from(1, IpMulticastMessage::Session { count: 2 }));
     harness.timer(Timer::Report).effects();
-    assert_eq!(harness.timer(Timer::Report).effects(), [arms_report()]);
+    assert_eq!(
+        harness.timer(Timer::Report).effects(),
+        [arm_report_effect()]
+    );
 }
 
 /// A report about many senders does not fit into one datagram.
@@ -390,15 +438,15 @@ fn long_report_is_split() {
     let mut harness = setup(PEER_REPAIR, 8);
     harness.as_node(NodeId(0), 100);
     for sender in 1..=65 {
-        harness.indication(from(sender, data(0)));
+        harness.indication(arrival_from(sender, data(0)));
     }
     harness.timer(Timer::Report).effects();
     let silent = harness.timer(Timer::Report).effects();
     let counts: Vec<(u32, u32)> = (1..=65).map(|sender| (sender, 1)).collect();
     let parts = counts
         .chunks(64)
-        .map(|part| sends(Group::Others, report(part)));
-    let expected: Vec<_> = parts.chain([arms_report()]).collect();
+        .map(|part| send_effect(Group::Others, report(part)));
+    let expected: Vec<_> = parts.chain([arm_report_effect()]).collect();
     assert_eq!(silent, expected);
 }
 
@@ -408,22 +456,29 @@ fn receiver_buffers_recent_messages_per_sender() {
     let mut harness = setup(PEER_REPAIR, 4);
     for seq in 0..100 {
         harness
-            .indication(from(1, data(seq)))
-            .indication(from(2, repair(1, seq)))
-            .indication(from(2, data(seq)));
+            .indication(arrival_from(1, data(seq)))
+            .indication(arrival_from(2, repair(1, seq)))
+            .indication(arrival_from(2, data(seq)));
     }
     harness.effects();
-    for observed in harness.layer.windows.values() {
-        let kept: Vec<u32> = observed.buffer.keys().copied().collect();
-        assert_eq!(kept, [96, 97, 98, 99]);
+    for window in harness.layer.windows.values() {
+        let buffered_seqs: Vec<u32> = window.buffer.keys().copied().collect();
+        assert_eq!(buffered_seqs, [96, 97, 98, 99]);
     }
-    let response = harness.indication(from(2, request(1, &[95, 96]))).effects();
-    assert_eq!(response, [sends(NodeId(2), repair(1, 96))]);
-    assert_eq!(harness.indication(from(2, repair(1, 95))).effects(), []);
+    let response = harness
+        .indication(arrival_from(2, request(1, &[95, 96])))
+        .effects();
+    assert_eq!(response, [send_effect(NodeId(2), repair(1, 96))]);
+    assert_eq!(
+        harness.indication(arrival_from(2, repair(1, 95))).effects(),
+        []
+    );
 
-    harness.indication(from(2, report(&[(1, 110)]))).effects();
+    harness
+        .indication(arrival_from(2, report(&[(1, 110)])))
+        .effects();
     assert_eq!(harness.layer.windows[&NodeId(1)].buffer.len(), 0);
-    assert_eq!(harness.marks(), ["peer_repaired", "gap_given_up"]);
+    assert_eq!(harness.marks(), ["peer_retransmitted", "gap_skipped"]);
 }
 
 /// A process ignores reports, repairs and requests about its own messages or about unknown processes.
@@ -431,10 +486,10 @@ fn receiver_buffers_recent_messages_per_sender() {
 fn ignores_own_and_unknown_origins() {
     let mut harness = setup(PEER_REPAIR, 8);
     harness
-        .indication(from(1, report(&[(0, 5), (3, 5)])))
-        .indication(from(1, repair(0, 5)))
-        .indication(from(1, repair(3, 5)))
-        .indication(from(1, request(0, &[5])));
+        .indication(arrival_from(1, report(&[(0, 5), (3, 5)])))
+        .indication(arrival_from(1, repair(0, 5)))
+        .indication(arrival_from(1, repair(3, 5)))
+        .indication(arrival_from(1, request(0, &[5])));
     assert_eq!(harness.effects(), []);
     assert!(harness.layer.windows.is_empty());
 }
@@ -443,55 +498,55 @@ fn ignores_own_and_unknown_origins() {
 #[test]
 fn receivers_send_nothing_without_loss() {
     let mut harness = setup(PEER_REPAIR, 8);
-    harness.indication(from(1, data(0))).effects();
+    harness.indication(arrival_from(1, data(0))).effects();
     for _ in 0..8 {
-        harness.indication(from(1, IpMulticastMessage::Session { count: 1 }));
+        harness.indication(arrival_from(1, IpMulticastMessage::Session { count: 1 }));
         harness.timer(Timer::Report);
-        assert_eq!(harness.effects(), [arms_report()]);
+        assert_eq!(harness.effects(), [arm_report_effect()]);
     }
     assert!(!harness.layer.request_timer_armed);
 }
 
 /// A group in which process 0 has crashed. The network has no delay and no loss.
-struct Survivors {
+struct CrashedSenderFixture {
     harnesses: BTreeMap<u32, TestHarness<Layer>>,
-    delivered: BTreeMap<u32, u32>,
+    delivery_counts: BTreeMap<u32, u32>,
 }
 
-impl Survivors {
-    /// Creates the group after process 0 has multicast three messages. Process 1 has received all of them, process 2
-    /// the last, process 3 the first and process 4 none.
+impl CrashedSenderFixture {
+    /// Creates the group after process 0 has multicast three messages. Process 1 has received all three. Process 2 has
+    /// received only the last, process 3 only the first, and process 4 has received none.
     fn new(repair: RepairMode, history: u32) -> Self {
         let harnesses = (1..5).map(|me| {
             let mut harness = setup(repair, history);
             harness.as_node(NodeId(me), 5);
             (me, harness)
         });
-        let mut survivors = Survivors {
+        let mut fixture = CrashedSenderFixture {
             harnesses: harnesses.collect(),
-            delivered: (1..5).map(|node| (node, 0)).collect(),
+            delivery_counts: (1..5).map(|node| (node, 0)).collect(),
         };
         for (to, seq) in [(1, 0), (1, 1), (1, 2), (2, 2), (3, 0)] {
-            survivors.on(to, Event::Indication(from(0, data(seq))));
+            fixture.handle_event(to, Event::Indication(arrival_from(0, data(seq))));
         }
-        survivors
+        fixture
     }
 
     /// Handles an event and recursively delivers all resulting messages. Does not fire timers.
-    fn on(&mut self, at: u32, event: Event<Layer>) {
-        let Some(harness) = self.harnesses.get_mut(&at) else {
+    fn handle_event(&mut self, node: u32, event: Event<Layer>) {
+        let Some(harness) = self.harnesses.get_mut(&node) else {
             return;
         };
         for effect in harness.on(event).effects() {
             match effect {
-                Effect::Indicate(_) => *self.delivered.entry(at).or_default() += 1,
+                Effect::Indicate(_) => *self.delivery_counts.entry(node).or_default() += 1,
                 Effect::Request(Transmit { to, msg }) => {
                     let to = match to {
                         Group::One(to) => to.0..to.0 + 1,
                         _ => 0..5,
                     };
-                    for to in to.filter(|to| *to != at) {
-                        self.on(to, Event::Indication(from(at, msg.clone())));
+                    for to in to.filter(|to| *to != node) {
+                        self.handle_event(to, Event::Indication(arrival_from(node, msg.clone())));
                     }
                 }
                 _ => (),
@@ -501,29 +556,39 @@ impl Survivors {
 
     /// Fires all armed timers, one process at a time.
     fn fire_timers(&mut self) {
-        for at in 1..5 {
-            if self.harnesses[&at].layer.report_timer_armed {
-                self.on(at, Event::Timer(Timer::Report));
+        for node in 1..5 {
+            if self.harnesses[&node].layer.report_timer_armed {
+                self.handle_event(node, Event::Timer(Timer::Report));
             }
-            if self.harnesses[&at].layer.request_timer_armed {
-                self.on(at, Event::Timer(Timer::Ask));
+            if self.harnesses[&node].layer.request_timer_armed {
+                self.handle_event(node, Event::Timer(Timer::Request));
             }
         }
     }
 
-    fn delivered(mut self) -> Vec<u32> {
+    fn delivery_counts(mut self) -> Vec<u32> {
         for _ in 0..8 {
             self.fire_timers();
         }
-        self.delivered.into_values().collect()
+        self.delivery_counts.into_values().collect()
     }
 }
 
 /// RB4 Agreement holds if all missing messages are within the history.
 #[test]
 fn peer_repair_gives_agreement_after_sender_crash() {
-    assert_eq!(Survivors::new(PEER_REPAIR, 3).delivered(), [3, 3, 3, 3]);
-    assert_eq!(Survivors::new(NACKS, 3).delivered(), [3, 1, 1, 0]);
-    let lost = Survivors::new(PEER_REPAIR, 2).delivered();
-    assert_eq!(lost, [3, 2, 3, 2], "the first message has left the history");
+    assert_eq!(
+        CrashedSenderFixture::new(PEER_REPAIR, 3).delivery_counts(),
+        [3, 3, 3, 3]
+    );
+    assert_eq!(
+        CrashedSenderFixture::new(NACKS, 3).delivery_counts(),
+        [3, 1, 1, 0]
+    );
+    let delivery_counts = CrashedSenderFixture::new(PEER_REPAIR, 2).delivery_counts();
+    assert_eq!(
+        delivery_counts,
+        [3, 2, 3, 2],
+        "the first message has left the history"
+    );
 }

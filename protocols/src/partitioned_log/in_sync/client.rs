@@ -10,7 +10,7 @@ use sim_core::kernel::prelude::*;
 
 use super::message::{LeaderAndIsr, Message, ReplicationMessage};
 use crate::partitioned_log::captured::CapturedEffects;
-use crate::partitioned_log::message::Message as Plain;
+use crate::partitioned_log::message::Message as ClientMessage;
 
 /// Maximum number of messages buffered until the first leader is known. Further messages are dropped, and the inner
 /// protocol retransmits them.
@@ -19,10 +19,10 @@ const MAX_BUFFERED: usize = 1_000;
 /// Node ID that the inner producer or consumer uses for the broker.
 const BROKER: NodeId = NodeId(0);
 
-/// A wrapper around a producer or consumer `P` that addresses the broker as node 0. The wrapper routes its messages to
-/// the current leader.
+/// A wrapper that routes the messages of a producer or consumer `P` to the current leader. `P` itself always addresses
+/// the broker as node 0.
 ///
-/// Marks `broker_message_refused` for an unexpected message.
+/// Marks `broker_message_rejected` for an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LeaderRouter<P> {
     inner: P,
@@ -31,7 +31,7 @@ pub struct LeaderRouter<P> {
     /// Latest known leader and ISR.
     leader_and_isr: LeaderAndIsr,
     /// Messages that the inner protocol sent before the first leader was known.
-    buffered: Vec<Plain>,
+    buffered: Vec<ClientMessage>,
 }
 
 impl<P> LeaderRouter<P> {
@@ -49,7 +49,7 @@ impl<P> LeaderRouter<P> {
 
 impl<P, Q> Protocol for LeaderRouter<P>
 where
-    P: Protocol<Needs = Link<Plain, Q>>,
+    P: Protocol<Needs = Link<ClientMessage, Q>>,
     Q: AtLeast<FairLoss>,
 {
     type Offers = P::Offers;
@@ -60,13 +60,16 @@ where
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         if matches!(event, Event::Boot(_)) {
             for controller in (0..self.controllers).map(NodeId) {
-                fx.send(controller, Either::Right(ReplicationMessage::WhoLeads));
+                fx.send(
+                    controller,
+                    Either::Right(ReplicationMessage::MetadataRequest),
+                );
             }
         }
         let leader = self.leader_and_isr.leader();
         let event: Option<Event<P>> = match event {
             Event::Indication(Arrival { from, msg }) => match msg {
-                Either::Right(ReplicationMessage::Leads(leader_and_isr))
+                Either::Right(ReplicationMessage::LeaderAndIsr(leader_and_isr))
                     if from.0 < self.controllers =>
                 {
                     return self.on_leader_and_isr(leader_and_isr, fx);
@@ -82,7 +85,7 @@ where
             other => other.filter_map(identity, Some, |_| None, Some),
         };
         let Some(event) = event else {
-            return fx.mark("broker_message_refused");
+            return fx.mark("broker_message_rejected");
         };
         let mut captured = CapturedEffects::new(fx.env());
         self.inner.on(event, &mut captured);
@@ -98,9 +101,12 @@ where
                     // There is no leader. Drop the message and rely on retransmission.
                     None => (),
                 },
-                other => {
-                    fx.emit(other.map(|sent| sent.map(Either::Left), identity, identity, identity))
-                }
+                other => fx.emit(other.map(
+                    |transmit| transmit.map(Either::Left),
+                    identity,
+                    identity,
+                    identity,
+                )),
             }
         }
     }
@@ -109,14 +115,14 @@ where
         P::invariants()
     }
 
-    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, to: &mut dyn FnMut(LayerRef<'a>)) {
-        self.inner.visit_layers(disk, to);
+    fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, visitor: &mut dyn FnMut(LayerRef<'a>)) {
+        self.inner.visit_layers(disk, visitor);
     }
 }
 
 impl<P, Q> LeaderRouter<P>
 where
-    P: Protocol<Needs = Link<Plain, Q>>,
+    P: Protocol<Needs = Link<ClientMessage, Q>>,
     Q: AtLeast<FairLoss>,
 {
     fn on_leader_and_isr(&mut self, leader_and_isr: LeaderAndIsr, fx: &mut impl Effects<Self>) {

@@ -15,9 +15,9 @@ pub(super) struct Controller {
     settings: ServerSettings,
     leader_and_isr: LeaderAndIsr,
     /// Brokers with an active session, and their incarnations.
-    alive: BTreeMap<NodeId, u32>,
+    live_brokers: BTreeMap<NodeId, u32>,
     /// Brokers that have neither sent a heartbeat nor timed out since the controller started.
-    awaited: BTreeSet<NodeId>,
+    unreported_brokers: BTreeSet<NodeId>,
 }
 
 impl Controller {
@@ -33,13 +33,16 @@ impl Controller {
             leader_and_isr.in_sync = brokers.clone().collect();
         }
         for broker in brokers.clone() {
-            fx.arm(ServerTimer::Broker(broker), settings.broker.session_timeout);
+            fx.arm(
+                ServerTimer::BrokerSession(broker),
+                settings.broker.session_timeout,
+            );
         }
         Controller {
             settings,
             leader_and_isr,
-            alive: BTreeMap::new(),
-            awaited: brokers.collect(),
+            live_brokers: BTreeMap::new(),
+            unreported_brokers: brokers.collect(),
         }
     }
 
@@ -49,41 +52,46 @@ impl Controller {
         incarnation: u32,
         fx: &mut impl Effects<IsrServer<Q>>,
     ) {
-        if self.alive.get(&broker).is_some_and(|it| *it > incarnation) {
+        if self
+            .live_brokers
+            .get(&broker)
+            .is_some_and(|latest| *latest > incarnation)
+        {
             return;
         }
         fx.arm(
-            ServerTimer::Broker(broker),
+            ServerTimer::BrokerSession(broker),
             self.settings.broker.session_timeout,
         );
-        let is_known = self.alive.insert(broker, incarnation) == Some(incarnation);
-        self.awaited.remove(&broker);
+        let is_known = self.live_brokers.insert(broker, incarnation) == Some(incarnation);
+        self.unreported_brokers.remove(&broker);
         let current_leader = self.leader_and_isr.leader;
-        let leader_restarted =
-            current_leader.is_some_and(|(leader, life)| leader == broker && life < incarnation);
+        let leader_restarted = current_leader.is_some_and(|(leader, leader_incarnation)| {
+            leader == broker && leader_incarnation < incarnation
+        });
         let has_restarted =
             !is_known && incarnation > 0 && current_leader != Some((broker, incarnation));
-        let left_isr = has_restarted && self.remove_restarted_from_isr(broker);
+        let was_removed = has_restarted && self.remove_restarted_from_isr(broker);
         if leader_restarted {
             self.elect(fx);
-        } else if left_isr {
+        } else if was_removed {
             self.leader_and_isr.version += 1;
             self.persist_and_broadcast(fx);
         }
         self.elect_if_leaderless(fx);
     }
 
-    /// Removes a restarted broker from the ISR if it may have lost unflushed changes, unless it is the last member.
-    /// Returns `true` if the ISR changed.
+    /// Removes a restarted broker from the ISR if the broker may have lost unflushed changes. The last ISR member is
+    /// never removed. Returns `true` if the ISR changed.
     fn remove_restarted_from_isr(&mut self, broker: NodeId) -> bool {
         let in_sync = &mut self.leader_and_isr.in_sync;
-        let left_isr = self.settings.flush_interval.is_some()
+        let was_removed = self.settings.flush_interval.is_some()
             && in_sync.len() > 1
             && in_sync.contains(&broker);
-        if left_isr {
-            in_sync.retain(|it| *it != broker);
+        if was_removed {
+            in_sync.retain(|member| *member != broker);
         }
-        left_isr
+        was_removed
     }
 
     pub(super) fn on_session_timeout<Q: AtLeast<FairLoss>>(
@@ -91,8 +99,8 @@ impl Controller {
         broker: NodeId,
         fx: &mut impl Effects<IsrServer<Q>>,
     ) {
-        self.alive.remove(&broker);
-        self.awaited.remove(&broker);
+        self.live_brokers.remove(&broker);
+        self.unreported_brokers.remove(&broker);
         if self.leader_and_isr.leader() == Some(broker) {
             self.elect(fx);
         }
@@ -101,13 +109,13 @@ impl Controller {
 
     /// Elects a leader if there is none and every broker has either sent a heartbeat or timed out.
     fn elect_if_leaderless<Q: AtLeast<FairLoss>>(&mut self, fx: &mut impl Effects<IsrServer<Q>>) {
-        if self.leader_and_isr.leader.is_none() && self.awaited.is_empty() {
+        if self.leader_and_isr.leader.is_none() && self.unreported_brokers.is_empty() {
             self.elect(fx);
         }
     }
 
-    /// Handles a request to change the ISR. The controller accepts it only from the current leader, and only if the
-    /// expected epoch and version match.
+    /// Handles a request to change the ISR. The controller accepts the request only if it comes from the current leader
+    /// and `expected_version` matches the current epoch and version.
     pub(super) fn on_alter_isr<Q: AtLeast<FairLoss>>(
         &mut self,
         from: NodeId,
@@ -124,13 +132,13 @@ impl Controller {
         }
     }
 
-    /// Elects the first live broker in the ISR. If there is none, elects any live broker if unclean leader election is
-    /// enabled, and otherwise leaves the log without a leader.
+    /// Elects the first live broker in the ISR. If no ISR member is alive and unclean leader election is enabled,
+    /// elects any live broker. If no broker qualifies, the log has no leader.
     fn elect<Q: AtLeast<FairLoss>>(&mut self, fx: &mut impl Effects<IsrServer<Q>>) {
-        let incarnation = |node: &NodeId| Some((*node, *self.alive.get(node)?));
+        let incarnation = |node: &NodeId| Some((*node, *self.live_brokers.get(node)?));
         let mut leader = self.leader_and_isr.in_sync.iter().find_map(incarnation);
         if leader.is_none() && self.settings.unclean_leader_election {
-            leader = self.alive.keys().find_map(incarnation);
+            leader = self.live_brokers.keys().find_map(incarnation);
             if let Some((leader, _)) = leader {
                 fx.mark("unclean_election");
                 self.leader_and_isr.in_sync = [leader].into();
@@ -138,7 +146,7 @@ impl Controller {
         }
         // Remove dead brokers from the ISR, so that the new leader does not wait for them.
         if leader.is_some() {
-            let (alive, awaited) = (&self.alive, &self.awaited);
+            let (alive, awaited) = (&self.live_brokers, &self.unreported_brokers);
             let may_be_alive = |node: &NodeId| alive.contains_key(node) || awaited.contains(node);
             self.leader_and_isr.in_sync.retain(may_be_alive);
         }
@@ -151,7 +159,7 @@ impl Controller {
     }
 
     fn persist_and_broadcast<Q: AtLeast<FairLoss>>(&self, fx: &mut impl Effects<IsrServer<Q>>) {
-        fx.persist(JournalWrite::Term(self.leader_and_isr.clone()));
+        fx.persist(JournalWrite::LeaderAndIsr(self.leader_and_isr.clone()));
         self.send_leader_and_isr(Group::Others, fx);
     }
 
@@ -163,7 +171,9 @@ impl Controller {
     ) {
         fx.send(
             to,
-            Either::Right(ReplicationMessage::Leads(self.leader_and_isr.clone())),
+            Either::Right(ReplicationMessage::LeaderAndIsr(
+                self.leader_and_isr.clone(),
+            )),
         );
     }
 }

@@ -33,17 +33,17 @@ pub struct Journal {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum JournalWrite {
     /// A new leader or ISR.
-    Term(LeaderAndIsr),
+    LeaderAndIsr(LeaderAndIsr),
     /// Changes appended at the end.
     Appended(Vec<JournalEntry>),
-    /// Truncation to this length, which removes changes that the leader does not have.
+    /// Truncation of the journal to the given length, which removes changes that the leader does not have.
     Truncated(u64),
 }
 
 impl fmt::Display for JournalWrite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            JournalWrite::Term(term) => write!(f, "{term}"),
+            JournalWrite::LeaderAndIsr(leader_and_isr) => write!(f, "{leader_and_isr}"),
             JournalWrite::Appended(changes) => {
                 for (index, JournalEntry { change, .. }) in changes.iter().enumerate() {
                     let comma = if index == 0 { "" } else { ", " };
@@ -61,7 +61,7 @@ impl Disk for Journal {
 
     fn apply(&mut self, entry: JournalWrite) {
         match entry {
-            JournalWrite::Term(term) => self.leader_and_isr = term,
+            JournalWrite::LeaderAndIsr(leader_and_isr) => self.leader_and_isr = leader_and_isr,
             JournalWrite::Appended(changes) => self.changes.extend(changes),
             JournalWrite::Truncated(end) => self.changes.truncate(to_index(end)),
         }
@@ -91,20 +91,21 @@ impl Journal {
     /// Returns the epoch of the last change before index `end`, or 0 if there is none.
     #[must_use]
     pub fn epoch_before(&self, end: u64) -> u32 {
-        let last_epoch = to_index(end).checked_sub(1);
-        last_epoch
-            .and_then(|last_epoch| self.changes.get(last_epoch))
-            .map_or(0, |last_epoch| last_epoch.epoch)
+        let last_index = to_index(end).checked_sub(1);
+        last_index
+            .and_then(|index| self.changes.get(index))
+            .map_or(0, |entry| entry.epoch)
     }
 
-    /// Returns an upper bound on the length of the prefix that this journal shares with a diverged follower. The
-    /// follower's journal has length `end`, and its last change, from `last_epoch`, is not in this journal.
+    /// Returns an upper bound on the length of the prefix that this journal shares with a diverged follower. `end` is
+    /// the length of the follower's journal. `last_epoch` is the epoch of the follower's last change, which is not in
+    /// this journal.
     #[must_use]
     pub fn divergence_point(&self, end: u64, last_epoch: u32) -> u64 {
-        let known = self
+        let epoch_end = self
             .changes
-            .partition_point(|known| known.epoch <= last_epoch) as u64;
-        known.min(end.saturating_sub(1))
+            .partition_point(|entry| entry.epoch <= last_epoch) as u64;
+        epoch_end.min(end.saturating_sub(1))
     }
 
     /// Builds the log by applying all changes.

@@ -12,10 +12,10 @@ use super::message::ReplicationMessage;
 use super::server::{Acks, IsrServer, ServerSettings, ServerTimer};
 use crate::messaging::{MessageEvent, ProducerMessage};
 use crate::partitioned_log::captured::CapturedEffects;
-use crate::partitioned_log::message::Message as Plain;
+use crate::partitioned_log::message::Message as ClientMessage;
 use crate::partitioned_log::{Broker, SessionTimer};
 
-/// Maximum number of changes in one `Append` message.
+/// Maximum number of changes in one `FetchResponse` message.
 const MAX_CHANGES_PER_APPEND: usize = 100;
 
 /// The volatile state of the leader.
@@ -35,7 +35,7 @@ pub(super) struct LeaderState<Q: AtLeast<FairLoss>> {
 struct FollowerState {
     /// End of the follower's journal (exclusive), according to its last fetch.
     end_index: u64,
-    /// Index of the previous fetch, if it was below `end_index`.
+    /// Index of the previous fetch, if that index was below `end_index`.
     regressed_index: Option<u64>,
     /// Whether the follower has a fetch that is waiting for new changes.
     fetch_pending: bool,
@@ -61,10 +61,12 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
             leader_end_at_last_fetch: u64::MAX,
             last_caught_up: now,
         };
-        let others = (1..=settings.brokers).map(NodeId).filter(|it| *it != me);
+        let others = (1..=settings.brokers)
+            .map(NodeId)
+            .filter(|peer| *peer != me);
         let mut leader = LeaderState {
             broker: Broker::new(settings.broker.clone()),
-            followers: others.map(|it| (it, follower.clone())).collect(),
+            followers: others.map(|peer| (peer, follower.clone())).collect(),
             deferred: VecDeque::new(),
             required_index: journal.len(),
             proposed_isr: None,
@@ -79,9 +81,9 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
     }
 
     /// Steps down and cancels the consumers' session timers. The next leader starts new sessions.
-    pub(super) fn resign(self, fx: &mut impl Effects<IsrServer<Q>>) {
+    pub(super) fn step_down(self, fx: &mut impl Effects<IsrServer<Q>>) {
         for member in self.broker.members() {
-            fx.disarm(ServerTimer::Member(SessionTimer(member)));
+            fx.disarm(ServerTimer::ConsumerSession(SessionTimer(member)));
         }
         fx.gauge("lag", 0);
     }
@@ -90,7 +92,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
     /// `min_insync_replicas`. Producers retransmit them.
     pub(super) fn on_message(
         &mut self,
-        arrival: Arrival<Plain>,
+        arrival: Arrival<ClientMessage>,
         journal: &mut Journal,
         settings: &ServerSettings,
         fx: &mut impl Effects<IsrServer<Q>>,
@@ -100,7 +102,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
             Either::Left(ProducerMessage::Publish { .. } | ProducerMessage::Batch { .. })
         );
         if is_record && settings.acks == Acks::All && self.is_under_min_isr(journal, settings) {
-            return fx.mark("too_few_in_sync");
+            return fx.mark("not_enough_replicas");
         }
         self.run_broker(Event::Indication(arrival), journal, settings, fx);
     }
@@ -123,7 +125,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         for effect in captured.effects {
             match effect {
                 Effect::Persist(change) => {
-                    let is_awaited =
+                    let needs_replication =
                         settings.offset_acks == Acks::All || !change.is_offset_commit();
                     let epoch = journal.leader_and_isr.epoch;
                     let entry = JournalWrite::Appended(vec![JournalEntry { epoch, change }]);
@@ -131,16 +133,18 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
                         fx.persist(entry.clone());
                     }
                     journal.apply(entry);
-                    if is_awaited {
+                    if needs_replication {
                         self.required_index = journal.len();
                     }
                 }
-                Effect::Arm(timer, duration) => fx.arm(ServerTimer::Member(timer), duration),
-                Effect::Disarm(timer) => fx.disarm(ServerTimer::Member(timer)),
+                Effect::Arm(timer, duration) => {
+                    fx.arm(ServerTimer::ConsumerSession(timer), duration)
+                }
+                Effect::Disarm(timer) => fx.disarm(ServerTimer::ConsumerSession(timer)),
                 Effect::Mark(name) => fx.mark(name),
                 Effect::Gauge(name, value) => fx.gauge(name, value),
-                // `Routed` makes no durability guarantee. It must be reported before the write, which may survive a
-                // crash of this leader.
+                // `Routed` makes no durability guarantee, so report it immediately. If it were deferred and this
+                // leader crashed, the write could survive without the report.
                 Effect::Indicate(indication @ MessageEvent::Routed { .. }) => {
                     fx.indicate(indication)
                 }
@@ -169,7 +173,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
     ) {
         let high_watermark = self.high_watermark(journal);
         let Some(follower) = self.followers.get_mut(&from) else {
-            return fx.mark("broker_message_refused");
+            return fx.mark("broker_message_rejected");
         };
         if fetch_index > journal.len() || journal.epoch_before(fetch_index) != last_epoch {
             let msg = ReplicationMessage::Truncate {
@@ -179,8 +183,8 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
             };
             return fx.send(from, Either::Right(msg));
         }
-        // A fetch with a lower index may have been reordered, so ignore it once. A follower that has actually lost
-        // changes repeats the fetch.
+        // A fetch whose index is below the follower's known `end_index` may be an old, reordered message, so ignore
+        // the first such fetch. A follower that has actually lost changes repeats the fetch.
         let has_regressed = fetch_index < follower.end_index;
         if has_regressed && follower.regressed_index.replace(fetch_index) != Some(fetch_index) {
             return;
@@ -197,9 +201,9 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         let in_sync = &journal.leader_and_isr.in_sync;
         if fetch_index >= high_watermark && self.proposed_isr.is_none() && !in_sync.contains(&from)
         {
-            let mut expanded = [&in_sync[..], &[from]].concat();
-            expanded.sort();
-            self.propose_isr(expanded, journal, settings, fx);
+            let mut expanded_isr = [&in_sync[..], &[from]].concat();
+            expanded_isr.sort();
+            self.propose_isr(expanded_isr, journal, settings, fx);
         }
         self.advance(journal, fx);
     }
@@ -212,16 +216,16 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         fx: &mut impl Effects<IsrServer<Q>>,
     ) {
         let now = fx.monotonic();
-        let keeps_up = |node: &NodeId| {
+        let is_caught_up = |node: &NodeId| {
             let follower = self.followers.get(node);
-            follower.is_none_or(|it| now.since(it.last_caught_up) <= settings.max_replica_lag)
+            follower.is_none_or(|peer| now.since(peer.last_caught_up) <= settings.max_replica_lag)
         };
         let in_sync = &journal.leader_and_isr.in_sync;
-        let remaining: Vec<NodeId> = in_sync.iter().copied().filter(keeps_up).collect();
+        let shrunk_isr: Vec<NodeId> = in_sync.iter().copied().filter(is_caught_up).collect();
         if let Some(proposed_isr) = self.proposed_isr.clone() {
             self.propose_isr(proposed_isr, journal, settings, fx);
-        } else if remaining.len() < in_sync.len() {
-            self.propose_isr(remaining, journal, settings, fx);
+        } else if shrunk_isr.len() < in_sync.len() {
+            self.propose_isr(shrunk_isr, journal, settings, fx);
         }
     }
 
@@ -251,19 +255,19 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
     ) {
         self.proposed_isr = Some(in_sync.clone());
         let expected_version = journal.leader_and_isr.epoch_and_version();
-        let msg = ReplicationMessage::InSync {
+        let msg = ReplicationMessage::AlterIsr {
             expected_version,
             in_sync,
         };
         fx.send(settings.controller, Either::Right(msg));
     }
 
-    /// Returns the index below which all in-sync replicas have every change. Members of the proposed ISR also count,
-    /// because the controller may already consider them eligible for election.
+    /// Returns the high watermark: every in-sync replica has all changes below this index. Members of the proposed ISR
+    /// count as in sync, because the controller may already consider them eligible for election.
     fn high_watermark(&self, journal: &Journal) -> u64 {
         let in_sync = journal.leader_and_isr.in_sync.iter();
-        let all = in_sync.chain(self.proposed_isr.iter().flatten());
-        let end_indices = all.filter_map(|node| Some(self.followers.get(node)?.end_index));
+        let replicas = in_sync.chain(self.proposed_isr.iter().flatten());
+        let end_indices = replicas.filter_map(|node| Some(self.followers.get(node)?.end_index));
         end_indices.min().unwrap_or(journal.len())
     }
 
@@ -272,7 +276,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         for (node, follower) in &mut self.followers {
             let changes = journal.read(follower.end_index, MAX_CHANGES_PER_APPEND);
             if follower.fetch_pending && !changes.is_empty() {
-                let msg = ReplicationMessage::Append {
+                let msg = ReplicationMessage::FetchResponse {
                     epoch: journal.leader_and_isr.epoch,
                     from: follower.end_index,
                     changes: changes.to_vec(),

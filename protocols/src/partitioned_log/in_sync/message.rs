@@ -9,13 +9,13 @@ use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 
 use super::journal::JournalEntry;
-use crate::partitioned_log::message::Message as Plain;
+use crate::partitioned_log::message::Message as ClientMessage;
 
 /// Any message in a replicated cluster: client traffic to or from the leader, or a replication message.
-pub type Message = Either<Plain, ReplicationMessage>;
+pub type Message = Either<ClientMessage, ReplicationMessage>;
 
-/// The current leader and in-sync replicas (ISR), as decided by the controller. The ISR are the brokers that have every
-/// committed change.
+/// The current leader and in-sync replicas (ISR), as decided by the controller. The ISR is the set of brokers that have
+/// every committed change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LeaderAndIsr {
     /// Leader epoch, which increases with every election.
@@ -29,7 +29,7 @@ pub struct LeaderAndIsr {
 }
 
 impl LeaderAndIsr {
-    /// Returns the epoch and version. A newer state has a greater pair.
+    /// Returns the pair `(epoch, version)`. The pair is greater for a newer `LeaderAndIsr`.
     #[must_use]
     pub const fn epoch_and_version(&self) -> (u32, u32) {
         (self.epoch, self.version)
@@ -46,10 +46,10 @@ impl fmt::Display for LeaderAndIsr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "e{}.{}", self.epoch, self.version)?;
         match self.leader {
-            Some((NodeId(leader), _)) => write!(f, ", n{leader} leads")?,
-            None => f.write_str(", nobody leads")?,
+            Some((NodeId(leader), _)) => write!(f, ", leader n{leader}")?,
+            None => f.write_str(", no leader")?,
         }
-        f.write_str(", in sync")?;
+        f.write_str(", isr")?;
         for NodeId(node) in &self.in_sync {
             write!(f, " n{node}")?;
         }
@@ -61,22 +61,22 @@ impl fmt::Display for LeaderAndIsr {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum ReplicationMessage {
     /// Broker to controller: a heartbeat.
-    Alive {
+    BrokerHeartbeat {
         /// The broker's incarnation.
         incarnation: u32,
     },
     /// Client to controller: requests the current leader. Sent when a producer or consumer starts.
-    WhoLeads,
+    MetadataRequest,
     /// Controller to brokers and clients: the current leader and ISR.
-    Leads(LeaderAndIsr),
+    LeaderAndIsr(LeaderAndIsr),
     /// Leader to controller: proposes a new ISR.
-    InSync {
+    AlterIsr {
         /// Epoch and version that the proposal is based on.
         expected_version: (u32, u32),
         /// Proposed ISR, in ascending order.
         in_sync: Vec<NodeId>,
     },
-    /// Follower to leader: requests the changes from an index on, and acknowledges all earlier ones.
+    /// Follower to leader: requests the changes starting at an index, and acknowledges all earlier changes.
     Fetch {
         /// Current leader epoch.
         epoch: u32,
@@ -86,7 +86,7 @@ pub enum ReplicationMessage {
         last_epoch: u32,
     },
     /// Leader to follower: the response to a fetch.
-    Append {
+    FetchResponse {
         /// Current leader epoch.
         epoch: u32,
         /// Index of the first change.
@@ -100,7 +100,7 @@ pub enum ReplicationMessage {
         epoch: u32,
         /// Length to truncate to.
         new_len: u64,
-        /// Length and last epoch of the follower's journal in the fetch that this message responds to.
+        /// Length and last epoch of the follower's journal, as reported in its fetch.
         fetched_at: (u64, u32),
     },
 }
@@ -108,11 +108,13 @@ pub enum ReplicationMessage {
 impl fmt::Display for ReplicationMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ReplicationMessage::Alive { .. } => f.write_str("Alive"),
-            ReplicationMessage::WhoLeads => f.write_str("WhoLeads"),
-            ReplicationMessage::Leads(leader_and_isr) => write!(f, "Leads{{{leader_and_isr}}}"),
-            ReplicationMessage::InSync { in_sync, .. } => {
-                f.write_str("InSync{")?;
+            ReplicationMessage::BrokerHeartbeat { .. } => f.write_str("BrokerHeartbeat"),
+            ReplicationMessage::MetadataRequest => f.write_str("MetadataRequest"),
+            ReplicationMessage::LeaderAndIsr(leader_and_isr) => {
+                write!(f, "LeaderAndIsr{{{leader_and_isr}}}")
+            }
+            ReplicationMessage::AlterIsr { in_sync, .. } => {
+                f.write_str("AlterIsr{")?;
                 for (index, NodeId(node)) in in_sync.iter().enumerate() {
                     let space = if index == 0 { "" } else { " " };
                     write!(f, "{space}n{node}")?;
@@ -122,11 +124,15 @@ impl fmt::Display for ReplicationMessage {
             ReplicationMessage::Fetch { epoch, from, .. } => {
                 write!(f, "Fetch{{e{epoch} from {from}}}")
             }
-            ReplicationMessage::Append {
+            ReplicationMessage::FetchResponse {
                 epoch,
                 from,
                 changes,
-            } => write!(f, "Append{{e{epoch} from {from}, {}}}", changes.len()),
+            } => write!(
+                f,
+                "FetchResponse{{e{epoch} from {from}, {}}}",
+                changes.len()
+            ),
             ReplicationMessage::Truncate { epoch, new_len, .. } => {
                 write!(f, "Truncate{{e{epoch} to {new_len}}}")
             }

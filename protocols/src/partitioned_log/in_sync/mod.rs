@@ -5,14 +5,15 @@
 //! broker](super::Broker) and replicates its disk writes to the followers. The effects of a write become visible only
 //! after all in-sync replicas have it.
 //!
-//! Cost without failures: 2 messages per write and follower, plus the messages of the log itself.
+//! Cost without failures: 2 messages per follower for each write, plus the messages of the single-node broker.
 //!
 //! Fault model: crash-recovery. A single controller, which plays the role of ZooKeeper in Kafka, elects the leader and
 //! records the ISR. No new leader can be elected while the controller is down. All partitions share one leader.
 //!
 //! Limitations:
-//! * Records that only the leader has are lost if it fails. Confirming records before they are replicated, or allowing
-//!   unclean leader election, can therefore lose confirmed records. Avoiding both can make the log unavailable.
+//! * Records that only the leader has are lost if the leader fails. Confirming records before they are replicated, or
+//!   allowing unclean leader election, can therefore lose confirmed records. With neither option enabled, the log can
+//!   become unavailable instead.
 //! * If brokers [flush](ServerSettings::flush_interval) periodically and all crash simultaneously, records that no
 //!   broker has flushed are lost.
 //!

@@ -22,8 +22,8 @@ pub(super) struct Replica<Q: AtLeast<FairLoss>> {
     /// Number of changes on disk. Used only with periodic flushing.
     flushed: u64,
     leader_state: Option<Box<LeaderState<Q>>>,
-    /// Fetches for an epoch that this replica has not learned of yet, by follower: the leader epoch, the fetch index
-    /// and the epoch of the follower's last change.
+    /// Fetches that arrived before this replica learned of their epoch, by follower. Each value holds the leader epoch,
+    /// the fetch index and the epoch of the follower's last change.
     early_fetches: BTreeMap<NodeId, (u32, u64, u32)>,
 }
 
@@ -35,8 +35,8 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
         incarnation: u32,
         fx: &mut impl Effects<IsrServer<Q>>,
     ) -> Self {
-        if let Some(flush) = settings.flush_interval {
-            fx.arm(ServerTimer::Flush, flush);
+        if let Some(flush_interval) = settings.flush_interval {
+            fx.arm(ServerTimer::Flush, flush_interval);
         }
         Replica {
             settings,
@@ -54,7 +54,7 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
         msg: Message,
         fx: &mut impl Effects<IsrServer<Q>>,
     ) {
-        let is_leader = self.journal.leader_and_isr.leader() == Some(from);
+        let is_from_leader = self.journal.leader_and_isr.leader() == Some(from);
         let is_current_epoch = |epoch| epoch == self.journal.leader_and_isr.epoch;
         match (msg, &mut self.leader_state) {
             (Either::Left(msg), Some(leader_state)) => {
@@ -67,7 +67,7 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
             }
             // Followers ignore client messages. Clients learn the current leader from the controller.
             (Either::Left(_), None) => (),
-            (Either::Right(ReplicationMessage::Leads(leader_and_isr)), _)
+            (Either::Right(ReplicationMessage::LeaderAndIsr(leader_and_isr)), _)
                 if from == self.settings.controller =>
             {
                 self.on_leader_and_isr(leader_and_isr, fx);
@@ -75,18 +75,18 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
             (
                 Either::Right(ReplicationMessage::Fetch {
                     epoch,
-                    from: new_len,
+                    from: fetch_index,
                     last_epoch,
                 }),
                 leader_state,
             ) => {
                 if epoch > self.journal.leader_and_isr.epoch {
                     self.early_fetches
-                        .insert(from, (epoch, new_len, last_epoch));
+                        .insert(from, (epoch, fetch_index, last_epoch));
                 } else if let (Some(leader_state), true) = (leader_state, is_current_epoch(epoch)) {
                     leader_state.on_fetch(
                         from,
-                        new_len,
+                        fetch_index,
                         last_epoch,
                         &mut self.journal,
                         &self.settings,
@@ -95,14 +95,14 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
                 }
             }
             (
-                Either::Right(ReplicationMessage::Append {
+                Either::Right(ReplicationMessage::FetchResponse {
                     epoch,
                     from,
                     changes,
                 }),
                 None,
             ) => {
-                if is_leader && is_current_epoch(epoch) && from == self.journal.len() {
+                if is_from_leader && is_current_epoch(epoch) && from == self.journal.len() {
                     self.write(JournalWrite::Appended(changes), fx);
                     self.fetch(fx);
                 }
@@ -118,13 +118,13 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
                 // A stale `Truncate` would remove changes that this follower has since fetched and acknowledged.
                 let len = self.journal.len();
                 let is_current = fetched_at == (len, self.journal.epoch_before(len));
-                if is_leader && is_current_epoch(epoch) && is_current && new_len < len {
+                if is_from_leader && is_current_epoch(epoch) && is_current && new_len < len {
                     fx.mark("truncated");
                     self.write(JournalWrite::Truncated(new_len), fx);
                     self.fetch(fx);
                 }
             }
-            _ => fx.mark("broker_message_refused"),
+            _ => fx.mark("broker_message_rejected"),
         }
     }
 
@@ -132,7 +132,7 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
         let incarnation = self.incarnation;
         fx.send(
             self.settings.controller,
-            Either::Right(ReplicationMessage::Alive { incarnation }),
+            Either::Right(ReplicationMessage::BrokerHeartbeat { incarnation }),
         );
         match &mut self.leader_state {
             Some(leader_state) => leader_state.on_heartbeat(&self.journal, &self.settings, fx),
@@ -147,8 +147,8 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
             fx.persist(JournalWrite::Appended(changes.to_vec()));
             self.flushed = self.journal.len();
         }
-        if let Some(flush) = self.settings.flush_interval {
-            fx.arm(ServerTimer::Flush, flush);
+        if let Some(flush_interval) = self.settings.flush_interval {
+            fx.arm(ServerTimer::Flush, flush_interval);
         }
     }
 
@@ -169,13 +169,13 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
         leader_and_isr: LeaderAndIsr,
         fx: &mut impl Effects<IsrServer<Q>>,
     ) {
-        let known = self.journal.leader_and_isr.epoch_and_version();
-        if leader_and_isr.epoch_and_version() <= known {
+        let current_version = self.journal.leader_and_isr.epoch_and_version();
+        if leader_and_isr.epoch_and_version() <= current_version {
             return;
         }
         let is_elected = leader_and_isr.leader == Some((fx.me(), self.incarnation));
-        let is_new_epoch = leader_and_isr.epoch > known.0;
-        self.write(JournalWrite::Term(leader_and_isr), fx);
+        let is_new_epoch = leader_and_isr.epoch > current_version.0;
+        self.write(JournalWrite::LeaderAndIsr(leader_and_isr), fx);
         if !is_new_epoch {
             if let Some(leader_state) = &mut self.leader_state {
                 leader_state.on_isr_updated(&self.journal, &self.settings, fx);
@@ -183,15 +183,22 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
             return;
         }
         if let Some(leader_state) = self.leader_state.take() {
-            leader_state.resign(fx);
+            leader_state.step_down(fx);
         }
         if is_elected {
             fx.mark("elected");
             let mut leader_state =
                 LeaderState::become_leader(&mut self.journal, &self.settings, fx);
-            for (from, (epoch, upto, last)) in take(&mut self.early_fetches) {
+            for (from, (epoch, index, last_epoch)) in take(&mut self.early_fetches) {
                 if epoch == self.journal.leader_and_isr.epoch {
-                    leader_state.on_fetch(from, upto, last, &mut self.journal, &self.settings, fx);
+                    leader_state.on_fetch(
+                        from,
+                        index,
+                        last_epoch,
+                        &mut self.journal,
+                        &self.settings,
+                        fx,
+                    );
                 }
             }
             self.leader_state = Some(Box::new(leader_state));
@@ -216,17 +223,17 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
     }
 
     fn write(&mut self, entry: JournalWrite, fx: &mut impl Effects<IsrServer<Q>>) {
-        let can_wait = self.settings.flush_interval.is_some()
+        let can_defer_write = self.settings.flush_interval.is_some()
             && match &entry {
-                JournalWrite::Term(_) => false,
+                JournalWrite::LeaderAndIsr(_) => false,
                 JournalWrite::Appended(_) => true,
-                JournalWrite::Truncated(upto) => *upto >= self.flushed,
+                JournalWrite::Truncated(index) => *index >= self.flushed,
             };
-        if !can_wait {
+        if !can_defer_write {
             fx.persist(entry.clone());
         }
-        if let JournalWrite::Truncated(upto) = entry {
-            self.flushed = self.flushed.min(upto);
+        if let JournalWrite::Truncated(index) = entry {
+            self.flushed = self.flushed.min(index);
         }
         self.journal.apply(entry);
     }

@@ -35,18 +35,18 @@ pub struct ServerSettings {
     /// Acknowledgments required for an offset commit. Any value other than [`Acks::All`] requires only the leader.
     pub offset_acks: Acks,
     /// Minimum ISR size, including the leader (`min.insync.replicas`). With [`Acks::All`], the leader accepts no
-    /// records while the ISR is smaller.
+    /// records while the ISR is below this size.
     pub min_insync_replicas: u32,
     /// Whether a broker outside the ISR may become leader if no in-sync replica is alive
     /// (`unclean.leader.election.enable`).
     pub unclean_leader_election: bool,
-    /// Time after which a follower that has not caught up is removed from the ISR, on the leader's monotonic clock
-    /// (`replica.lag.time.max.ms`).
+    /// Time after which a lagging follower is removed from the ISR (`replica.lag.time.max.ms`). Measured on the
+    /// leader's monotonic clock.
     pub max_replica_lag: SimDuration,
     /// Interval at which a broker writes its buffered changes to disk, in one write. The broker confirms and replicates
     /// changes without waiting for the flush. If `None`, it writes each change synchronously.
     pub flush_interval: Option<SimDuration>,
-    /// Settings of the log itself. The controller applies the same session timeout to brokers.
+    /// Settings of the partitioned log. The controller uses their `session_timeout` for broker sessions as well.
     pub broker: BrokerSettings,
 }
 
@@ -56,10 +56,10 @@ pub enum ServerTimer {
     /// The heartbeat interval elapsed. A broker sends a heartbeat and retries unanswered requests. The controller
     /// broadcasts the leader and ISR.
     Heartbeat,
-    /// Controller: this broker's session timed out.
-    Broker(NodeId),
+    /// Controller: the given broker's session timed out.
+    BrokerSession(NodeId),
     /// Leader: a consumer's session timed out.
-    Member(SessionTimer),
+    ConsumerSession(SessionTimer),
     /// The flush interval elapsed, so buffered changes are written to disk.
     Flush,
 }
@@ -69,8 +69,10 @@ impl fmt::Display for ServerTimer {
         match self {
             ServerTimer::Heartbeat => f.write_str("heartbeat"),
             ServerTimer::Flush => f.write_str("flush"),
-            ServerTimer::Broker(NodeId(broker)) => write!(f, "broker n{broker}"),
-            ServerTimer::Member(timer) => write!(f, "{timer}"),
+            ServerTimer::BrokerSession(NodeId(broker)) => {
+                write!(f, "broker n{broker} session timeout")
+            }
+            ServerTimer::ConsumerSession(timer) => write!(f, "{timer}"),
         }
     }
 }
@@ -80,16 +82,16 @@ impl fmt::Display for ServerTimer {
 /// Marks:
 /// * `elected`: a broker became leader.
 /// * `truncated`: a follower removed changes that the leader does not have.
-/// * `too_few_in_sync`: the leader ignored records because the ISR is too small.
+/// * `not_enough_replicas`: the leader ignored records because the ISR is too small.
 /// * `unclean_election`: the controller elected a broker outside the ISR.
-/// * `broker_message_refused`: the process received an unexpected message.
+/// * `broker_message_rejected`: the process received an unexpected message.
 ///
 /// The leader reports the ISR size as the `in_sync` gauge. It also emits the marks and gauges of the [single-node
 /// broker](super::super::Broker).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct IsrServer<Q: AtLeast<FairLoss>> {
     settings: ServerSettings,
-    /// What it is; nothing before it has booted.
+    /// The role of this server, or `None` until it boots.
     role: Option<Role<Q>>,
 }
 
@@ -136,10 +138,10 @@ impl<Q: AtLeast<FairLoss>> Protocol for IsrServer<Q> {
             Event::Timer(timer) => match (timer, &mut self.role) {
                 (ServerTimer::Heartbeat, _) => self.on_heartbeat(fx),
                 (ServerTimer::Flush, Some(Role::Broker(broker))) => broker.on_flush(fx),
-                (ServerTimer::Broker(broker), Some(Role::Controller(controller))) => {
+                (ServerTimer::BrokerSession(broker), Some(Role::Controller(controller))) => {
                     controller.on_session_timeout(broker, fx);
                 }
-                (ServerTimer::Member(member), Some(Role::Broker(broker))) => {
+                (ServerTimer::ConsumerSession(member), Some(Role::Broker(broker))) => {
                     broker.on_session_timeout(member, fx);
                 }
                 _ => (),
@@ -155,14 +157,14 @@ impl<Q: AtLeast<FairLoss>> IsrServer<Q> {
             Some(Role::Broker(broker)) => broker.on_heartbeat(fx),
             None => (),
         }
-        let session = self.settings.broker.session_timeout.as_nanos();
+        let timeout_nanos = self.settings.broker.session_timeout.as_nanos();
         fx.arm(
             ServerTimer::Heartbeat,
-            SimDuration::from_nanos((session / 3).max(1)),
+            SimDuration::from_nanos((timeout_nanos / 3).max(1)),
         );
     }
 
-    /// What the controller hears.
+    /// Handles a message to the controller.
     fn on_controller_message(
         controller: &mut Controller,
         from: NodeId,
@@ -171,17 +173,21 @@ impl<Q: AtLeast<FairLoss>> IsrServer<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         match msg {
-            Either::Right(ReplicationMessage::WhoLeads) => controller.send_leader_and_isr(from, fx),
-            Either::Right(ReplicationMessage::Alive { incarnation }) if from.0 <= brokers => {
+            Either::Right(ReplicationMessage::MetadataRequest) => {
+                controller.send_leader_and_isr(from, fx)
+            }
+            Either::Right(ReplicationMessage::BrokerHeartbeat { incarnation })
+                if from.0 <= brokers =>
+            {
                 controller.on_heartbeat(from, incarnation, fx);
             }
-            Either::Right(ReplicationMessage::InSync {
+            Either::Right(ReplicationMessage::AlterIsr {
                 expected_version,
                 in_sync,
             }) => {
                 controller.on_alter_isr(from, expected_version, in_sync, fx);
             }
-            _ => fx.mark("broker_message_refused"),
+            _ => fx.mark("broker_message_rejected"),
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::partitioned_log::{
     LogRecord, OffsetReset, Partitioner, RebalanceProtocol, Retention,
 };
 
-type S = IsrServer<FairLoss>;
+type TestServer = IsrServer<FairLoss>;
 
 const CONTROLLER: NodeId = NodeId(0);
 const LEADER: NodeId = NodeId(1);
@@ -24,8 +24,17 @@ const FOLLOWER: NodeId = NodeId(2);
 const CONSUMER: NodeId = NodeId(3);
 const PRODUCER: NodeId = NodeId(4);
 
-fn server(me: NodeId, acks: Acks, min_in_sync: u32, unclean: bool) -> TestHarness<S> {
-    let mut harness = TestHarness::new(IsrServer::new(settings(acks, min_in_sync, unclean)));
+fn server(
+    me: NodeId,
+    acks: Acks,
+    min_in_sync: u32,
+    unclean_election: bool,
+) -> TestHarness<TestServer> {
+    let mut harness = TestHarness::new(IsrServer::new(settings(
+        acks,
+        min_in_sync,
+        unclean_election,
+    )));
     harness.as_node(me, 5).boot().effects();
     harness
 }
@@ -71,7 +80,11 @@ fn leader_and_isr(epoch: u32, version: u32, leader: NodeId, in_sync: &[NodeId]) 
 }
 
 /// Delivers `msg` to the server and returns the unicast messages that it sends, with their receivers.
-fn receive(harness: &mut TestHarness<S>, from: NodeId, msg: Message) -> Vec<(NodeId, Message)> {
+fn receive(
+    harness: &mut TestHarness<TestServer>,
+    from: NodeId,
+    msg: Message,
+) -> Vec<(NodeId, Message)> {
     let sent = |effect| match effect {
         Effect::Request(Transmit {
             to: Group::One(to),
@@ -84,7 +97,7 @@ fn receive(harness: &mut TestHarness<S>, from: NodeId, msg: Message) -> Vec<(Nod
 }
 
 fn receive_replication(
-    harness: &mut TestHarness<S>,
+    harness: &mut TestHarness<TestServer>,
     from: NodeId,
     msg: ReplicationMessage,
 ) -> Vec<(NodeId, Message)> {
@@ -108,15 +121,15 @@ fn record() -> JournalEntry {
     }
 }
 
-fn receive_publish(harness: &mut TestHarness<S>) -> Vec<(NodeId, Message)> {
+fn receive_publish(harness: &mut TestHarness<TestServer>) -> Vec<(NodeId, Message)> {
     let publish = Publish::with_key("ann");
     let msg = ProducerMessage::Publish { id: ID, publish };
     receive(harness, PRODUCER, Either::Left(Either::Left(msg)))
 }
 
-fn accepted() -> (NodeId, Message) {
-    let (id, answer) = (ID, ConfirmStatus::Accepted);
-    let confirm = ProducerMessage::Confirm { id, status: answer };
+fn accepted_confirm() -> (NodeId, Message) {
+    let (id, status) = (ID, ConfirmStatus::Accepted);
+    let confirm = ProducerMessage::Confirm { id, status };
     (PRODUCER, Either::Left(Either::Left(confirm)))
 }
 
@@ -132,10 +145,11 @@ const fn fetch(from: u64, last_epoch: u32) -> ReplicationMessage {
 #[test]
 fn record_is_confirmed_once_the_isr_has_it() {
     let mut harness = server(LEADER, Acks::All, 2, false);
-    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    let announcement =
+        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
     receive_replication(&mut harness, CONTROLLER, announcement);
     assert_eq!(receive_replication(&mut harness, FOLLOWER, fetch(0, 0)), []);
-    let append = ReplicationMessage::Append {
+    let append = ReplicationMessage::FetchResponse {
         epoch: 1,
         from: 0,
         changes: vec![record()],
@@ -145,20 +159,21 @@ fn record_is_confirmed_once_the_isr_has_it() {
         [(FOLLOWER, Either::Right(append))]
     );
     let after_fetch = receive_replication(&mut harness, FOLLOWER, fetch(1, 1));
-    assert_eq!(after_fetch, [accepted()]);
+    assert_eq!(after_fetch, [accepted_confirm()]);
     // The follower drops out of the ISR, which is then smaller than `min_insync_replicas`.
-    let alone = ReplicationMessage::Leads(leader_and_isr(1, 1, LEADER, &[LEADER]));
-    receive_replication(&mut harness, CONTROLLER, alone);
+    let shrink_isr = ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 1, LEADER, &[LEADER]));
+    receive_replication(&mut harness, CONTROLLER, shrink_isr);
     assert_eq!(receive_publish(&mut harness), []);
-    assert!(harness.marks().contains(&"too_few_in_sync"));
+    assert!(harness.marks().contains(&"not_enough_replicas"));
 }
 
 /// If the leader acted on a reordered fetch, it would wait for an acknowledgment that the follower has already sent,
-/// while the follower waits for the next record.
+/// and the follower would wait for the next record.
 #[test]
 fn stale_fetch_is_ignored_unless_repeated() {
     let mut harness = server(LEADER, Acks::All, 2, false);
-    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    let announcement =
+        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
     receive_replication(&mut harness, CONTROLLER, announcement);
     receive_publish(&mut harness);
     receive_replication(&mut harness, FOLLOWER, fetch(1, 1));
@@ -172,9 +187,10 @@ fn stale_fetch_is_ignored_unless_repeated() {
 #[test]
 fn acks_leader_confirms_immediately() {
     let mut harness = server(LEADER, Acks::Leader, 2, false);
-    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    let announcement =
+        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
     receive_replication(&mut harness, CONTROLLER, announcement);
-    assert_eq!(receive_publish(&mut harness), [accepted()]);
+    assert_eq!(receive_publish(&mut harness), [accepted_confirm()]);
 }
 
 /// Replicates one record, then commits its offset without a further fetch from the follower. Returns the messages that
@@ -185,31 +201,32 @@ fn commit_offset(offset_acks: Acks) -> Vec<(NodeId, Message)> {
         ..settings(Acks::All, 1, false)
     }));
     harness.as_node(LEADER, 5).boot().effects();
-    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    let announcement =
+        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
     receive_replication(&mut harness, CONTROLLER, announcement);
     let generation = Generation {
         rewinds: 0,
         incarnation: 1,
         number: 1,
     };
-    let polls = GroupMessage::Poll {
+    let poll = GroupMessage::Poll {
         incarnation: 0,
         generation,
         fetch_positions: vec![],
     };
-    receive(&mut harness, CONSUMER, Either::Left(Either::Right(polls)));
+    receive(&mut harness, CONSUMER, Either::Left(Either::Right(poll)));
     receive_publish(&mut harness);
     receive_replication(&mut harness, FOLLOWER, fetch(1, 1));
     let from = PartitionOffset {
         partition: 0,
         offset: 0,
     };
-    let read = GroupMessage::Commit {
+    let commit = GroupMessage::Commit {
         generation,
         from,
         end: 1,
     };
-    receive(&mut harness, CONSUMER, Either::Left(Either::Right(read)))
+    receive(&mut harness, CONSUMER, Either::Left(Either::Right(commit)))
 }
 
 #[test]
@@ -226,16 +243,20 @@ fn offset_commit_follows_offset_acks() {
 #[test]
 fn follower_truncates_diverged_changes() {
     let mut harness = server(FOLLOWER, Acks::Leader, 1, false);
-    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
+    let announcement =
+        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
     let fetches = receive_replication(&mut harness, CONTROLLER, announcement);
     assert_eq!(fetches, [(LEADER, Either::Right(fetch(0, 0)))]);
-    let append = |from| ReplicationMessage::Append {
+    let append = |from| ReplicationMessage::FetchResponse {
         epoch: 1,
         from,
         changes: vec![record()],
     };
-    let more = [(LEADER, Either::Right(fetch(1, 1)))];
-    assert_eq!(receive_replication(&mut harness, LEADER, append(0)), more);
+    let next_fetch = [(LEADER, Either::Right(fetch(1, 1)))];
+    assert_eq!(
+        receive_replication(&mut harness, LEADER, append(0)),
+        next_fetch
+    );
     assert_eq!(
         receive_replication(&mut harness, LEADER, append(0)),
         [],
@@ -252,10 +273,14 @@ fn follower_truncates_diverged_changes() {
         new_len,
         fetched_at,
     };
-    let late = receive_replication(&mut harness, LEADER, truncate((1, 0)));
-    assert_eq!(late, [], "the truncation refers to an earlier journal");
-    let again = receive_replication(&mut harness, LEADER, truncate((1, 1)));
-    assert_eq!(again, [(LEADER, Either::Right(fetch(0, 0)))]);
+    let stale_response = receive_replication(&mut harness, LEADER, truncate((1, 0)));
+    assert_eq!(
+        stale_response,
+        [],
+        "a Truncate for an outdated fetch should be ignored"
+    );
+    let refetch = receive_replication(&mut harness, LEADER, truncate((1, 1)));
+    assert_eq!(refetch, [(LEADER, Either::Right(fetch(0, 0)))]);
     assert!(harness.marks().contains(&"truncated"));
 }
 
@@ -278,36 +303,36 @@ fn divergence_point_follows_epoch_boundaries() {
 }
 
 /// Shrinks the ISR to the leader alone, expires the leader's session, and returns the new leader.
-fn successor(unclean: bool) -> Option<NodeId> {
-    let mut harness = server(CONTROLLER, Acks::All, 1, unclean);
+fn leader_after_failover(unclean_election: bool) -> Option<NodeId> {
+    let mut harness = server(CONTROLLER, Acks::All, 1, unclean_election);
     let incarnation = 0;
     for broker in [LEADER, FOLLOWER] {
         receive_replication(
             &mut harness,
             broker,
-            ReplicationMessage::Alive { incarnation },
+            ReplicationMessage::BrokerHeartbeat { incarnation },
         );
     }
-    let alone = ReplicationMessage::InSync {
+    let shrink_isr = ReplicationMessage::AlterIsr {
         expected_version: (1, 0),
         in_sync: vec![LEADER],
     };
-    receive_replication(&mut harness, LEADER, alone);
-    let effects = harness.timer(ServerTimer::Broker(LEADER)).effects();
+    receive_replication(&mut harness, LEADER, shrink_isr);
+    let effects = harness.timer(ServerTimer::BrokerSession(LEADER)).effects();
     let leader = effects.into_iter().find_map(|effect| match effect {
-        Effect::Persist(JournalWrite::Term(state)) => Some(state.leader()),
+        Effect::Persist(JournalWrite::LeaderAndIsr(state)) => Some(state.leader()),
         _ => None,
     });
-    leader.expect("the controller persists a decision")
+    leader.expect("the controller should persist the election result")
 }
 
 #[test]
 fn out_of_sync_broker_leads_only_after_unclean_election() {
-    assert_eq!(successor(false), None);
-    assert_eq!(successor(true), Some(FOLLOWER));
+    assert_eq!(leader_after_failover(false), None);
+    assert_eq!(leader_after_failover(true), Some(FOLLOWER));
 }
 
-fn flushing_server(me: NodeId) -> TestHarness<S> {
+fn flushing_server(me: NodeId) -> TestHarness<TestServer> {
     let mut harness = TestHarness::new(IsrServer::new(ServerSettings {
         flush_interval: Some(SimDuration::from_secs(1)),
         ..settings(Acks::All, 1, false)
@@ -319,42 +344,46 @@ fn flushing_server(me: NodeId) -> TestHarness<S> {
 #[test]
 fn periodic_flush_confirms_before_writing() {
     let mut harness = flushing_server(LEADER);
-    let announcement = ReplicationMessage::Leads(leader_and_isr(1, 0, LEADER, &[LEADER]));
+    let announcement = ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER]));
     receive_replication(&mut harness, CONTROLLER, announcement);
-    let written = |effects: Vec<Effect<S>>| {
-        let is_write = |effect: &&Effect<S>| matches!(effect, Effect::Persist(_));
+    let count_writes = |effects: Vec<Effect<TestServer>>| {
+        let is_write = |effect: &&Effect<TestServer>| matches!(effect, Effect::Persist(_));
         effects.iter().filter(is_write).count()
     };
     let (id, publish) = (ID, Publish::with_key("ann"));
     let msg = Either::Left(Either::Left(ProducerMessage::Publish { id, publish }));
     let from = PRODUCER;
     let effects = harness.indication(Arrival { from, msg }).effects();
-    let (to, msg) = accepted();
+    let (to, msg) = accepted_confirm();
     let confirm = Effect::Request(Transmit { to: to.into(), msg });
     assert!(effects.contains(&confirm));
-    assert_eq!(written(effects), 0);
-    assert_eq!(written(harness.timer(ServerTimer::Flush).effects()), 1);
-    assert_eq!(written(harness.timer(ServerTimer::Flush).effects()), 0);
+    assert_eq!(count_writes(effects), 0);
+    assert_eq!(count_writes(harness.timer(ServerTimer::Flush).effects()), 1);
+    assert_eq!(count_writes(harness.timer(ServerTimer::Flush).effects()), 0);
 }
 
 /// With periodic flushing, a restarted leader may have lost changes that the follower still has.
 #[test]
 fn restarted_leader_is_reelected_only_with_synchronous_writes() {
-    let next = |mut harness: TestHarness<S>| {
+    let leader_after_restart = |mut harness: TestHarness<TestServer>| {
         for (broker, incarnation) in [(LEADER, 0), (FOLLOWER, 0), (LEADER, 1)] {
             receive_replication(
                 &mut harness,
                 broker,
-                ReplicationMessage::Alive { incarnation },
+                ReplicationMessage::BrokerHeartbeat { incarnation },
             );
         }
-        let response = receive_replication(&mut harness, PRODUCER, ReplicationMessage::WhoLeads);
+        let response =
+            receive_replication(&mut harness, PRODUCER, ReplicationMessage::MetadataRequest);
         match &response[..] {
-            [(_, Either::Right(ReplicationMessage::Leads(state)))] => state.leader(),
+            [(_, Either::Right(ReplicationMessage::LeaderAndIsr(state)))] => state.leader(),
             _ => None,
         }
     };
-    assert_eq!(next(flushing_server(CONTROLLER)), Some(FOLLOWER));
+    assert_eq!(
+        leader_after_restart(flushing_server(CONTROLLER)),
+        Some(FOLLOWER)
+    );
     let synchronous = server(CONTROLLER, Acks::All, 1, false);
-    assert_eq!(next(synchronous), Some(LEADER));
+    assert_eq!(leader_after_restart(synchronous), Some(LEADER));
 }

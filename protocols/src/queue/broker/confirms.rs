@@ -11,13 +11,13 @@ use super::{Broker, BrokerTimer};
 use crate::messaging::{ConfirmStatus, Durability, MessageId, ProducerMessage};
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Applies a change to the queues. Depending on the settings, also persists it, immediately or with the next flush,
-    /// and replicates it to the mirror.
+    /// Applies a change to the queues. Depending on the settings, also persists the change and replicates it to the
+    /// mirror. If `flush_interval` is set, the change is not persisted until the next flush.
     pub(super) fn write(&mut self, change: QueueChange, fx: &mut impl Effects<Self>) {
         match self.settings.flush_interval {
-            Some(flush) => {
+            Some(flush_interval) => {
                 if self.write_buffer.is_empty() {
-                    fx.arm(BrokerTimer::Flush, flush);
+                    fx.arm(BrokerTimer::Flush, flush_interval);
                 }
                 self.write_buffer.push(change.clone());
             }
@@ -33,7 +33,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             let number = self.store.change_count();
             self.unmirrored.push_back((number, change.clone()));
             let change = change.clone();
-            let copy = MirrorMessage::Copy { number, change };
+            let copy = MirrorMessage::Replicate { number, change };
             fx.send(
                 mirror_settings.mirror,
                 Either::Right(ConsumerMessage::Mirror(copy)),
@@ -44,26 +44,28 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     /// Persists all buffered changes in one write (group commit) and sends the confirms that were waiting for it.
     pub(super) fn flush(&mut self, fx: &mut impl Effects<Self>) {
-        fx.persist(QueueChange::Block(core::mem::take(&mut self.write_buffer)));
+        fx.persist(QueueChange::Batch(core::mem::take(&mut self.write_buffer)));
         self.send_durable_confirms(fx);
     }
 
     /// Returns `true` if the message has reached the stage that the confirm mode requires. A message that has left all
     /// its queues always qualifies.
     pub(super) fn can_confirm(&self, id: MessageId) -> bool {
-        let mut waiting = self.store.messages.iter();
+        let mut stored_messages = self.store.messages.iter();
         match self.settings.confirm_mode {
             ConfirmMode::No | ConfirmMode::UntilAccepted => true,
-            ConfirmMode::UntilDelivered => waiting.all(|(offset, stored)| {
-                stored.id.in_queue(0) != id || self.received.contains(offset)
+            ConfirmMode::UntilDelivered => stored_messages.all(|(offset, stored)| {
+                stored.id.in_queue(0) != id || self.received_offsets.contains(offset)
             }),
-            ConfirmMode::UntilProcessed => waiting.all(|(_, stored)| stored.id.in_queue(0) != id),
+            ConfirmMode::UntilProcessed => {
+                stored_messages.all(|(_, stored)| stored.id.in_queue(0) != id)
+            }
         }
     }
 
-    /// Sends a deferred confirm, if it is now due, after a copy of the message has been received or removed from its
-    /// queue.
-    pub(super) fn on_progress(&mut self, copy: MessageId, fx: &mut impl Effects<Self>) {
+    /// Sends a deferred confirm if it is now due. A message has one copy in each destination queue. This method is
+    /// called after a consumer receives `copy`, or after `copy` leaves its queue.
+    pub(super) fn confirm_if_due(&mut self, copy: MessageId, fx: &mut impl Effects<Self>) {
         let id = copy.in_queue(0);
         if matches!(
             self.settings.confirm_mode,
@@ -93,7 +95,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         let changes = self.store.change_count();
-        if changes <= self.durable_changes() {
+        if changes <= self.durable_change_count() {
             fx.send(id.producer.node, Either::Left(msg));
         } else {
             self.unconfirmed.push_back((changes, id, msg));
@@ -102,25 +104,25 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     /// Sends the deferred responses whose preceding changes have become durable.
     pub(super) fn send_durable_confirms(&mut self, fx: &mut impl Effects<Self>) {
-        let durable_changes = self.durable_changes();
+        let durable_change_count = self.durable_change_count();
         let count = self
             .unconfirmed
-            .partition_point(|(changes, ..)| *changes <= durable_changes);
+            .partition_point(|(changes, ..)| *changes <= durable_change_count);
         for (_, id, msg) in self.unconfirmed.drain(..count) {
             fx.send(id.producer.node, Either::Left(msg));
         }
     }
 
-    /// Returns the number of changes that are both persisted and mirrored, to the extent that the settings require.
-    /// Returns `u64::MAX` if no change is outstanding.
-    fn durable_changes(&self) -> u64 {
-        let copied = self.unmirrored.front().map(|(number, _)| *number);
-        let written = match self.settings.durability {
+    /// Returns the number of changes that are durable: persisted if the queues are on disk, and mirrored if there is a
+    /// mirror. Returns `u64::MAX` if no change is outstanding.
+    fn durable_change_count(&self) -> u64 {
+        let mirrored = self.unmirrored.front().map(|(number, _)| *number);
+        let persisted = match self.settings.durability {
             Durability::OnDisk if !self.write_buffer.is_empty() => {
                 self.store.change_count() - self.write_buffer.len() as u64
             }
             _ => u64::MAX,
         };
-        written.min(copied.unwrap_or(u64::MAX))
+        persisted.min(mirrored.unwrap_or(u64::MAX))
     }
 }

@@ -50,73 +50,79 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         let id = self.store.messages[&offset].id;
-        let next = self.dead_letter_queues(offset, reason);
+        let targets = self.dead_letter_queues(offset, reason);
         let queues = &self.settings.queues;
-        if next.iter().all(|queue| queues[*queue].is_terminal()) {
-            fx.indicate(MessageEvent::Ended {
+        if targets.iter().all(|queue| queues[*queue].is_terminal()) {
+            fx.indicate(MessageEvent::Removed {
                 id,
                 reason,
                 failures,
             });
         } else {
-            let queues = next.iter().copied().map(queue_number).collect();
+            let queues = targets.iter().copied().map(queue_number).collect();
             fx.indicate(MessageEvent::Routed { id, queues });
         }
-        if next.is_empty() {
+        if targets.is_empty() {
             let change = match reason {
                 RemovalReason::DeadLettered => QueueChange::DeadLettered(offset),
                 _ => QueueChange::Removed(offset),
             };
             return self.remove(offset, change, fx);
         }
-        self.move_to_queues(offset, &next, fx);
+        self.move_to_queues(offset, &targets, fx);
     }
 
-    /// Moves a message to the queues `next` in one atomic write.
+    /// Moves a message to the given queues in one atomic write.
     pub(super) fn move_to_queues(
         &mut self,
         offset: u64,
-        next: &[usize],
+        targets: &[usize],
         fx: &mut impl Effects<Self>,
     ) {
-        let queues = next
+        let queues = targets
             .iter()
             .map(|queue| (queue_number(*queue), self.expiry_time(*queue, fx)));
-        let (queues, first) = (queues.collect(), self.store.next_offset());
-        self.remove(offset, QueueChange::PassedOn { offset, queues }, fx);
-        for offset in first..self.store.next_offset() {
+        let (queues, first_offset) = (queues.collect(), self.store.next_offset());
+        self.remove(offset, QueueChange::Moved { offset, queues }, fx);
+        for offset in first_offset..self.store.next_offset() {
             self.add_to_queue(offset, fx);
         }
     }
 
-    /// Returns the dead-letter queues that a message is routed to and that have capacity for it.
+    /// Returns the dead-letter queues for a message, excluding those that are full.
     fn dead_letter_queues(&self, offset: u64, reason: RemovalReason) -> Vec<usize> {
         let stored = &self.store.messages[&offset];
         let source_queue = queue_index(stored.id);
-        let dead_letters = &self.settings.queues[source_queue].dead_letter_target;
-        let (Some(routes), Some(to)) = (&self.settings.routes, dead_letters) else {
+        let dead_letter_target = &self.settings.queues[source_queue].dead_letter_target;
+        let (Some(routes), Some(target)) = (&self.settings.routes, dead_letter_target) else {
             return vec![];
         };
-        let queues = routes.route_to(to, &stored.publish).into_iter();
-        let load = self.usage_of(&stored.publish);
+        let queues = routes.route_to(target, &stored.publish).into_iter();
+        let usage = self.usage_of(&stored.publish);
         // A message that was dropped on overflow must not return to the same queue.
-        let is_next = |queue: &usize| (reason, *queue) != (RemovalReason::Dropped, source_queue);
-        let queues = queues.filter(|queue| is_next(queue) && self.has_capacity(*queue, load));
+        let is_eligible =
+            |queue: &usize| (reason, *queue) != (RemovalReason::Dropped, source_queue);
+        let queues = queues.filter(|queue| is_eligible(queue) && self.has_capacity(*queue, usage));
         queues.collect()
     }
 
     /// Removes a message from its queue and writes `change`, which records the removal.
     pub(super) fn remove(&mut self, offset: u64, change: QueueChange, fx: &mut impl Effects<Self>) {
         let stored = &self.store.messages[&offset];
-        let load = self.usage_of(&stored.publish);
-        let is_held = self.unacked.contains_key(&offset);
-        self.queues[queue_index(stored.id)].remove(offset, load.bytes, &stored.publish, is_held);
+        let usage = self.usage_of(&stored.publish);
+        let is_unacked = self.unacked.contains_key(&offset);
+        self.queues[queue_index(stored.id)].remove(
+            offset,
+            usage.bytes,
+            &stored.publish,
+            is_unacked,
+        );
         let id = stored.id;
-        let is_final = !matches!(change, QueueChange::PassedOn { .. });
-        let was_received = self.received.remove(&offset);
+        let is_final = !matches!(change, QueueChange::Moved { .. });
+        let was_received = self.received_offsets.remove(&offset);
         self.write(change, fx);
         if is_final && !was_received {
-            self.on_progress(id, fx);
+            self.confirm_if_due(id, fx);
         }
     }
 }

@@ -20,11 +20,11 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             // Without heartbeats, the broker probes an unresponsive consumer by sending it one message at a time.
             let has_heartbeats =
                 self.settings.heartbeat_interval.is_some() && settings.requester.is_none();
-            let probes = u32::from(!has_heartbeats);
+            let max_probes = u32::from(!has_heartbeats);
             let is_polled = self.settings.poll_wait.is_some() && settings.requester.is_none();
             let has_credit = |state: &ConsumerState| match (is_polled, state.is_unresponsive) {
                 (true, _) => state.poll_pending,
-                (false, true) => state.in_flight < probes,
+                (false, true) => state.in_flight < max_probes,
                 (false, false) => state.in_flight < self.settings.prefetch.unwrap_or(u32::MAX),
             };
             while let Some((offset, state)) = queue.deliver(has_credit) {
@@ -49,9 +49,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 let visibility = settings
                     .visibility_timeout
                     .unwrap_or(self.settings.visibility_timeout);
-                fx.arm(BrokerTimer::Visible(offset), visibility);
+                fx.arm(BrokerTimer::VisibilityTimeout(offset), visibility);
                 if core::mem::take(&mut state.poll_pending) {
-                    fx.disarm(BrokerTimer::Waited(state.node));
+                    fx.disarm(BrokerTimer::PollTimeout(state.node));
                 }
             }
         }
@@ -81,8 +81,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         stored.is_some_and(|stored| stored.id != id)
     }
 
-    /// Handles an acknowledgment. The message is removed even if its visibility timeout has elapsed. If it has been
-    /// redelivered in the meantime, it may be processed twice.
+    /// Handles an acknowledgment. The message is removed even if its visibility timeout has elapsed. A message that was
+    /// redelivered in the meantime may be processed twice.
     pub(super) fn on_ack(&mut self, from: NodeId, offset: u64, fx: &mut impl Effects<Self>) {
         let is_holder = self.release(from, offset);
         if self.store.messages.contains_key(&offset) {
@@ -93,7 +93,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
         if is_holder {
             self.unacked.remove(&offset);
-            fx.disarm(BrokerTimer::Visible(offset));
+            fx.disarm(BrokerTimer::VisibilityTimeout(offset));
         }
     }
 
@@ -108,7 +108,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     pub(super) fn on_nack(&mut self, from: NodeId, offset: u64, fx: &mut impl Effects<Self>) {
         if self.release(from, offset) {
-            fx.disarm(BrokerTimer::Visible(offset));
+            fx.disarm(BrokerTimer::VisibilityTimeout(offset));
             self.on_failure(offset, fx);
         }
     }
@@ -116,12 +116,13 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     /// Handles the visibility timeout of a message that its consumer has not acknowledged.
     pub(super) fn on_visibility_timeout(&mut self, offset: u64, fx: &mut impl Effects<Self>) {
         if self.unacked.contains_key(&offset) {
-            fx.mark("visible_again");
+            fx.mark("visibility_timeout");
             self.revoke_delivery(offset, fx);
         }
     }
 
-    /// Marks the consumer that holds this message as unresponsive, and counts the delivery as a failed attempt.
+    /// Marks the consumer that holds the message at `offset` as unresponsive, and counts the delivery as a failed
+    /// attempt.
     fn revoke_delivery(&mut self, offset: u64, fx: &mut impl Effects<Self>) {
         let Some(holder) = self.unacked.get(&offset).copied() else {
             return;
@@ -135,29 +136,33 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     /// Requeues all unacknowledged messages of a consumer. Each counts as a failed attempt.
     fn requeue_unacked(&mut self, consumer: NodeId, fx: &mut impl Effects<Self>) {
-        let held = self.unacked.iter();
-        let held = held.filter(|(_, holder)| **holder == consumer);
-        let held: Vec<u64> = held.map(|(offset, _)| *offset).collect();
-        for offset in held {
-            fx.disarm(BrokerTimer::Visible(offset));
+        let unacked_offsets = self.unacked.iter();
+        let unacked_offsets = unacked_offsets.filter(|(_, holder)| **holder == consumer);
+        let unacked_offsets: Vec<u64> = unacked_offsets.map(|(offset, _)| *offset).collect();
+        for offset in unacked_offsets {
+            fx.disarm(BrokerTimer::VisibilityTimeout(offset));
             self.release(consumer, offset);
             self.on_failure(offset, fx);
         }
     }
 
-    /// Records a delivery receipt, which can trigger the confirm in `ConfirmMode::UntilDelivered`.
+    /// Records a delivery receipt. With `ConfirmMode::UntilDelivered`, the receipt can trigger the publisher confirm.
     pub(super) fn on_received(&mut self, offset: u64, id: MessageId, fx: &mut impl Effects<Self>) {
         if self.settings.confirm_mode == ConfirmMode::UntilDelivered
             && self.store.messages.contains_key(&offset)
-            && self.received.insert(offset)
+            && self.received_offsets.insert(offset)
         {
-            self.on_progress(id, fx);
+            self.confirm_if_due(id, fx);
         }
     }
 
-    /// Handles a heartbeat response. If the consumer has restarted, it has lost its messages, so the broker requeues
-    /// them.
-    pub(super) fn on_alive(&mut self, from: NodeId, incarnation: u32, fx: &mut impl Effects<Self>) {
+    /// Handles a heartbeat response. A consumer that has restarted has lost its messages, so the broker requeues them.
+    pub(super) fn on_heartbeat_ack(
+        &mut self,
+        from: NodeId,
+        incarnation: u32,
+        fx: &mut impl Effects<Self>,
+    ) {
         let Some(state) = self.consumer(from) else {
             return;
         };
@@ -170,7 +175,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     }
 
     /// Sends heartbeats to the consumers that hold messages or are unresponsive. If a consumer has missed too many
-    /// heartbeats, the broker requeues all its messages and delivers no more until it responds.
+    /// heartbeats, the broker requeues that consumer's messages and delivers no more until the consumer responds.
     pub(super) fn send_heartbeats(&mut self, fx: &mut impl Effects<Self>) {
         self.heartbeat_armed = false;
         let mut unresponsive = Vec::new();
@@ -199,8 +204,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if let Some(stored) = self.store.messages.get(&offset) {
             let failures = stored.failures + 1;
             let queue_attempts = self.settings.queues[queue_index(stored.id)].max_attempts;
-            let attempts = queue_attempts.or(self.settings.max_attempts);
-            if attempts.is_some_and(|max| failures >= max) {
+            let max_attempts = queue_attempts.or(self.settings.max_attempts);
+            if max_attempts.is_some_and(|max| failures >= max) {
                 self.dead_letter(offset, RemovalReason::DeadLettered, failures, fx);
             } else {
                 let queue = &mut self.queues[queue_index(stored.id)];

@@ -51,16 +51,16 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     }
 
     fn limit(&self, queue: usize) -> QueueLimit {
-        let own = self.settings.queues[queue].limit;
-        own.unwrap_or(self.settings.limit)
+        let per_queue = self.settings.queues[queue].limit;
+        per_queue.unwrap_or(self.settings.limit)
     }
 
     /// Returns the capacity in use in a queue, including reservations for prepared transactions.
     fn usage(&self, queue: usize) -> Usage {
-        let own = &self.queues[queue];
+        let queue_state = &self.queues[queue];
         let mut usage = Usage {
-            messages: own.offsets().len() as u64,
-            bytes: own.bytes(),
+            messages: queue_state.offsets().len() as u64,
+            bytes: queue_state.bytes(),
         };
         for (copies, event) in self.store.prepared.values() {
             for _ in copies.iter().filter(|copy| queue_index(**copy) == queue) {
@@ -77,12 +77,12 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         self.limit(queue).allows(usage)
     }
 
-    /// Returns the offsets of the messages to drop so that `added` fits, oldest first. The list is empty if it already
-    /// fits. Returns `None` if it cannot fit under the overflow policy.
+    /// Returns the offsets of the messages to drop so that `added` fits, oldest first. The list is empty if no eviction
+    /// is needed. Returns `None` if the overflow policy cannot free enough capacity.
     pub(super) fn plan_evictions(&self, queue: usize, added: Usage) -> Option<Vec<u64>> {
         let mut usage = self.usage(queue);
         usage += added;
-        let (mut oldest, mut dropped) = (self.undelivered(queue), Vec::new());
+        let (mut oldest, mut evictions) = (self.undelivered(queue), Vec::new());
         while !self.limit(queue).allows(usage) {
             if self.settings.overflow == Overflow::Reject {
                 return None;
@@ -91,8 +91,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             let freed = self.usage_of(&self.store.messages[&offset].publish);
             usage.messages -= freed.messages;
             usage.bytes -= freed.bytes;
-            dropped.push(offset);
+            evictions.push(offset);
         }
-        Some(dropped)
+        Some(evictions)
     }
 }

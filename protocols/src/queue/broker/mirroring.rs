@@ -2,8 +2,8 @@
 //!
 //! Source: RabbitMQ's mirrored queues; primary-backup replication (Budhiraja, Marzullo, Schneider and Toueg 1993). The
 //! primary sends every change to the mirror, in order, and confirms a message only after the mirror has it. The mirror
-//! pings the primary while it holds messages or when a producer contacts it. A primary that crashes or misses too many
-//! pings loses the queues permanently.
+//! pings the primary while the queues hold messages, or after a producer contacts the mirror. If the primary crashes or
+//! misses too many pings, the mirror takes over the queues permanently.
 //!
 //! Limitations: no messages are accepted while the mirror is down. If the primary is only temporarily partitioned, the
 //! mirror redelivers messages that the primary has already delivered.
@@ -18,7 +18,8 @@ use super::{Broker, BrokerTimer, Role};
 /// Number of consecutive pings that the primary can miss before the mirror takes over.
 const MAX_MISSED_PINGS: u32 = 3;
 
-/// Offset added to the mirror's incarnation, so that consumers treat its deliveries as newer than the primary's.
+/// Constant added to the mirror's incarnation, so that consumers treat the mirror's deliveries as newer than the
+/// primary's.
 pub(super) const MIRROR_INCARNATION_BASE: u32 = 1 << 31;
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
@@ -31,46 +32,46 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 _ => Role::Deposed,
             },
             Some(_) if self.store.has_taken_over => Role::Primary,
-            Some(_) => Role::Mirror { missed: None },
+            Some(_) => Role::Mirror { missed_pings: None },
         }
     }
 
     pub(super) fn on_mirror_message(&mut self, msg: MirrorMessage, fx: &mut impl Effects<Self>) {
         let Some(mirror_settings) = self.settings.mirror else {
-            return fx.mark("broker_message_refused");
+            return fx.mark("broker_message_rejected");
         };
         let is_primary = fx.me() == mirror_settings.primary;
         if let Role::Mirror {
-            missed: Some(missed),
+            missed_pings: Some(missed),
         } = &mut self.role
         {
             *missed = 0;
         }
         match (msg, self.role) {
-            (MirrorMessage::Copy { number, change }, Role::Mirror { .. }) => {
+            (MirrorMessage::Replicate { number, change }, Role::Mirror { .. }) => {
                 if number == self.store.change_count() {
                     fx.persist(change.clone());
                     self.store.apply(change);
                 }
-                let copied = MirrorMessage::Copied(self.store.change_count());
-                Self::send_to_peer(mirror_settings.primary, copied, fx);
+                let acked = MirrorMessage::ReplicateAck(self.store.change_count());
+                Self::send_to_peer(mirror_settings.primary, acked, fx);
                 self.monitor_primary(fx);
             }
-            (MirrorMessage::Copy { .. }, Role::Primary) if !is_primary => {
+            (MirrorMessage::Replicate { .. }, Role::Primary) if !is_primary => {
                 Self::send_to_peer(mirror_settings.primary, MirrorMessage::TakenOver, fx);
             }
-            (MirrorMessage::Copied(copied), Role::Primary) if is_primary => {
+            (MirrorMessage::ReplicateAck(acked), Role::Primary) if is_primary => {
                 while self
                     .unmirrored
                     .front()
-                    .is_some_and(|(number, _)| *number < copied)
+                    .is_some_and(|(number, _)| *number < acked)
                 {
                     self.unmirrored.pop_front();
                 }
                 self.send_durable_confirms(fx);
             }
-            (MirrorMessage::Ask, Role::Primary) if is_primary => {
-                Self::send_to_peer(mirror_settings.mirror, MirrorMessage::Here, fx);
+            (MirrorMessage::Ping, Role::Primary) if is_primary => {
+                Self::send_to_peer(mirror_settings.mirror, MirrorMessage::Pong, fx);
             }
             (MirrorMessage::TakenOver, Role::Primary) if is_primary => self.step_down(fx),
             _ => (),
@@ -92,33 +93,35 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 for (number, change) in self.unmirrored.clone() {
                     Self::send_to_peer(
                         mirror_settings.mirror,
-                        MirrorMessage::Copy { number, change },
+                        MirrorMessage::Replicate { number, change },
                         fx,
                     );
                 }
                 fx.arm(BrokerTimer::Mirror, mirror_settings.retry_interval);
             }
-            Role::Mirror { missed: Some(0) } if self.store.messages.is_empty() => {
-                self.role = Role::Mirror { missed: None };
+            Role::Mirror {
+                missed_pings: Some(0),
+            } if self.store.messages.is_empty() => {
+                self.role = Role::Mirror { missed_pings: None };
             }
             Role::Mirror {
-                missed: Some(missed),
+                missed_pings: Some(missed),
             } if missed >= MAX_MISSED_PINGS => {
-                fx.mark("taken_over");
+                fx.mark("failover");
                 self.write(QueueChange::TakenOver, fx);
                 self.role = Role::Primary;
                 self.rebuild_queues(fx);
             }
             Role::Mirror {
-                missed: Some(missed),
+                missed_pings: Some(missed),
             } => self.ping_primary(mirror_settings, missed + 1, fx),
             _ => (),
         }
     }
 
-    /// Starts pinging the primary, if this broker is the mirror and is not pinging it yet.
+    /// Starts pinging the primary. Does nothing if this broker is not the mirror or is already pinging.
     pub(super) fn monitor_primary(&mut self, fx: &mut impl Effects<Self>) {
-        if let (Role::Mirror { missed: None }, Some(mirror_settings)) =
+        if let (Role::Mirror { missed_pings: None }, Some(mirror_settings)) =
             (self.role, self.settings.mirror)
         {
             self.ping_primary(mirror_settings, 1, fx);
@@ -128,19 +131,19 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     fn ping_primary(
         &mut self,
         mirror_settings: MirrorSettings,
-        missed: u32,
+        missed_pings: u32,
         fx: &mut impl Effects<Self>,
     ) {
-        let missed = Some(missed);
-        self.role = Role::Mirror { missed };
-        Self::send_to_peer(mirror_settings.primary, MirrorMessage::Ask, fx);
+        let missed_pings = Some(missed_pings);
+        self.role = Role::Mirror { missed_pings };
+        Self::send_to_peer(mirror_settings.primary, MirrorMessage::Ping, fx);
         fx.arm(BrokerTimer::Mirror, mirror_settings.retry_interval);
     }
 
     /// Stops serving the queues after the mirror has taken over.
     fn step_down(&mut self, fx: &mut impl Effects<Self>) {
         let offsets = core::mem::take(&mut self.unacked).into_keys();
-        offsets.for_each(|offset| fx.disarm(BrokerTimer::Visible(offset)));
+        offsets.for_each(|offset| fx.disarm(BrokerTimer::VisibilityTimeout(offset)));
         fx.disarm(BrokerTimer::Mirror);
         self.unmirrored.clear();
         self.unconfirmed.clear();

@@ -42,32 +42,34 @@ use mirroring::MIRROR_INCARNATION_BASE;
 /// A timer of the queue broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum BrokerTimer {
-    /// The visibility timeout of the message at this offset elapsed.
-    Visible(u64),
+    /// The visibility timeout of the message at the given offset elapsed.
+    VisibilityTimeout(u64),
     /// The TTL of the oldest message elapsed.
     Expiry,
-    /// The delivery delay of the message at this offset elapsed.
-    Due(u64),
+    /// The delivery delay of the message at the given offset elapsed.
+    DeliveryDelay(u64),
     /// The flush interval elapsed, so buffered changes are written to disk.
     Flush,
     /// The broker sends heartbeats to consumers that hold messages.
     Heartbeat,
     /// The primary retransmits unacknowledged changes, or the mirror pings the primary.
     Mirror,
-    /// This consumer's long poll timed out without a message.
-    Waited(NodeId),
+    /// The given consumer's long poll timed out without a message.
+    PollTimeout(NodeId),
 }
 
 impl fmt::Display for BrokerTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            BrokerTimer::Visible(offset) => write!(f, "message {offset} visible"),
+            BrokerTimer::VisibilityTimeout(offset) => {
+                write!(f, "message {offset} visibility timeout")
+            }
             BrokerTimer::Expiry => f.write_str("expiry"),
-            BrokerTimer::Due(offset) => write!(f, "message {offset} due"),
+            BrokerTimer::DeliveryDelay(offset) => write!(f, "message {offset} delivery delay"),
             BrokerTimer::Flush => f.write_str("flush"),
             BrokerTimer::Heartbeat => f.write_str("heartbeat"),
-            BrokerTimer::Mirror => f.write_str("no word of the other broker"),
-            BrokerTimer::Waited(NodeId(node)) => write!(f, "nothing for n{node}"),
+            BrokerTimer::Mirror => f.write_str("mirror"),
+            BrokerTimer::PollTimeout(NodeId(node)) => write!(f, "poll timeout n{node}"),
         }
     }
 }
@@ -76,14 +78,14 @@ impl fmt::Display for BrokerTimer {
 ///
 /// Marks:
 /// * `redelivered`: a message was delivered again.
-/// * `visible_again`: a visibility timeout elapsed.
+/// * `visibility_timeout`: a visibility timeout elapsed.
 /// * `heartbeat_missed`: a consumer stopped responding to heartbeats.
 /// * `unroutable`: no queue is bound for a message.
 /// * `publish_forbidden`: a producer lacks permission to publish to the destination.
 /// * `message_too_large`: a message exceeds the size limit.
 /// * `read_forbidden`: a consumer lacks permission to read its queue.
-/// * `taken_over`: the mirror took over the queues.
-/// * `broker_message_refused`: the broker received an unexpected message.
+/// * `failover`: the mirror took over the queues.
+/// * `broker_message_rejected`: the broker received an unexpected message.
 ///
 /// Gauges: `depth` is the total number of messages in all queues. `queue_bytes` is their total size, and is reported
 /// only if a queue has a byte limit.
@@ -97,9 +99,9 @@ pub struct Broker<Q> {
     /// Consumer that holds each unacknowledged message, by offset.
     unacked: BTreeMap<u64, NodeId>,
     /// Offsets of the messages that a consumer has received. Used only in `ConfirmMode::UntilDelivered`.
-    received: BTreeSet<u64>,
-    /// Unconfirmed messages whose copies were all enqueued in this incarnation. After a restart, the broker may have only some
-    /// copies of a message until its producer retries.
+    received_offsets: BTreeSet<u64>,
+    /// Unconfirmed messages that have been enqueued in all their destination queues during this incarnation. After a
+    /// restart, a message may be in only some of those queues until its producer retries.
     fully_routed: BTreeSet<MessageId>,
     /// Changes buffered until the next flush.
     write_buffer: Vec<QueueChange>,
@@ -127,20 +129,20 @@ enum Role {
     /// Replicates the primary's queues.
     Mirror {
         /// Number of unanswered pings, or `None` if the mirror is not monitoring the primary.
-        missed: Option<u32>,
+        missed_pings: Option<u32>,
     },
-    /// A former primary that has lost the queues to the mirror.
+    /// A former primary whose queues the mirror has taken over.
     Deposed,
 }
 
-/// Returns the index of the queue that holds this copy of a message.
+/// Returns the index of the queue that holds the message copy `id`.
 fn queue_index(id: MessageId) -> usize {
     usize::from(id.producer.queue).saturating_sub(1)
 }
 
 /// Converts a queue index to the 1-based queue number used in message IDs.
 fn queue_number(queue: usize) -> u8 {
-    u8::try_from(queue + 1).expect("the queue number fits in a u8")
+    u8::try_from(queue + 1).expect("the queue number should fit in a u8")
 }
 
 impl<Q> Broker<Q> {
@@ -154,7 +156,7 @@ impl<Q> Broker<Q> {
             incarnation: 0,
             store: QueueStore::default(),
             unacked: BTreeMap::new(),
-            received: BTreeSet::new(),
+            received_offsets: BTreeSet::new(),
             fully_routed: BTreeSet::new(),
             write_buffer: Vec::new(),
             unmirrored: VecDeque::new(),
@@ -231,17 +233,17 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
         let mut queues = self.settings.queues.iter();
         if queues.any(|queue| queue.dead_letter_target.is_some()) {
-            let mut all: BTreeMap<MessageId, Vec<u8>> = BTreeMap::new();
+            let mut entries: BTreeMap<MessageId, Vec<u8>> = BTreeMap::new();
             // Skip messages in terminal queues, which have no consumers. Their outcome is final.
             let stored = self.store.messages.values();
-            let is_open = |stored: &&StoredMessage| {
+            let is_active = |stored: &&StoredMessage| {
                 !self.settings.queues[queue_index(stored.id)].is_terminal()
             };
-            for StoredMessage { id, .. } in stored.filter(is_open) {
-                let queues = all.entry(id.in_queue(0)).or_default();
+            for StoredMessage { id, .. } in stored.filter(is_active) {
+                let queues = entries.entry(id.in_queue(0)).or_default();
                 queues.push(id.producer.queue);
             }
-            for (id, queues) in all {
+            for (id, queues) in entries {
                 fx.indicate(MessageEvent::Routed { id, queues });
             }
         }
@@ -259,44 +261,45 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             Either::Left(ProducerMessage::Publish { id, publish }) if id.producer.node == from => {
                 if let Some(mark) = self.rejection_mark(from, &publish) {
                     fx.mark(mark);
-                    return self.confirm(id, ConfirmStatus::Refused, fx);
+                    return self.confirm(id, ConfirmStatus::Rejected, fx);
                 }
                 if self.settings.transient {
                     return self.relay(id, &publish, fx);
                 }
                 let status = self.on_publish(vec![(id, publish)], fx);
-                if status == ConfirmStatus::Refused || self.can_confirm(id) {
+                if status == ConfirmStatus::Rejected || self.can_confirm(id) {
                     self.confirm(id, status, fx);
                 } else if self.settings.routes.is_some() {
                     self.fully_routed.insert(id);
                 }
             }
             Either::Left(ProducerMessage::Batch { id, messages }) if id.producer.node == from => {
-                let mut all = messages.iter();
-                let status = match all.find_map(|(_, publish)| self.rejection_mark(from, publish)) {
-                    None => self.on_publish(messages, fx),
-                    Some(mark) => {
-                        fx.mark(mark);
-                        ConfirmStatus::Refused
-                    }
-                };
+                let mut entries = messages.iter();
+                let status =
+                    match entries.find_map(|(_, publish)| self.rejection_mark(from, publish)) {
+                        None => self.on_publish(messages, fx),
+                        Some(mark) => {
+                            fx.mark(mark);
+                            ConfirmStatus::Rejected
+                        }
+                    };
                 self.confirm(id, status, fx);
             }
             Either::Left(ProducerMessage::Replay { id, replay }) if id.producer.node == from => {
-                self.on_replay(id, replay.from, fx);
+                self.on_replay(id, replay.start_offset, fx);
                 self.confirm(id, ConfirmStatus::Accepted, fx);
             }
             Either::Left(ProducerMessage::Transaction { id, step }) if id.producer.node == from => {
                 self.on_coordinator_message(id, step, fx);
             }
-            Either::Left(ProducerMessage::Taken { offset, id }) => {
+            Either::Left(ProducerMessage::ReplyAck { offset, id }) => {
                 if !self.is_stale_offset(offset, id) {
                     self.on_ack(from, offset, fx);
                 }
             }
             Either::Right(msg) if self.settings.transient => self.on_transient_ack(&msg, fx),
-            // A broker that loses its queues in a crash reuses offsets, so the response may refer to an earlier
-            // message.
+            // A broker that loses its queues in a crash reuses offsets, so a consumer's response may refer to an
+            // earlier message at the same offset. Ignore such a response.
             Either::Right(
                 ConsumerMessage::Ack { offset, id }
                 | ConsumerMessage::Nack { offset, id }
@@ -307,24 +310,24 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             Either::Right(ConsumerMessage::Received { offset, id }) => {
                 self.on_received(offset, id, fx)
             }
-            Either::Right(ConsumerMessage::Alive(incarnation)) => {
-                self.on_alive(from, incarnation, fx)
+            Either::Right(ConsumerMessage::HeartbeatAck(incarnation)) => {
+                self.on_heartbeat_ack(from, incarnation, fx)
             }
-            Either::Right(ConsumerMessage::Ask {
+            Either::Right(ConsumerMessage::Poll {
                 incarnation,
                 number,
             }) => {
                 self.on_poll(from, (incarnation, number), fx);
             }
-            _ => fx.mark("broker_message_refused"),
+            _ => fx.mark("broker_message_rejected"),
         }
     }
 
     fn on_timer(&mut self, timer: BrokerTimer, fx: &mut impl Effects<Self>) {
         match timer {
-            BrokerTimer::Visible(offset) => self.on_visibility_timeout(offset, fx),
+            BrokerTimer::VisibilityTimeout(offset) => self.on_visibility_timeout(offset, fx),
             BrokerTimer::Expiry => self.expiry_timer_at = None,
-            BrokerTimer::Due(offset) => {
+            BrokerTimer::DeliveryDelay(offset) => {
                 // The message may have expired during its delay.
                 if let Some(stored) = self.store.messages.get(&offset) {
                     self.queues[queue_index(stored.id)].make_ready(offset, &stored.publish);
@@ -333,33 +336,33 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             BrokerTimer::Flush => self.flush(fx),
             BrokerTimer::Heartbeat => self.send_heartbeats(fx),
             BrokerTimer::Mirror => (),
-            BrokerTimer::Waited(consumer) => self.send_empty(consumer, fx),
+            BrokerTimer::PollTimeout(consumer) => self.send_empty(consumer, fx),
         }
     }
 
     /// Returns the mark to emit if the message must be rejected because it is too large or not authorized. Does not
     /// check queue capacity.
     fn rejection_mark(&self, producer: NodeId, publish: &Publish) -> Option<&'static str> {
-        let size_max = self.settings.max_message_size;
-        if size_max.is_some_and(|limit| wire::size(publish) as u64 > limit) {
+        let max_size = self.settings.max_message_size;
+        if max_size.is_some_and(|limit| wire::size(publish) as u64 > limit) {
             return Some("message_too_large");
         }
         (!self.is_authorized(producer, publish)).then_some("publish_forbidden")
     }
 
-    /// Returns `true` if `producer` may publish to the message's destination and may read its reply queue, if it has
-    /// one.
+    /// Returns `true` if `producer` may publish to the message's destination and may read the message's reply queue, if
+    /// any.
     fn is_authorized(&self, producer: NodeId, publish: &Publish) -> bool {
         let Some(routes) = &self.settings.routes else {
             return true;
         };
-        let direct = routes.default_exchange_queue(publish);
-        let may_write = direct.is_none_or(|queue| {
+        let direct_queue = routes.default_exchange_queue(publish);
+        let may_write = direct_queue.is_none_or(|queue| {
             let publishers = &self.settings.queues[queue].publishers;
             publishers.is_empty() || publishers.contains(&producer)
         });
-        let replies = publish.reply_to().and_then(|name| routes.queue(name));
-        let may_read = replies.is_none_or(|queue| {
+        let reply_queue = publish.reply_to().and_then(|name| routes.queue(name));
+        let may_read = reply_queue.is_none_or(|queue| {
             let queue = &self.settings.queues[queue];
             queue.requester.is_none() || queue.consumers.contains(&producer)
         });
@@ -374,7 +377,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if let Some((expires_at, _)) = self.next_expiry()
             && self
                 .expiry_timer_at
-                .is_none_or(|awaited| expires_at < awaited)
+                .is_none_or(|armed_deadline| expires_at < armed_deadline)
         {
             self.expiry_timer_at = Some(expires_at);
             let remaining = expires_at.since(fx.now());

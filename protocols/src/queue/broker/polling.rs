@@ -1,4 +1,5 @@
-//! Polling consumers, which pull messages from the broker, and the rejection of consumers without read permission.
+//! Polling consumers, which pull messages from the broker. This module also rejects consumers that lack read
+//! permission.
 //!
 //! Source: short and long polling with Amazon SQS's `ReceiveMessage`; `basic.get` in AMQP 0-9-1. Cost: 2 messages per
 //! poll, even if the queue is empty.
@@ -15,7 +16,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     /// `poll_wait` for one.
     pub(super) fn on_poll(&mut self, from: NodeId, poll: (u32, u32), fx: &mut impl Effects<Self>) {
         let Some(wait) = self.settings.poll_wait else {
-            return fx.mark("broker_message_refused");
+            return fx.mark("broker_message_rejected");
         };
         let Some(state) = self.consumer(from) else {
             return self.deny_read(from, fx);
@@ -31,7 +32,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if self.consumer(from).is_some_and(|state| state.poll_pending) {
             match wait {
                 SimDuration::ZERO => self.send_empty(from, fx),
-                wait => fx.arm(BrokerTimer::Waited(from), wait),
+                wait => fx.arm(BrokerTimer::PollTimeout(from), wait),
             }
         }
     }
@@ -45,8 +46,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Notifies the consumers that lack read permission. Push consumers never poll, so the broker cannot wait for a
-    /// request to reject.
+    /// Notifies the consumers that lack read permission. A push consumer never polls, so the broker has no request to
+    /// reject and must send the notification unprompted.
     pub(super) fn notify_denied_consumers(&mut self, fx: &mut impl Effects<Self>) {
         let queues = self.settings.queues.iter();
         let denied: Vec<NodeId> = queues

@@ -14,7 +14,7 @@ use crate::messaging::{
 };
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Routes and enqueues a batch. The broker accepts either all its messages or none.
+    /// Routes and enqueues a batch. The broker accepts either the whole batch or none of it.
     pub(super) fn on_publish(
         &mut self,
         messages: Vec<(MessageId, Publish)>,
@@ -27,7 +27,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 fx.mark("unroutable");
             }
             match copies {
-                None => return ConfirmStatus::Refused,
+                None => return ConfirmStatus::Rejected,
                 Some(copies) => routed.push((copies, publish)),
             }
         }
@@ -51,7 +51,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         (!copies.is_empty() || !is_mandatory).then_some(copies)
     }
 
-    /// Enqueues all copies of these messages, or none if any queue lacks capacity.
+    /// Enqueues all copies of `messages`. Enqueues nothing if any queue lacks capacity.
     fn enqueue_all(
         &mut self,
         messages: &[(Vec<MessageId>, Publish)],
@@ -65,7 +65,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
         let mut added = added.into_iter();
         if !added.all(|(queue, added)| self.plan_evictions(queue, added).is_some()) {
-            return ConfirmStatus::Refused;
+            return ConfirmStatus::Rejected;
         }
         for (copies, publish) in messages {
             self.enqueue_copies(copies, publish, fx);
@@ -73,7 +73,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         ConfirmStatus::Accepted
     }
 
-    /// Returns `true` if deduplication is enabled and the broker has already accepted this copy.
+    /// Returns `true` if deduplication is enabled and the broker has already accepted `copy`.
     fn is_duplicate(&self, copy: MessageId) -> bool {
         self.settings.idempotent && self.store.has_accepted(copy)
     }
@@ -85,26 +85,26 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         publish: &Publish,
         fx: &mut impl Effects<Self>,
     ) {
-        let is_known = |copy: &MessageId| self.is_duplicate(*copy);
-        let (known, new): (Vec<MessageId>, Vec<MessageId>) =
-            copies.iter().copied().partition(is_known);
-        let Some(first) = new.first() else {
+        let is_duplicate_copy = |copy: &MessageId| self.is_duplicate(*copy);
+        let (duplicates, new_copies): (Vec<MessageId>, Vec<MessageId>) =
+            copies.iter().copied().partition(is_duplicate_copy);
+        let Some(first) = new_copies.first() else {
             return;
         };
         // Report the routing before the write, so that a crash cannot lose the indication.
         if first.producer.queue > 0 {
             let id = first.in_queue(0);
-            let mut queues = match known.is_empty() {
+            let mut queues = match duplicates.is_empty() {
                 true => Vec::new(),
-                false => self.queues_with(id),
+                false => self.queues_holding(id),
             };
-            queues.extend(new.iter().map(|copy| copy.producer.queue));
+            queues.extend(new_copies.iter().map(|copy| copy.producer.queue));
             fx.indicate(MessageEvent::Routed { id, queues });
         }
-        for copy in new {
+        for copy in new_copies {
             let queue = queue_index(copy);
-            let dropped = self.plan_evictions(queue, self.usage_of(publish));
-            for oldest in dropped.into_iter().flatten() {
+            let evictions = self.plan_evictions(queue, self.usage_of(publish));
+            for oldest in evictions.into_iter().flatten() {
                 self.discard(oldest, RemovalReason::Dropped, fx);
             }
             let offset = self.store.next_offset();
@@ -114,7 +114,10 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 expires_at: self.expiry_time(queue, fx),
                 failures: 0,
             };
-            let delay = publish.properties.as_ref().map(|known| known.delay);
+            let delay = publish
+                .properties
+                .as_ref()
+                .map(|properties| properties.delay);
             let change = match delay.filter(|delay| *delay > SimDuration::ZERO) {
                 Some(delay) => QueueChange::Delayed(stored, fx.now().after(delay)),
                 None => QueueChange::Accepted(stored),
@@ -124,15 +127,15 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Returns the numbers of the queues that hold a copy of this message.
-    fn queues_with(&self, id: MessageId) -> Vec<u8> {
+    /// Returns the queue number of each queue that holds a copy of the message `id`.
+    fn queues_holding(&self, id: MessageId) -> Vec<u8> {
         let copies = self.store.messages.values().map(|stored| stored.id);
         let copies = copies.filter(|copy| copy.in_queue(0) == id);
         copies.map(|copy| copy.producer.queue).collect()
     }
 
-    /// Replays dead letters by appending them to their source queues as new messages. Those that do not fit remain dead
-    /// letters.
+    /// Replays dead letters by appending them to their source queues as new messages. Dead letters that do not fit are
+    /// not replayed.
     pub(super) fn on_replay(&mut self, id: MessageId, from: u64, fx: &mut impl Effects<Self>) {
         let copy = |queue| match self.settings.routes {
             None => id,
@@ -147,26 +150,26 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             if self.store.has_accepted(id) {
                 continue;
             }
-            for offset in self.dead_letters_of(queue, from) {
+            for offset in self.dead_letter_offsets(queue, from) {
                 let stored = &self.store.messages[&offset];
                 if self.has_capacity(queue, self.usage_of(&stored.publish)) {
                     self.move_to_queues(offset, &[queue], fx);
                 }
             }
             let mut added = Usage::default();
-            let letters = self.store.dead_letters_from(from);
-            let letters =
-                letters.filter(|offset| queue_index(self.store.dead_letters[offset].id) == queue);
-            let letters = letters.take_while(|offset| {
+            let replayed_offsets = self.store.dead_letters_from(from);
+            let replayed_offsets = replayed_offsets
+                .filter(|offset| queue_index(self.store.dead_letters[offset].id) == queue);
+            let replayed_offsets = replayed_offsets.take_while(|offset| {
                 added += self.usage_of(&self.store.dead_letters[offset].publish);
                 self.has_capacity(queue, added)
             });
-            let letters = letters.collect();
+            let replayed_offsets = replayed_offsets.collect();
             let (expires_at, first) = (self.expiry_time(queue, fx), self.store.next_offset());
             self.write(
                 QueueChange::Replayed {
                     id,
-                    letters,
+                    offsets: replayed_offsets,
                     expires_at,
                 },
                 fx,
@@ -177,24 +180,24 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Returns the offsets, starting at `from`, of the messages that were dead-lettered from `queue` into a
-    /// terminal queue.
-    fn dead_letters_of(&self, queue: usize, from: u64) -> Vec<u64> {
-        let from_here = self.store.source_queues.range(from..);
-        let from_here = from_here.filter(|(_, source)| **source == queue_number(queue));
-        let parked = from_here.map(|(offset, _)| *offset).filter(|offset| {
+    /// Returns the offsets of the messages that were dead-lettered from `queue` into a terminal queue (see
+    /// `QueueSettings::is_terminal`). Skips offsets below `from`.
+    fn dead_letter_offsets(&self, queue: usize, from: u64) -> Vec<u64> {
+        let from_queue = self.store.source_queues.range(from..);
+        let from_queue = from_queue.filter(|(_, source)| **source == queue_number(queue));
+        let in_terminal_queue = from_queue.map(|(offset, _)| *offset).filter(|offset| {
             let stored = self.store.messages.get(offset);
             stored.is_some_and(|stored| self.settings.queues[queue_index(stored.id)].is_terminal())
         });
-        parked.collect()
+        in_terminal_queue.collect()
     }
 
     /// Adds a stored message to its in-memory queue. The message becomes ready after its delivery delay, if it has one.
     pub(super) fn add_to_queue(&mut self, offset: u64, fx: &mut impl Effects<Self>) {
         let stored = &self.store.messages[&offset];
-        let load = self.usage_of(&stored.publish);
+        let usage = self.usage_of(&stored.publish);
         let queue = &mut self.queues[queue_index(stored.id)];
-        queue.insert(offset, load.bytes);
+        queue.insert(offset, usage.bytes);
         match self
             .store
             .deliver_at
@@ -202,7 +205,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             .map(|due| due.since(fx.now()))
         {
             Some(remaining) if remaining > SimDuration::ZERO => {
-                fx.arm(BrokerTimer::Due(offset), remaining)
+                fx.arm(BrokerTimer::DeliveryDelay(offset), remaining)
             }
             _ => queue.make_ready(offset, &stored.publish),
         }

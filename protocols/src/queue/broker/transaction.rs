@@ -35,7 +35,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 TransactionMessage::Ack
             }
             TransactionMessage::Vote(_) | TransactionMessage::Ack => {
-                return fx.mark("broker_message_refused");
+                return fx.mark("broker_message_rejected");
             }
         };
         self.send_when_durable(ProducerMessage::Transaction { id, step: response }, id, fx);
@@ -61,9 +61,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         let Some(copies) = copies else {
             return TransactionOutcome::Abort;
         };
-        let load = self.usage_of(&event);
+        let usage = self.usage_of(&event);
         let has_capacity =
-            |copy: &MessageId| self.plan_evictions(queue_index(*copy), load).is_some();
+            |copy: &MessageId| self.plan_evictions(queue_index(*copy), usage).is_some();
         if !copies.iter().all(has_capacity) {
             return TransactionOutcome::Abort;
         }
@@ -85,7 +85,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             copies.retain(|copy| !self.store.has_accepted(*copy));
             self.enqueue_copies(&copies, &event, fx);
         }
-        self.write(QueueChange::Ended(id), fx);
+        self.write(QueueChange::TransactionEnded(id), fx);
         self.report_in_doubt(fx);
     }
 

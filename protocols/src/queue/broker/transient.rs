@@ -17,7 +17,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     pub(super) fn relay(&mut self, id: MessageId, publish: &Publish, fx: &mut impl Effects<Self>) {
         let Some(copies) = self.route_copies(id, publish) else {
             fx.mark("unroutable");
-            return self.confirm(id, ConfirmStatus::Refused, fx);
+            return self.confirm(id, ConfirmStatus::Rejected, fx);
         };
         // With named queues, each copy has a separate ID.
         if copies.iter().any(|copy| copy.producer.queue > 0) {
@@ -46,8 +46,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Turns a consumer's receipt or acknowledgment into a publisher confirm, if the confirm mode waits for it. The
-    /// broker keeps no state for transient messages.
+    /// Turns a consumer's receipt or acknowledgment into a publisher confirm, if it is the response that the confirm
+    /// mode waits for. The broker keeps no state for transient messages.
     pub(super) fn on_transient_ack(&mut self, msg: &ConsumerMessage, fx: &mut impl Effects<Self>) {
         match (msg, self.settings.confirm_mode) {
             (ConsumerMessage::Received { id, .. }, ConfirmMode::UntilDelivered)

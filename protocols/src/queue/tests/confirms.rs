@@ -11,40 +11,46 @@ fn delayed_message_is_delivered_when_due() {
         ..MessageProperties::default()
     };
     let effects = receive_publish(&mut harness, 0, publish_with("", properties()));
-    assert!(effects.contains(&Effect::Arm(BrokerTimer::Due(0), delay)));
-    assert_eq!(delivered(&effects), []);
+    assert!(effects.contains(&Effect::Arm(BrokerTimer::DeliveryDelay(0), delay)));
+    assert_eq!(deliveries(&effects), []);
     assert_eq!(
-        delivered(&receive_publish(&mut harness, 1, publish(""))),
+        deliveries(&receive_publish(&mut harness, 1, publish(""))),
         [(1, 1, 1)]
     );
-    let due = harness.advance(delay).timer(BrokerTimer::Due(0)).effects();
-    assert_eq!(delivered(&due), [(2, 0, 1)]);
+    let on_due = harness
+        .advance(delay)
+        .timer(BrokerTimer::DeliveryDelay(0))
+        .effects();
+    assert_eq!(deliveries(&on_due), [(2, 0, 1)]);
 }
 
 /// A durable queue flushes buffered messages before it confirms them. An in-memory queue confirms them immediately.
 #[test]
 fn group_commit_writes_before_confirming() {
-    let flush = SimDuration::from_millis(100);
-    let blocks = |durability| {
+    let flush_interval = SimDuration::from_millis(100);
+    let publish_and_flush = |durability| {
         let mut harness = broker(BrokerSettings {
-            flush_interval: Some(flush),
+            flush_interval: Some(flush_interval),
             durability,
             ..settings()
         });
         let first = receive_publish(&mut harness, 0, publish(""));
-        assert!(first.contains(&Effect::Arm(BrokerTimer::Flush, flush)));
+        assert!(first.contains(&Effect::Arm(BrokerTimer::Flush, flush_interval)));
         receive_publish(&mut harness, 1, publish(""));
         let flushed = harness.timer(BrokerTimer::Flush).effects();
-        let written = Effect::Persist(QueueChange::Block(vec![accepted(0), accepted(1)]));
-        assert_eq!(flushed[0], written);
+        let batch_write = Effect::Persist(QueueChange::Batch(vec![
+            accepted_change(0),
+            accepted_change(1),
+        ]));
+        assert_eq!(flushed[0], batch_write);
         (confirm_status(&first), flushed[1..].len())
     };
-    assert_eq!(blocks(Durability::OnDisk), (None, 2));
+    assert_eq!(publish_and_flush(Durability::OnDisk), (None, 2));
     let immediate = Some(ConfirmStatus::Accepted);
-    assert_eq!(blocks(Durability::InMemory), (immediate, 0));
+    assert_eq!(publish_and_flush(Durability::InMemory), (immediate, 0));
 }
 
-fn accepted(number: u32) -> QueueChange {
+fn accepted_change(number: u32) -> QueueChange {
     QueueChange::Accepted(StoredMessage {
         id: id(number),
         publish: publish(""),
@@ -53,7 +59,7 @@ fn accepted(number: u32) -> QueueChange {
     })
 }
 
-/// Consumer 1 holds two messages. Both are redelivered after it misses its heartbeats.
+/// Consumer 1 holds two messages. Both are redelivered after the consumer misses its heartbeats.
 #[test]
 fn two_missed_heartbeats_requeue_all_unacked_messages() {
     let heartbeat_interval = Some(SimDuration::from_millis(100));
@@ -67,24 +73,36 @@ fn two_missed_heartbeats_requeue_all_unacked_messages() {
     }
     for _ in 0..2 {
         let heartbeats = harness.timer(BrokerTimer::Heartbeat).effects();
-        assert_eq!(heartbeats.len(), 3, "two heartbeats and the next timer");
         assert_eq!(
-            receive(&mut harness, 2, Either::Right(ConsumerMessage::Alive(0))),
+            heartbeats.len(),
+            3,
+            "the broker should send two heartbeats and restart the timer"
+        );
+        assert_eq!(
+            receive(
+                &mut harness,
+                2,
+                Either::Right(ConsumerMessage::HeartbeatAck(0))
+            ),
             []
         );
     }
-    let lost = harness.timer(BrokerTimer::Heartbeat).effects();
+    let on_timeout = harness.timer(BrokerTimer::Heartbeat).effects();
     assert_eq!(harness.marks(), ["heartbeat_missed"]);
-    let gone = [0, 2].map(|offset| Effect::Disarm(BrokerTimer::Visible(offset)));
-    assert!(gone.iter().all(|effect| lost.contains(effect)));
+    let disarmed = [0, 2].map(|offset| Effect::Disarm(BrokerTimer::VisibilityTimeout(offset)));
+    assert!(disarmed.iter().all(|effect| on_timeout.contains(effect)));
     assert_eq!(
-        delivered(&lost),
+        deliveries(&on_timeout),
         [],
         "the other consumer is at its prefetch limit"
     );
-    assert_eq!(delivered(&receive(&mut harness, 2, ack(1))), [(2, 0, 2)]);
-    let back = receive(&mut harness, 1, Either::Right(ConsumerMessage::Alive(1)));
-    assert_eq!(delivered(&back), [(1, 2, 2)]);
+    assert_eq!(deliveries(&receive(&mut harness, 2, ack(1))), [(2, 0, 2)]);
+    let on_recovery = receive(
+        &mut harness,
+        1,
+        Either::Right(ConsumerMessage::HeartbeatAck(1)),
+    );
+    assert_eq!(deliveries(&on_recovery), [(1, 2, 2)]);
 }
 
 /// Returns whether the broker sends the confirm at each of three stages: when the message is accepted, received and
@@ -96,8 +114,9 @@ fn confirm_points(confirm_mode: ConfirmMode, transient: bool) -> [bool; 3] {
         ..settings()
     });
     let (offset, id) = (0, id(0));
-    let is_confirmed =
-        |effects: Vec<Effect<B>>| confirm_status(&effects) == Some(ConfirmStatus::Accepted);
+    let is_confirmed = |effects: Vec<Effect<TestBroker>>| {
+        confirm_status(&effects) == Some(ConfirmStatus::Accepted)
+    };
     let received = Either::Right(ConsumerMessage::Received { offset, id });
     [
         is_confirmed(receive_publish(&mut harness, 0, publish(""))),
@@ -109,30 +128,30 @@ fn confirm_points(confirm_mode: ConfirmMode, transient: bool) -> [bool; 3] {
 #[test]
 fn confirm_mode_determines_when_broker_confirms() {
     for transient in [false, true] {
-        let all = [
+        let modes = [
             ConfirmMode::UntilAccepted,
             ConfirmMode::UntilDelivered,
             ConfirmMode::UntilProcessed,
         ];
-        let answered = all.map(|waits| confirm_points(waits, transient));
+        let confirmed = modes.map(|confirm_mode| confirm_points(confirm_mode, transient));
         let expected = [
             [true, false, false],
             [false, true, false],
             [false, false, true],
         ];
-        assert_eq!(answered, expected, "transient: {transient}");
+        assert_eq!(confirmed, expected, "transient: {transient}");
     }
 }
 
-const RETRY: SimDuration = SimDuration::from_millis(100);
+const RETRY_INTERVAL: SimDuration = SimDuration::from_millis(100);
 
 /// Boots `node` as one of a mirrored pair, in which node 0 is the primary and node 4 is the mirror.
-fn mirrored_broker(node: u32) -> TestHarness<B> {
+fn mirrored_broker(node: u32) -> TestHarness<TestBroker> {
     let mut harness = TestHarness::new(Broker::new(BrokerSettings {
         mirror: Some(MirrorSettings {
             primary: NodeId(0),
             mirror: NodeId(4),
-            retry_interval: RETRY,
+            retry_interval: RETRY_INTERVAL,
         }),
         ..settings()
     }));
@@ -141,39 +160,40 @@ fn mirrored_broker(node: u32) -> TestHarness<B> {
 }
 
 fn receive_mirror_message(
-    harness: &mut TestHarness<B>,
+    harness: &mut TestHarness<TestBroker>,
     from: u32,
     msg: MirrorMessage,
-) -> Vec<Effect<B>> {
+) -> Vec<Effect<TestBroker>> {
     receive(harness, from, Either::Right(ConsumerMessage::Mirror(msg)))
 }
 
 #[test]
 fn primary_confirms_after_mirror_acknowledges() {
-    let mut first = mirrored_broker(0);
+    let mut primary = mirrored_broker(0);
     assert_eq!(
-        confirm_status(&receive_publish(&mut first, 0, publish(""))),
+        confirm_status(&receive_publish(&mut primary, 0, publish(""))),
         None
     );
-    let copied = receive_mirror_message(&mut first, 4, MirrorMessage::Copied(1));
-    assert_eq!(confirm_status(&copied), Some(ConfirmStatus::Accepted));
+    let on_ack = receive_mirror_message(&mut primary, 4, MirrorMessage::ReplicateAck(1));
+    assert_eq!(confirm_status(&on_ack), Some(ConfirmStatus::Accepted));
 }
 
 #[test]
 fn mirror_takes_over_after_three_missed_pings() {
     let mut mirror = mirrored_broker(4);
-    let (number, change) = (0, accepted(0));
-    receive_mirror_message(&mut mirror, 0, MirrorMessage::Copy { number, change });
+    let (number, change) = (0, accepted_change(0));
+    receive_mirror_message(&mut mirror, 0, MirrorMessage::Replicate { number, change });
     for _ in 0..2 {
         assert_eq!(mirror.timer(BrokerTimer::Mirror).effects().len(), 2);
     }
-    let taken_over = mirror.timer(BrokerTimer::Mirror).effects();
-    assert_eq!(delivered(&taken_over), [(1, 0, 1)]);
-    let (number, change) = (1, accepted(1));
-    let late = receive_mirror_message(&mut mirror, 0, MirrorMessage::Copy { number, change });
+    let failover = mirror.timer(BrokerTimer::Mirror).effects();
+    assert_eq!(deliveries(&failover), [(1, 0, 1)]);
+    let (number, change) = (1, accepted_change(1));
+    let on_stale_change =
+        receive_mirror_message(&mut mirror, 0, MirrorMessage::Replicate { number, change });
     let msg = Either::Right(ConsumerMessage::Mirror(MirrorMessage::TakenOver));
     let to = Group::One(NodeId(0));
-    assert_eq!(late, [Effect::Request(Transmit { to, msg })]);
+    assert_eq!(on_stale_change, [Effect::Request(Transmit { to, msg })]);
 }
 
 /// The queue has capacity for only two of the three messages in the batch, unless it drops an older message.
@@ -181,7 +201,7 @@ fn mirror_takes_over_after_three_missed_pings() {
 fn batch_is_accepted_atomically() {
     let publish_batch = |overflow| {
         let mut harness = broker(BrokerSettings {
-            limit: messages(4),
+            limit: message_limit(4),
             overflow,
             queues: one_queue(&[1], None),
             ..settings()
@@ -198,17 +218,17 @@ fn batch_is_accepted_atomically() {
             harness.layer.depth(),
         )
     };
-    let refused = (Some(ConfirmStatus::Refused), vec![], 2);
-    assert_eq!(publish_batch(Overflow::Reject), refused);
+    let rejected = (Some(ConfirmStatus::Rejected), vec![], 2);
+    assert_eq!(publish_batch(Overflow::Reject), rejected);
     let dropped = vec![(1, RemovalReason::Dropped)];
-    let taken = (Some(ConfirmStatus::Accepted), dropped, 4);
-    assert_eq!(publish_batch(Overflow::DropOldest), taken);
+    let accepted_batch = (Some(ConfirmStatus::Accepted), dropped, 4);
+    assert_eq!(publish_batch(Overflow::DropOldest), accepted_batch);
 }
 
 /// Until the transaction commits, no consumer receives the event and no other message can use its reserved capacity.
 #[test]
 fn prepared_event_reserves_capacity_and_is_not_delivered() {
-    let receive_step = |harness: &mut TestHarness<B>, number, step| {
+    let receive_step = |harness: &mut TestHarness<TestBroker>, number, step| {
         let id = id(number);
         let msg = Either::Left(ProducerMessage::Transaction { id, step });
         receive(harness, PRODUCER.0, msg)
@@ -219,19 +239,19 @@ fn prepared_event_reserves_capacity_and_is_not_delivered() {
         Effect::Request(Transmit { to, msg })
     };
     let mut settings = settings();
-    settings.limit = messages(1);
+    settings.limit = message_limit(1);
     for decision in [TransactionOutcome::Commit, TransactionOutcome::Abort] {
         let mut harness = broker(settings.clone());
-        let prepared = receive_step(&mut harness, 0, TransactionMessage::Prepare(publish("")));
-        assert!(prepared.contains(&send_step(TransactionMessage::Vote(
+        let on_prepare = receive_step(&mut harness, 0, TransactionMessage::Prepare(publish("")));
+        assert!(on_prepare.contains(&send_step(TransactionMessage::Vote(
             TransactionOutcome::Commit
         ))));
-        assert_eq!(delivered(&prepared), []);
-        let other = receive_publish(&mut harness, 1, publish(""));
-        assert_eq!(confirm_status(&other), Some(ConfirmStatus::Refused));
-        let decided = receive_step(&mut harness, 0, TransactionMessage::Decision(decision));
-        assert!(decided.contains(&send_step(TransactionMessage::Ack)));
-        let is_delivered = delivered(&decided) == [(1, 0, 1)];
+        assert_eq!(deliveries(&on_prepare), []);
+        let on_publish = receive_publish(&mut harness, 1, publish(""));
+        assert_eq!(confirm_status(&on_publish), Some(ConfirmStatus::Rejected));
+        let on_decision = receive_step(&mut harness, 0, TransactionMessage::Decision(decision));
+        assert!(on_decision.contains(&send_step(TransactionMessage::Ack)));
+        let is_delivered = deliveries(&on_decision) == [(1, 0, 1)];
         assert_eq!(is_delivered, decision == TransactionOutcome::Commit);
         assert_eq!(
             receive_step(&mut harness, 0, TransactionMessage::Prepare(publish(""))),

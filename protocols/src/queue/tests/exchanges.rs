@@ -3,10 +3,10 @@
 use super::*;
 
 /// Returns settings with three queues: `a` (consumed by node 1), `b` (consumed by node 2) and `c` (no consumer). The
-/// fanout exchange `x` is bound to `a` and `b`. `dead_letters` is the dead-letter target of `a`.
-fn with_exchange(dead_letters: Option<&str>) -> BrokerSettings {
-    let queue = |consumer: &[u32], dead_letters: Option<&str>| QueueSettings {
-        dead_letter_target: dead_letters.map(Text::from),
+/// fanout exchange `x` is bound to `a` and `b`. The argument sets the dead-letter target of `a`.
+fn exchange_settings(dead_letter_target: Option<&str>) -> BrokerSettings {
+    let queue = |consumer: &[u32], dead_letter_target: Option<&str>| QueueSettings {
+        dead_letter_target: dead_letter_target.map(Text::from),
         ..one_queue(consumer, None).remove(0)
     };
     let binding = |destination: &str| Binding {
@@ -19,7 +19,7 @@ fn with_exchange(dead_letters: Option<&str>) -> BrokerSettings {
     };
     BrokerSettings {
         queues: vec![
-            queue(&[1], dead_letters),
+            queue(&[1], dead_letter_target),
             queue(&[2], None),
             queue(&[], None),
         ],
@@ -38,7 +38,7 @@ fn with_exchange(dead_letters: Option<&str>) -> BrokerSettings {
     }
 }
 
-fn to_exchange(name: &str, mandatory: bool) -> Publish {
+fn publish_to_exchange(name: &str, mandatory: bool) -> Publish {
     let exchange = Text::from(name);
     let properties = MessageProperties {
         exchange,
@@ -48,24 +48,24 @@ fn to_exchange(name: &str, mandatory: bool) -> Publish {
     publish_with("nobody", properties)
 }
 
-fn routed(effects: &[Effect<B>]) -> Vec<(MessageId, Vec<u8>)> {
-    let routed = |effect: &Effect<B>| match effect {
+fn routing_events(effects: &[Effect<TestBroker>]) -> Vec<(MessageId, Vec<u8>)> {
+    let as_routing_event = |effect: &Effect<TestBroker>| match effect {
         Effect::Indicate(MessageEvent::Routed { id, queues }) => Some((*id, queues.clone())),
         _ => None,
     };
-    effects.iter().filter_map(routed).collect()
+    effects.iter().filter_map(as_routing_event).collect()
 }
 
 #[test]
 fn each_bound_queue_gets_a_copy() {
-    let mut harness = broker(with_exchange(None));
-    let effects = receive_publish(&mut harness, 0, to_exchange("x", false));
-    assert_eq!(routed(&effects), [(id(0), vec![1, 2])]);
+    let mut harness = broker(exchange_settings(None));
+    let effects = receive_publish(&mut harness, 0, publish_to_exchange("x", false));
+    assert_eq!(routing_events(&effects), [(id(0), vec![1, 2])]);
     assert_eq!(confirm_status(&effects), Some(ConfirmStatus::Accepted));
-    assert_eq!(delivered(&effects), [(1, 0, 1), (2, 0, 1)]);
-    let again = receive_publish(&mut harness, 0, to_exchange("x", false));
+    assert_eq!(deliveries(&effects), [(1, 0, 1), (2, 0, 1)]);
+    let on_duplicate = receive_publish(&mut harness, 0, publish_to_exchange("x", false));
     assert_eq!(
-        (again.len(), confirm_status(&again)),
+        (on_duplicate.len(), confirm_status(&on_duplicate)),
         (1, Some(ConfirmStatus::Accepted))
     );
     let (offset, id) = (0, id(0).in_queue(1));
@@ -83,24 +83,30 @@ fn each_bound_queue_gets_a_copy() {
 
 #[test]
 fn unroutable_message_is_dropped_or_rejected() {
-    let mut harness = broker(with_exchange(None));
-    let of = |publish| {
+    let mut harness = broker(exchange_settings(None));
+    let status_of = |publish| {
         confirm_status(&receive_publish(
-            &mut broker(with_exchange(None)),
+            &mut broker(exchange_settings(None)),
             0,
             publish,
         ))
     };
-    assert_eq!(of(publish("nobody")), Some(ConfirmStatus::Accepted));
-    assert_eq!(of(to_exchange("", true)), Some(ConfirmStatus::Refused));
-    assert_eq!(of(to_exchange("y", false)), Some(ConfirmStatus::Refused));
+    assert_eq!(status_of(publish("nobody")), Some(ConfirmStatus::Accepted));
+    assert_eq!(
+        status_of(publish_to_exchange("", true)),
+        Some(ConfirmStatus::Rejected)
+    );
+    assert_eq!(
+        status_of(publish_to_exchange("y", false)),
+        Some(ConfirmStatus::Rejected)
+    );
     receive_publish(&mut harness, 0, publish("nobody"));
     assert_eq!(harness.layer.depth(), 0);
 }
 
 #[test]
 fn request_with_another_producers_reply_queue_is_rejected() {
-    let mut settings = with_exchange(None);
+    let mut settings = exchange_settings(None);
     settings.queues[2] = QueueSettings {
         requester: Some(NodeId(4)),
         ..one_queue(&[4], None).remove(0)
@@ -110,15 +116,15 @@ fn request_with_another_producers_reply_queue_is_rejected() {
         ..MessageProperties::default()
     };
     let effects = receive_publish(&mut broker(settings), 0, publish_with("a", properties));
-    assert_eq!(confirm_status(&effects), Some(ConfirmStatus::Refused));
+    assert_eq!(confirm_status(&effects), Some(ConfirmStatus::Rejected));
 }
 
-/// If the target queue has a consumer, the message is routed there and delivered. Otherwise it is reported as
-/// dead-lettered.
+/// If the target queue has a consumer, the message is routed there and delivered. If the target queue has no consumer,
+/// the message is reported as dead-lettered.
 #[test]
 fn dead_letters_go_to_the_configured_target() {
-    let fails = |to| {
-        let mut harness = broker(with_exchange(Some(to)));
+    let dead_letter_to = |target| {
+        let mut harness = broker(exchange_settings(Some(target)));
         receive_publish(&mut harness, 0, publish("a"));
         let (offset, id) = (0, id(0).in_queue(1));
         let effects = receive(
@@ -127,19 +133,23 @@ fn dead_letters_go_to_the_configured_target() {
             Either::Right(ConsumerMessage::Nack { offset, id }),
         );
         assert_eq!(harness.layer.depth(), 1);
-        (routed(&effects), delivered(&effects), removals(&effects))
+        (
+            routing_events(&effects),
+            deliveries(&effects),
+            removals(&effects),
+        )
     };
     let moved = vec![(id(0).in_queue(1), vec![2])];
-    assert_eq!(fails("b"), (moved, vec![(2, 0, 1)], vec![]));
+    assert_eq!(dead_letter_to("b"), (moved, vec![(2, 0, 1)], vec![]));
     assert_eq!(
-        fails("c"),
+        dead_letter_to("c"),
         (vec![], vec![], vec![(0, RemovalReason::DeadLettered)])
     );
 }
 
 #[test]
 fn replay_returns_dead_letters_to_source_queue() {
-    let mut harness = broker(with_exchange(Some("c")));
+    let mut harness = broker(exchange_settings(Some("c")));
     receive_publish(&mut harness, 0, publish("a"));
     let (offset, id) = (0, id(0).in_queue(1));
     receive(
@@ -147,19 +157,23 @@ fn replay_returns_dead_letters_to_source_queue() {
         1,
         Either::Right(ConsumerMessage::Nack { offset, id }),
     );
-    let mut replayed = || {
+    let mut request_replay = || {
         let (id, replay) = (super::id(1), Replay::for_all_groups(0));
         let replay = Either::Left(ProducerMessage::Replay { id, replay });
-        delivered(&receive(&mut harness, PRODUCER.0, replay))
+        deliveries(&receive(&mut harness, PRODUCER.0, replay))
     };
-    assert_eq!(replayed(), [(1, 0, 1)]);
-    assert_eq!(replayed(), [], "a duplicate replay request is ignored");
+    assert_eq!(request_replay(), [(1, 0, 1)]);
+    assert_eq!(
+        request_replay(),
+        [],
+        "a duplicate replay request is ignored"
+    );
 }
 
 /// One atomic write removes the request and enqueues the reply, which reuses the request's ID.
 #[test]
 fn acknowledged_request_enqueues_a_reply() {
-    let mut settings = with_exchange(None);
+    let mut settings = exchange_settings(None);
     settings.queues[2] = QueueSettings {
         requester: Some(PRODUCER),
         ..one_queue(&[PRODUCER.0], None).remove(0)
@@ -176,18 +190,18 @@ fn acknowledged_request_enqueues_a_reply() {
         offset,
         id: request,
     };
-    let done = receive(&mut harness, 1, Either::Right(ack));
+    let on_ack = receive(&mut harness, 1, Either::Right(ack));
     let queues = vec![(3, None)];
-    let written = Effect::Persist(QueueChange::PassedOn { offset, queues });
-    assert!(done.contains(&written));
+    let move_write = Effect::Persist(QueueChange::Moved { offset, queues });
+    assert!(on_ack.contains(&move_write));
     let (offset, id) = (1, id(0).in_queue(3));
     let msg = Either::Left(ProducerMessage::Reply { offset, id });
-    let to = Group::One(PRODUCER);
-    assert!(done.contains(&Effect::Request(Transmit { to, msg })));
+    let target = Group::One(PRODUCER);
+    assert!(on_ack.contains(&Effect::Request(Transmit { to: target, msg })));
     receive(
         &mut harness,
         PRODUCER.0,
-        Either::Left(ProducerMessage::Taken { offset, id }),
+        Either::Left(ProducerMessage::ReplyAck { offset, id }),
     );
     assert_eq!(harness.layer.depth(), 0);
 }

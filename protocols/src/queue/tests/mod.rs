@@ -15,7 +15,7 @@ use sim_core::kernel::test_harness::TestHarness;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::wire;
 
-use super::consumer::ConsumerTimer::Worked;
+use super::consumer::ConsumerTimer::ProcessingDone;
 use super::*;
 use crate::atomic_commit::TransactionOutcome;
 use crate::messaging::{
@@ -24,11 +24,11 @@ use crate::messaging::{
 };
 use crate::partitioned_log::EventStyle;
 
-type B = Broker<FairLoss>;
-type C = Consumer<FairLoss>;
+type TestBroker = Broker<FairLoss>;
+type TestConsumer = Consumer<FairLoss>;
 
 const PRODUCER: NodeId = NodeId(3);
-const VISIBILITY: SimDuration = SimDuration::from_secs(30);
+const VISIBILITY_TIMEOUT: SimDuration = SimDuration::from_secs(30);
 
 fn one_queue(consumers: &[u32], ttl: Option<SimDuration>) -> Vec<QueueSettings> {
     vec![QueueSettings {
@@ -48,7 +48,7 @@ fn settings() -> BrokerSettings {
         transient: false,
         confirm_mode: ConfirmMode::UntilAccepted,
         heartbeat_interval: None,
-        visibility_timeout: VISIBILITY,
+        visibility_timeout: VISIBILITY_TIMEOUT,
         max_attempts: Some(2),
         idempotent: true,
         max_message_size: None,
@@ -60,14 +60,14 @@ fn settings() -> BrokerSettings {
     }
 }
 
-const fn messages(max: u32) -> QueueLimit {
+const fn message_limit(max: u32) -> QueueLimit {
     QueueLimit {
         messages: Some(max),
         bytes: None,
     }
 }
 
-fn broker(settings: BrokerSettings) -> TestHarness<B> {
+fn broker(settings: BrokerSettings) -> TestHarness<TestBroker> {
     let mut harness = TestHarness::new(Broker::new(settings));
     harness.boot();
     harness
@@ -89,7 +89,11 @@ fn publish_with(key: &str, properties: MessageProperties) -> Publish {
 }
 
 /// Publishes a message with sequence number `number` to the broker and returns the broker's effects.
-fn receive_publish(harness: &mut TestHarness<B>, number: u32, publish: Publish) -> Vec<Effect<B>> {
+fn receive_publish(
+    harness: &mut TestHarness<TestBroker>,
+    number: u32,
+    publish: Publish,
+) -> Vec<Effect<TestBroker>> {
     let id = id(number);
     let msg = Either::Left(ProducerMessage::Publish { id, publish });
     harness
@@ -100,14 +104,18 @@ fn receive_publish(harness: &mut TestHarness<B>, number: u32, publish: Publish) 
         .effects()
 }
 
-fn receive(harness: &mut TestHarness<B>, from: u32, msg: Message) -> Vec<Effect<B>> {
+fn receive(
+    harness: &mut TestHarness<TestBroker>,
+    from: u32,
+    msg: Message,
+) -> Vec<Effect<TestBroker>> {
     let from = NodeId(from);
     harness.indication(Arrival { from, msg }).effects()
 }
 
 /// Returns the consumer, the message's sequence number and the attempt number of each delivery in `effects`.
-fn delivered(effects: &[Effect<B>]) -> Vec<(u32, u32, u32)> {
-    let delivery = |effect: &Effect<B>| match effect {
+fn deliveries(effects: &[Effect<TestBroker>]) -> Vec<(u32, u32, u32)> {
+    let delivery = |effect: &Effect<TestBroker>| match effect {
         Effect::Request(Transmit {
             to: Group::One(to),
             msg: Either::Right(ConsumerMessage::Deliver(delivery)),
@@ -117,7 +125,7 @@ fn delivered(effects: &[Effect<B>]) -> Vec<(u32, u32, u32)> {
     effects.iter().filter_map(delivery).collect()
 }
 
-fn confirm_status(effects: &[Effect<B>]) -> Option<ConfirmStatus> {
+fn confirm_status(effects: &[Effect<TestBroker>]) -> Option<ConfirmStatus> {
     effects.iter().find_map(|effect| match effect {
         Effect::Request(Transmit {
             msg:
@@ -130,12 +138,12 @@ fn confirm_status(effects: &[Effect<B>]) -> Option<ConfirmStatus> {
     })
 }
 
-fn removals(effects: &[Effect<B>]) -> Vec<(u32, RemovalReason)> {
-    let end = |effect: &Effect<B>| match effect {
-        Effect::Indicate(MessageEvent::Ended { id, reason, .. }) => Some((id.seq, *reason)),
+fn removals(effects: &[Effect<TestBroker>]) -> Vec<(u32, RemovalReason)> {
+    let as_removal = |effect: &Effect<TestBroker>| match effect {
+        Effect::Indicate(MessageEvent::Removed { id, reason, .. }) => Some((id.seq, *reason)),
         _ => None,
     };
-    effects.iter().filter_map(end).collect()
+    effects.iter().filter_map(as_removal).collect()
 }
 
 fn ack(number: u32) -> Message {
@@ -167,26 +175,32 @@ fn message_is_persisted_confirmed_and_delivered() {
         confirm_status(&effects[1..2]),
         Some(ConfirmStatus::Accepted)
     );
-    assert_eq!(delivered(&effects), [(1, 0, 1)]);
-    assert_eq!(effects[3], Effect::Arm(BrokerTimer::Visible(0), VISIBILITY));
-    let again = receive_publish(&mut harness, 0, publish(""));
+    assert_eq!(deliveries(&effects), [(1, 0, 1)]);
     assert_eq!(
-        (again.len(), confirm_status(&again)),
+        effects[3],
+        Effect::Arm(BrokerTimer::VisibilityTimeout(0), VISIBILITY_TIMEOUT)
+    );
+    let on_duplicate = receive_publish(&mut harness, 0, publish(""));
+    assert_eq!(
+        (on_duplicate.len(), confirm_status(&on_duplicate)),
         (1, Some(ConfirmStatus::Accepted))
     );
-    let done = receive(&mut harness, 1, ack(0));
+    let on_ack = receive(&mut harness, 1, ack(0));
     let removed = Effect::Persist(QueueChange::Removed(0));
-    assert_eq!(done, [removed, Effect::Disarm(BrokerTimer::Visible(0))]);
+    assert_eq!(
+        on_ack,
+        [removed, Effect::Disarm(BrokerTimer::VisibilityTimeout(0))]
+    );
 }
 
 #[test]
 fn prefetch_limits_unacked_messages() {
     let mut harness = broker(settings());
-    let all: Vec<_> = (0..3)
-        .flat_map(|number| delivered(&receive_publish(&mut harness, number, publish(""))))
+    let all_deliveries: Vec<_> = (0..3)
+        .flat_map(|number| deliveries(&receive_publish(&mut harness, number, publish(""))))
         .collect();
-    assert_eq!(all, [(1, 0, 1), (2, 1, 1)]);
-    assert_eq!(delivered(&receive(&mut harness, 2, ack(1))), [(2, 2, 1)]);
+    assert_eq!(all_deliveries, [(1, 0, 1), (2, 1, 1)]);
+    assert_eq!(deliveries(&receive(&mut harness, 2, ack(1))), [(2, 2, 1)]);
 }
 
 /// A late acknowledgment still removes the message, even though another consumer holds it by then.
@@ -194,12 +208,12 @@ fn prefetch_limits_unacked_messages() {
 fn visibility_timeout_redelivers_to_another_consumer() {
     let mut harness = broker(settings());
     receive_publish(&mut harness, 0, publish(""));
-    let visible = harness.timer(BrokerTimer::Visible(0)).effects();
-    assert_eq!(delivered(&visible), [(2, 0, 2)]);
-    let late = receive(&mut harness, 1, ack(0));
-    assert_eq!(late, [Effect::Persist(QueueChange::Removed(0))]);
-    let done = receive(&mut harness, 2, ack(0));
-    assert_eq!(done, [Effect::Disarm(BrokerTimer::Visible(0))]);
+    let on_timeout = harness.timer(BrokerTimer::VisibilityTimeout(0)).effects();
+    assert_eq!(deliveries(&on_timeout), [(2, 0, 2)]);
+    let on_late_ack = receive(&mut harness, 1, ack(0));
+    assert_eq!(on_late_ack, [Effect::Persist(QueueChange::Removed(0))]);
+    let on_ack = receive(&mut harness, 2, ack(0));
+    assert_eq!(on_ack, [Effect::Disarm(BrokerTimer::VisibilityTimeout(0))]);
 }
 
 #[test]
@@ -207,24 +221,24 @@ fn message_is_dead_lettered_after_max_attempts() {
     let mut harness = broker(settings());
     receive_publish(&mut harness, 0, publish(""));
     let first = receive(&mut harness, 1, nack(0));
-    assert_eq!(delivered(&first), [(2, 0, 2)]);
+    assert_eq!(deliveries(&first), [(2, 0, 2)]);
     assert_eq!(
         receive(&mut harness, 1, nack(0)),
         [],
         "the consumer no longer holds the message"
     );
-    let last = receive(&mut harness, 2, nack(0));
-    assert_eq!(removals(&last), [(0, RemovalReason::DeadLettered)]);
-    assert!(last.contains(&Effect::Persist(QueueChange::DeadLettered(0))));
+    let on_last_nack = receive(&mut harness, 2, nack(0));
+    assert_eq!(removals(&on_last_nack), [(0, RemovalReason::DeadLettered)]);
+    assert!(on_last_nack.contains(&Effect::Persist(QueueChange::DeadLettered(0))));
     let (id, replay) = (id(1), Replay::for_all_groups(0));
     let msg = Either::Left(ProducerMessage::Replay { id, replay });
-    let replayed = receive(&mut harness, PRODUCER.0, msg.clone());
+    let on_replay = receive(&mut harness, PRODUCER.0, msg.clone());
     assert_eq!(
-        delivered(&replayed),
+        deliveries(&on_replay),
         [(1, 0, 1)],
         "the attempt count is reset"
     );
-    assert_eq!(delivered(&receive(&mut harness, PRODUCER.0, msg)), []);
+    assert_eq!(deliveries(&receive(&mut harness, PRODUCER.0, msg)), []);
 }
 
 /// Replayed dead letters count as new messages: they get a new TTL and are subject to the queue limit.
@@ -233,7 +247,7 @@ fn replay_requeues_dead_letters_up_to_capacity() {
     let ttl = Some(SimDuration::from_secs(1));
     let mut harness = broker(BrokerSettings {
         max_attempts: Some(1),
-        limit: messages(3),
+        limit: message_limit(3),
         queues: one_queue(&[1], ttl),
         ..settings()
     });
@@ -253,7 +267,7 @@ fn replay_requeues_dead_letters_up_to_capacity() {
         3,
         "only one of three dead letters fits"
     );
-    let expire = |harness: &mut TestHarness<B>, ms| {
+    let expire = |harness: &mut TestHarness<TestBroker>, ms| {
         let later = harness.advance(SimDuration::from_millis(ms));
         removals(&later.timer(BrokerTimer::Expiry).effects())
     };
@@ -261,7 +275,7 @@ fn replay_requeues_dead_letters_up_to_capacity() {
     assert_eq!(expire(&mut harness, 300), [(0, RemovalReason::Expired)]);
 }
 
-/// The acknowledgment refers to a message that had the same offset before it was lost in a crash.
+/// The acknowledgment refers to an earlier message that had the same offset and was lost in a crash.
 #[test]
 fn ack_with_mismatched_id_is_ignored() {
     let mut harness = broker(settings());
@@ -273,8 +287,8 @@ fn ack_with_mismatched_id_is_ignored() {
     ] {
         assert_eq!(receive(&mut harness, 1, Either::Right(response)), []);
     }
-    let visible = harness.timer(BrokerTimer::Visible(0)).effects();
-    assert_eq!(delivered(&visible), [(2, 5, 2)]);
+    let on_timeout = harness.timer(BrokerTimer::VisibilityTimeout(0)).effects();
+    assert_eq!(deliveries(&on_timeout), [(2, 5, 2)]);
 }
 
 #[test]
@@ -284,18 +298,18 @@ fn messages_with_same_key_are_delivered_in_order() {
         ..settings()
     });
     let keys = ["ann", "ann", "bob"].into_iter().zip(0..);
-    let all: Vec<_> = keys
-        .flat_map(|(key, number)| delivered(&receive_publish(&mut harness, number, publish(key))))
+    let all_deliveries: Vec<_> = keys
+        .flat_map(|(key, number)| deliveries(&receive_publish(&mut harness, number, publish(key))))
         .collect();
-    assert_eq!(all, [(1, 0, 1), (2, 2, 1)]);
-    assert_eq!(delivered(&receive(&mut harness, 2, ack(2))), []);
-    assert_eq!(delivered(&receive(&mut harness, 1, ack(0))), [(1, 1, 1)]);
+    assert_eq!(all_deliveries, [(1, 0, 1), (2, 2, 1)]);
+    assert_eq!(deliveries(&receive(&mut harness, 2, ack(2))), []);
+    assert_eq!(deliveries(&receive(&mut harness, 1, ack(0))), [(1, 1, 1)]);
 }
 
 #[test]
 fn full_queue_rejects_or_drops_oldest() {
-    let full = |overflow| {
-        let limit = messages(2);
+    let publish_to_full_queue = |overflow| {
+        let limit = message_limit(2);
         let mut harness = broker(BrokerSettings {
             limit,
             overflow,
@@ -308,13 +322,13 @@ fn full_queue_rejects_or_drops_oldest() {
         (confirm_status(&effects), removals(&effects))
     };
     assert_eq!(
-        full(Overflow::Reject),
-        (Some(ConfirmStatus::Refused), vec![])
+        publish_to_full_queue(Overflow::Reject),
+        (Some(ConfirmStatus::Rejected), vec![])
     );
     // Message 0 is older, but a consumer holds it.
     let dropped = vec![(1, RemovalReason::Dropped)];
     assert_eq!(
-        full(Overflow::DropOldest),
+        publish_to_full_queue(Overflow::DropOldest),
         (Some(ConfirmStatus::Accepted), dropped)
     );
 }
@@ -322,7 +336,7 @@ fn full_queue_rejects_or_drops_oldest() {
 /// Two 100-byte messages fill the queue. A message that exceeds the whole limit is rejected and evicts nothing.
 #[test]
 fn large_message_evicts_several_others() {
-    let of_size = |bytes| {
+    let publish_of_size = |bytes| {
         let body = MessageBody(bytes);
         let properties = MessageProperties {
             body,
@@ -330,7 +344,7 @@ fn large_message_evicts_several_others() {
         };
         publish_with("", properties)
     };
-    let bytes = Some(2 * wire::size(&of_size(100)) as u64);
+    let bytes = Some(2 * wire::size(&publish_of_size(100)) as u64);
     let mut harness = broker(BrokerSettings {
         limit: QueueLimit {
             messages: None,
@@ -341,14 +355,14 @@ fn large_message_evicts_several_others() {
         ..settings()
     });
     let mut dropped = |number, bytes| {
-        let effects = receive_publish(&mut harness, number, of_size(bytes));
+        let effects = receive_publish(&mut harness, number, publish_of_size(bytes));
         let removed = removals(&effects).into_iter().map(|(number, _)| number);
         (confirm_status(&effects), removed.collect::<Vec<u32>>())
     };
     let accepted = Some(ConfirmStatus::Accepted);
     assert_eq!(dropped(0, 100), (accepted, vec![]));
     assert_eq!(dropped(1, 100), (accepted, vec![]));
-    assert_eq!(dropped(2, 300), (Some(ConfirmStatus::Refused), vec![]));
+    assert_eq!(dropped(2, 300), (Some(ConfirmStatus::Rejected), vec![]));
     assert_eq!(dropped(3, 1), (accepted, vec![0]));
     assert_eq!(dropped(4, 200), (accepted, vec![1, 3]));
 }
@@ -363,10 +377,13 @@ fn message_expires_after_ttl() {
     receive_publish(&mut harness, 0, publish(""));
     let second = receive_publish(&mut harness, 1, publish(""));
     assert!(second.contains(&Effect::Arm(BrokerTimer::Expiry, SimDuration::from_secs(1))));
-    let over = harness
+    let after_ttl = harness
         .advance(SimDuration::from_secs(1))
         .timer(BrokerTimer::Expiry);
-    assert_eq!(removals(&over.effects()), [(1, RemovalReason::Expired)]);
+    assert_eq!(
+        removals(&after_ttl.effects()),
+        [(1, RemovalReason::Expired)]
+    );
 }
 
 #[test]
@@ -382,7 +399,7 @@ fn higher_priority_is_delivered_first() {
         };
         receive_publish(&mut harness, number, publish);
     }
-    assert_eq!(delivered(&receive(&mut harness, 1, ack(0))), [(1, 2, 1)]);
+    assert_eq!(deliveries(&receive(&mut harness, 1, ack(0))), [(1, 2, 1)]);
 }
 
 /// After a restart, the broker redelivers unacknowledged messages, because it does not know whether they were
@@ -397,9 +414,9 @@ fn durable_queue_survives_a_crash() {
         }
     }
     let incarnation = 1;
-    let mut harness = TestHarness::new(B::new(settings()));
+    let mut harness = TestHarness::new(TestBroker::new(settings()));
     let effects = harness.boot_with(Boot { disk, incarnation }).effects();
-    assert_eq!(delivered(&effects), [(1, 0, 1)]);
+    assert_eq!(deliveries(&effects), [(1, 0, 1)]);
     let volatile = BrokerSettings {
         durability: Durability::InMemory,
         ..settings()
@@ -415,8 +432,8 @@ fn durable_queue_survives_a_crash() {
 /// Processing time per message.
 const PROCESSING_TIME: SimDuration = SimDuration::from_millis(20);
 
-fn consumer(acknowledge: AckMode, inbox: bool) -> C {
-    Consumer::new(consumer_settings(acknowledge, inbox))
+fn consumer(ack_mode: AckMode, inbox: bool) -> TestConsumer {
+    Consumer::new(consumer_settings(ack_mode, inbox))
 }
 
 fn consumer_settings(ack_mode: AckMode, inbox: bool) -> ConsumerSettings {
@@ -427,7 +444,7 @@ fn consumer_settings(ack_mode: AckMode, inbox: bool) -> ConsumerSettings {
         receipts: false,
         ack_mode,
         prefetch: Some(1),
-        processing_time: Some(work.expect("a valid distribution")),
+        processing_time: Some(work.expect("the processing time distribution should be valid")),
         failure_probability: Probability::NEVER,
         inbox,
         unknown_version: None,
@@ -452,7 +469,7 @@ fn deliver(incarnation: u32, delivery_tag: u32, number: u32) -> Arrival<Message>
     }
 }
 
-fn processed(number: u32) -> Effect<C> {
+fn processed_effect(number: u32) -> Effect<TestConsumer> {
     Effect::Indicate(MessageEvent::Processed {
         id: id(number),
         key: Text::from("ann"),
@@ -461,48 +478,48 @@ fn processed(number: u32) -> Effect<C> {
     })
 }
 
-fn ack_effect(number: u32) -> Effect<C> {
+fn ack_effect(number: u32) -> Effect<TestConsumer> {
     let (to, msg) = (Group::One(NodeId(0)), ack(number));
     Effect::Request(Transmit { to, msg })
 }
 
 #[test]
 fn consumer_follows_its_ack_mode() {
-    let work = Effect::Arm(Worked(id(7)), SimDuration::from_millis(20));
+    let work = Effect::Arm(ProcessingDone(id(7)), SimDuration::from_millis(20));
     let mut harness = TestHarness::new(consumer(AckMode::AfterProcessing, false));
     harness.boot().choices(&[20_000]);
-    let begun = harness.indication(deliver(0, 0, 7)).effects();
-    assert_eq!(begun, slice::from_ref(&work));
+    let on_delivery = harness.indication(deliver(0, 0, 7)).effects();
+    assert_eq!(on_delivery, slice::from_ref(&work));
     assert_eq!(
         harness.indication(deliver(0, 0, 7)).effects(),
         [],
         "a duplicate delivery is ignored"
     );
     harness.advance(PROCESSING_TIME);
-    let done = harness.timer(Worked(id(7))).effects();
-    assert_eq!(done, [processed(7), ack_effect(7)]);
+    let on_completion = harness.timer(ProcessingDone(id(7))).effects();
+    assert_eq!(on_completion, [processed_effect(7), ack_effect(7)]);
     let mut harness = TestHarness::new(consumer(AckMode::OnReceipt, false));
     harness.boot().choices(&[20_000]);
     assert_eq!(
         harness.indication(deliver(0, 0, 7)).effects(),
         [ack_effect(7), work]
     );
-    let done = harness
+    let on_completion = harness
         .advance(PROCESSING_TIME)
-        .timer(Worked(id(7)))
+        .timer(ProcessingDone(id(7)))
         .effects();
-    assert_eq!(done, [processed(7)]);
+    assert_eq!(on_completion, [processed_effect(7)]);
 }
 
-/// Each message's timer starts on receipt, so that its causal chain leads to the delivery. If an earlier message
-/// finishes late, the timer is restarted.
+/// Each message's timer starts on receipt, so that the trace shows the delivery as the timer's cause. If an earlier
+/// message finishes late, the timer is restarted.
 #[test]
 fn consumer_processes_messages_sequentially() {
     let mut harness = TestHarness::new(consumer(AckMode::AfterProcessing, false));
     harness.boot().choices(&[20_000, 20_000]);
-    let [first, second] = [7, 8].map(|number| Worked(id(number)));
-    let begun = harness.indication(deliver(0, 0, 7)).effects();
-    assert_eq!(begun, [Effect::Arm(first, PROCESSING_TIME)]);
+    let [first, second] = [7, 8].map(|number| ProcessingDone(id(number)));
+    let on_delivery = harness.indication(deliver(0, 0, 7)).effects();
+    assert_eq!(on_delivery, [Effect::Arm(first, PROCESSING_TIME)]);
     let queued = harness.indication(deliver(0, 1, 8)).effects();
     assert_eq!(
         queued,
@@ -511,14 +528,14 @@ fn consumer_processes_messages_sequentially() {
     harness.advance(PROCESSING_TIME.saturating_mul(2));
     assert_eq!(
         harness.timer(first).effects(),
-        [processed(7), ack_effect(7)]
+        [processed_effect(7), ack_effect(7)]
     );
     assert_eq!(
         harness.timer(second).effects(),
         [Effect::Arm(second, PROCESSING_TIME)]
     );
-    let done = harness.advance(PROCESSING_TIME).timer(second).effects();
-    assert_eq!(done, [processed(8), ack_effect(8)]);
+    let on_completion = harness.advance(PROCESSING_TIME).timer(second).effects();
+    assert_eq!(on_completion, [processed_effect(8), ack_effect(8)]);
 }
 
 /// After a visibility timeout, the broker can redeliver a message to the consumer that is still processing it.
@@ -528,12 +545,12 @@ fn redelivery_during_processing_is_processed_once() {
     harness.boot().choices(&[20_000]);
     harness.indication(deliver(0, 0, 7)).effects();
     assert_eq!(harness.indication(deliver(0, 1, 7)).effects(), []);
-    let done = harness
+    let on_completion = harness
         .advance(PROCESSING_TIME)
-        .timer(Worked(id(7)))
+        .timer(ProcessingDone(id(7)))
         .effects();
-    assert_eq!(done, [processed(7), ack_effect(7)]);
-    assert_eq!(harness.timer(Worked(id(7))).effects(), []);
+    assert_eq!(on_completion, [processed_effect(7), ack_effect(7)]);
+    assert_eq!(harness.timer(ProcessingDone(id(7))).effects(), []);
 }
 
 /// A restarted broker redelivers all unacknowledged messages, so the old buffer would hold duplicates.
@@ -548,11 +565,11 @@ fn broker_restart_clears_consumer_buffer() {
         [],
         "the delivery is from an earlier broker incarnation"
     );
-    let done = harness
+    let on_completion = harness
         .advance(PROCESSING_TIME)
-        .timer(Worked(id(7)))
+        .timer(ProcessingDone(id(7)))
         .effects();
-    assert_eq!(done, [processed(7), ack_effect(7)]);
+    assert_eq!(on_completion, [processed_effect(7), ack_effect(7)]);
 }
 
 #[test]
@@ -564,78 +581,84 @@ fn inbox_deduplicates_after_restart() {
         .indication(deliver(0, 0, 7));
     let mut effects = harness
         .advance(PROCESSING_TIME)
-        .timer(Worked(id(7)))
+        .timer(ProcessingDone(id(7)))
         .effects();
-    let Some(Effect::Persist(done)) = effects.drain(1..2).next() else {
+    let Some(Effect::Persist(entry)) = effects.drain(1..2).next() else {
         panic!("expected the inbox write before the indication");
     };
     let mut disk = Inbox::default();
-    disk.apply(done);
+    disk.apply(entry);
     let incarnation = 1;
     let mut harness = TestHarness::new(consumer(AckMode::AfterProcessing, true));
     let indications = harness.boot_with(Boot { disk, incarnation }).effects();
-    assert_eq!(indications, [processed(7)]);
+    assert_eq!(indications, [processed_effect(7)]);
     assert_eq!(
         harness.indication(deliver(0, 1, 7)).effects(),
         [ack_effect(7)]
     );
 }
 
-/// Delivers a version 2 message and then a version 1 message to a consumer of `release`. Returns the number of effects
-/// for each.
-fn new_version(unknown: UnknownVersionPolicy, release: u32) -> [usize; 2] {
-    let mut harness = TestHarness::new(C::new(ConsumerSettings {
+/// Delivers a version 2 message and then a version 1 message to a consumer that understands versions up to `release`.
+/// Returns the number of effects for each message.
+fn process_new_version(policy: UnknownVersionPolicy, release: u32) -> [usize; 2] {
+    let mut harness = TestHarness::new(TestConsumer::new(ConsumerSettings {
         processing_time: None,
-        unknown_version: Some(unknown),
+        unknown_version: Some(policy),
         ..consumer_settings(AckMode::AfterProcessing, false)
     }));
     let (disk, incarnation) = (Inbox::default(), release - 1);
     harness.boot_with(Boot { disk, incarnation });
-    let mut new = deliver(0, 0, 7);
-    if let Either::Right(ConsumerMessage::Deliver(delivery)) = &mut new.msg {
+    let mut version_2 = deliver(0, 0, 7);
+    if let Either::Right(ConsumerMessage::Deliver(delivery)) = &mut version_2.msg {
         let headers = vec![Text::from("version=2")];
         delivery.publish.properties = Some(Arc::new(MessageProperties {
             headers,
             ..MessageProperties::default()
         }));
     }
-    [new, deliver(0, 1, 8)].map(|arrival| harness.indication(arrival).effects().len())
+    [version_2, deliver(0, 1, 8)].map(|arrival| harness.indication(arrival).effects().len())
 }
 
 /// Two effects mean that the message was processed and acknowledged. One effect is an ack or nack without processing.
 #[test]
 fn old_release_does_not_process_new_version() {
-    assert_eq!(new_version(UnknownVersionPolicy::Drop, 1), [1, 2]);
-    assert_eq!(new_version(UnknownVersionPolicy::Fail, 1), [1, 2]);
-    assert_eq!(new_version(UnknownVersionPolicy::Stop, 1), [0, 0]);
-    assert_eq!(new_version(UnknownVersionPolicy::Stop, 2), [2, 2]);
+    assert_eq!(process_new_version(UnknownVersionPolicy::Drop, 1), [1, 2]);
+    assert_eq!(process_new_version(UnknownVersionPolicy::Fail, 1), [1, 2]);
+    assert_eq!(process_new_version(UnknownVersionPolicy::Stop, 1), [0, 0]);
+    assert_eq!(process_new_version(UnknownVersionPolicy::Stop, 2), [2, 2]);
 }
 
 #[test]
 fn consumer_fetches_details_of_thin_event() {
-    let mut harness = TestHarness::new(C::new(ConsumerSettings {
+    let mut harness = TestHarness::new(TestConsumer::new(ConsumerSettings {
         processing_time: None,
         events: EventStyle::Thin,
         ..consumer_settings(AckMode::AfterProcessing, false)
     }));
     harness.boot();
-    let requested = harness.indication(deliver(0, 0, 7)).effects();
-    let (to, msg) = (PRODUCER.into(), Either::Left(ProducerMessage::Ask(id(7))));
-    assert_eq!(requested[0], Effect::Request(Transmit { to, msg }));
-    let indications = Either::Left(ProducerMessage::Tell(id(7), MessageBody(0)));
-    let effects = receive_from_producer(&mut harness, indications.clone());
+    let on_thin_event = harness.indication(deliver(0, 0, 7)).effects();
+    let (to, msg) = (
+        PRODUCER.into(),
+        Either::Left(ProducerMessage::DetailsRequest(id(7))),
+    );
+    assert_eq!(on_thin_event[0], Effect::Request(Transmit { to, msg }));
+    let details = Either::Left(ProducerMessage::DetailsResponse(id(7), MessageBody(0)));
+    let effects = receive_from_producer(&mut harness, details.clone());
     assert!(matches!(
         effects[0],
         Effect::Indicate(MessageEvent::Processed { .. })
     ));
     assert_eq!(
-        receive_from_producer(&mut harness, indications),
+        receive_from_producer(&mut harness, details),
         [],
         "a duplicate response is ignored"
     );
 }
 
-fn receive_from_producer(harness: &mut TestHarness<C>, msg: Message) -> Vec<Effect<C>> {
+fn receive_from_producer(
+    harness: &mut TestHarness<TestConsumer>,
+    msg: Message,
+) -> Vec<Effect<TestConsumer>> {
     let from = PRODUCER;
     harness.indication(Arrival { from, msg }).effects()
 }

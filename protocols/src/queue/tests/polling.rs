@@ -1,29 +1,33 @@
 //! Tests for polling consumers.
 
-use super::super::consumer::ConsumerTimer::Ask;
+use super::super::consumer::ConsumerTimer::Poll;
 use super::*;
 
-const WAIT: SimDuration = SimDuration::from_secs(1);
+const POLL_WAIT: SimDuration = SimDuration::from_secs(1);
 
-fn polling_broker(wait: SimDuration) -> TestHarness<B> {
+fn polling_broker(wait: SimDuration) -> TestHarness<TestBroker> {
     broker(BrokerSettings {
         poll_wait: Some(wait),
         ..settings()
     })
 }
 
-fn receive_poll(harness: &mut TestHarness<B>, from: u32, number: u32) -> Vec<Effect<B>> {
+fn receive_poll(
+    harness: &mut TestHarness<TestBroker>,
+    from: u32,
+    number: u32,
+) -> Vec<Effect<TestBroker>> {
     receive(
         harness,
         from,
-        Either::Right(ConsumerMessage::Ask {
+        Either::Right(ConsumerMessage::Poll {
             incarnation: 0,
             number,
         }),
     )
 }
 
-fn send_effect(to: u32, msg: ConsumerMessage) -> Effect<B> {
+fn send_effect(to: u32, msg: ConsumerMessage) -> Effect<TestBroker> {
     let (to, msg) = (Group::One(NodeId(to)), Either::Right(msg));
     Effect::Request(Transmit { to, msg })
 }
@@ -36,34 +40,34 @@ fn short_poll_returns_one_message_or_empty() {
         [send_effect(1, ConsumerMessage::Empty)]
     );
     for number in 0..2 {
-        let published = receive_publish(&mut harness, number, publish(""));
-        assert_eq!(delivered(&published), [], "no consumer is polling");
+        let on_publish = receive_publish(&mut harness, number, publish(""));
+        assert_eq!(deliveries(&on_publish), [], "no consumer is polling");
     }
-    assert_eq!(delivered(&receive_poll(&mut harness, 1, 1)), [(1, 0, 1)]);
+    assert_eq!(deliveries(&receive_poll(&mut harness, 1, 1)), [(1, 0, 1)]);
     assert_eq!(
         receive_poll(&mut harness, 1, 1),
         [],
         "a duplicate poll is ignored"
     );
-    assert_eq!(delivered(&receive_poll(&mut harness, 1, 2)), [(1, 1, 1)]);
+    assert_eq!(deliveries(&receive_poll(&mut harness, 1, 2)), [(1, 1, 1)]);
 }
 
 #[test]
 fn long_poll_waits_for_a_message() {
-    let mut harness = polling_broker(WAIT);
-    let waited = BrokerTimer::Waited(NodeId(2));
+    let mut harness = polling_broker(POLL_WAIT);
+    let poll_timeout = BrokerTimer::PollTimeout(NodeId(2));
     assert_eq!(
         receive_poll(&mut harness, 2, 0),
-        [Effect::Arm(waited, WAIT)]
+        [Effect::Arm(poll_timeout, POLL_WAIT)]
     );
-    let published = receive_publish(&mut harness, 0, publish(""));
-    assert_eq!(delivered(&published), [(2, 0, 1)]);
-    assert!(published.contains(&Effect::Disarm(waited)));
+    let on_publish = receive_publish(&mut harness, 0, publish(""));
+    assert_eq!(deliveries(&on_publish), [(2, 0, 1)]);
+    assert!(on_publish.contains(&Effect::Disarm(poll_timeout)));
     assert_eq!(
         receive_poll(&mut harness, 2, 1),
-        [Effect::Arm(waited, WAIT)]
+        [Effect::Arm(poll_timeout, POLL_WAIT)]
     );
-    let empty = harness.timer(waited).effects();
+    let empty = harness.timer(poll_timeout).effects();
     assert_eq!(empty, [send_effect(2, ConsumerMessage::Empty)]);
 }
 
@@ -73,15 +77,15 @@ fn denied_consumer_stops_polling() {
     queues[0].denied_consumers = vec![NodeId(2)];
     let mut harness = broker(BrokerSettings {
         queues,
-        poll_wait: Some(WAIT),
+        poll_wait: Some(POLL_WAIT),
         ..settings()
     });
-    let refused = [send_effect(2, ConsumerMessage::Forbidden)];
-    assert_eq!(receive_poll(&mut harness, 2, 0), refused);
+    let rejection = [send_effect(2, ConsumerMessage::Forbidden)];
+    assert_eq!(receive_poll(&mut harness, 2, 0), rejection);
     let mut harness = TestHarness::new(polling_consumer());
     harness.boot().effects();
     let forbidden = receive_from_broker(&mut harness, ConsumerMessage::Forbidden);
-    assert_eq!(forbidden, [Effect::Disarm(Ask)]);
+    assert_eq!(forbidden, [Effect::Disarm(Poll)]);
 }
 
 const POLLING: PollSettings = PollSettings {
@@ -89,7 +93,7 @@ const POLLING: PollSettings = PollSettings {
     retry_interval: SimDuration::from_secs(2),
 };
 
-fn polling_consumer() -> C {
+fn polling_consumer() -> TestConsumer {
     Consumer::new(ConsumerSettings {
         broker: NodeId(0),
         mirror: None,
@@ -106,38 +110,41 @@ fn polling_consumer() -> C {
     })
 }
 
-fn receive_from_broker(harness: &mut TestHarness<C>, msg: ConsumerMessage) -> Vec<Effect<C>> {
+fn receive_from_broker(
+    harness: &mut TestHarness<TestConsumer>,
+    msg: ConsumerMessage,
+) -> Vec<Effect<TestConsumer>> {
     let (from, msg) = (NodeId(0), Either::Right(msg));
     harness.indication(Arrival { from, msg }).effects()
 }
 
-fn poll_effects(number: u32) -> [Effect<C>; 2] {
-    let msg = Either::Right(ConsumerMessage::Ask {
+fn poll_effects(number: u32) -> [Effect<TestConsumer>; 2] {
+    let msg = Either::Right(ConsumerMessage::Poll {
         incarnation: 0,
         number,
     });
     let to = Group::One(NodeId(0));
     [
         Effect::Request(Transmit { to, msg }),
-        Effect::Arm(Ask, POLLING.retry_interval),
+        Effect::Arm(Poll, POLLING.retry_interval),
     ]
 }
 
 #[test]
 fn consumer_polls_when_idle() {
     let mut harness = TestHarness::new(polling_consumer());
-    let booted = harness.boot().choices(&[20_000]).effects();
-    assert_eq!(booted, poll_effects(0));
+    let on_boot = harness.boot().choices(&[20_000]).effects();
+    assert_eq!(on_boot, poll_effects(0));
     let empty = receive_from_broker(&mut harness, ConsumerMessage::Empty);
-    assert_eq!(empty, [Effect::Arm(Ask, POLLING.interval)]);
-    assert_eq!(harness.timer(Ask).effects(), poll_effects(1));
-    let begun = harness.indication(deliver(0, 0, 7)).effects();
-    let work = Effect::Arm(Worked(id(7)), PROCESSING_TIME);
-    assert_eq!(begun, [Effect::Disarm(Ask), work]);
-    let done = harness
+    assert_eq!(empty, [Effect::Arm(Poll, POLLING.interval)]);
+    assert_eq!(harness.timer(Poll).effects(), poll_effects(1));
+    let on_delivery = harness.indication(deliver(0, 0, 7)).effects();
+    let processing_timer = Effect::Arm(ProcessingDone(id(7)), PROCESSING_TIME);
+    assert_eq!(on_delivery, [Effect::Disarm(Poll), processing_timer]);
+    let on_completion = harness
         .advance(PROCESSING_TIME)
-        .timer(Worked(id(7)))
+        .timer(ProcessingDone(id(7)))
         .effects();
-    assert_eq!(done[..2], [processed(7), ack_effect(7)]);
-    assert_eq!(done[2..], poll_effects(2));
+    assert_eq!(on_completion[..2], [processed_effect(7), ack_effect(7)]);
+    assert_eq!(on_completion[2..], poll_effects(2));
 }

@@ -11,7 +11,7 @@ use crate::rpc::budget::RetryBudget;
 use crate::rpc::policy::LoadBalancing;
 
 impl<S: Service> Caller<S> {
-    /// Picks the server for the next attempt. Returns `None` if the circuit breakers of all candidates reject it.
+    /// Picks the server for the next attempt. Returns `None` if every candidate's circuit breaker rejects the attempt.
     pub(super) fn pick_server<P: Protocol>(
         &mut self,
         number: u32,
@@ -23,7 +23,7 @@ impl<S: Service> Caller<S> {
                 .map(|permit| (target, permit));
         }
         let count = u32::try_from(self.servers.len()).unwrap_or(u32::MAX);
-        let (first, candidates) = match self.policy.load_balancing {
+        let (first_index, candidate_count) = match self.policy.load_balancing {
             LoadBalancing::PickFirst => (0, 1),
             LoadBalancing::RoundRobin => {
                 self.server_index = (self.server_index + 1) % count;
@@ -40,7 +40,7 @@ impl<S: Service> Caller<S> {
             }
             LoadBalancing::Leader => (self.server_index, count),
         };
-        for index in first..first + candidates {
+        for index in first_index..first_index + candidate_count {
             let server = self.servers[(index % count) as usize];
             if let Some(permit) = self.acquire_permit(server, fx) {
                 return Some((server, permit));
@@ -52,10 +52,11 @@ impl<S: Service> Caller<S> {
     /// Returns the number of attempts in flight to the server at `index`.
     fn in_flight_to(&self, index: u32) -> usize {
         let server = self.servers[index as usize];
-        let sent = self.pending.values().flat_map(|pending| &pending.attempts);
-        let is_in_flight =
-            |sent: &&Attempt| sent.to == server && sent.state == AttemptState::InFlight;
-        sent.filter(is_in_flight).count()
+        let attempts = self.pending.values().flat_map(|pending| &pending.attempts);
+        let is_in_flight = |attempt: &&Attempt| {
+            attempt.server == server && attempt.state == AttemptState::InFlight
+        };
+        attempts.filter(is_in_flight).count()
     }
 
     /// Acquires a permit from a server's circuit breaker. Returns `None` if the breaker rejects the attempt, and
@@ -114,7 +115,7 @@ impl<S: Service> Caller<S> {
 
     /// Handles a redirect to `leader`. Returns `true` if the call should be resent immediately.
     ///
-    /// More redirects than there are servers mean that no leader is known yet, so the call must back off.
+    /// If a call is redirected more often than there are servers, no leader is known yet, so the call must back off.
     pub(super) fn follow_redirect(&mut self, number: u32, from: NodeId, leader: NodeId) -> bool {
         let index = self.servers.iter().position(|server| *server == leader);
         let (Some(index), Some(pending)) = (index, self.pending.get_mut(&number)) else {
@@ -128,7 +129,7 @@ impl<S: Service> Caller<S> {
         let is_in_flight = pending
             .attempts
             .iter()
-            .any(|sent| sent.state == AttemptState::InFlight);
+            .any(|attempt| attempt.state == AttemptState::InFlight);
         !is_in_flight && !pending.is_backing_off && pending.redirects as usize <= self.servers.len()
     }
 

@@ -38,20 +38,20 @@ pub struct Backends {
 pub(super) struct Proxy<S: Service> {
     pub(super) fan_out: FanOut,
     pub(super) caller: Caller<S>,
-    /// The job number of each backend call, by call number.
+    /// Maps the call number of each backend call to the number of the job that made the call.
     pub(super) jobs: BTreeMap<u32, u32>,
 }
 
 impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
-    /// Calls the next backend, or all backends if the fan-out is parallel.
+    /// Calls the next backend for the job `number`. If the fan-out is parallel, calls all backends instead.
     pub(super) fn call_backends(&mut self, number: u32, fx: &mut impl Effects<Self>) {
         let Some(proxy) = &self.proxy else {
             return;
         };
-        let all = proxy.caller.servers().to_vec();
+        let servers = proxy.caller.servers().to_vec();
         let targets: Vec<(u32, Option<NodeId>)> = match proxy.fan_out {
             FanOut::One => alloc::vec![(0, None)],
-            _ => (0..).zip(all.iter().copied().map(Some)).collect(),
+            _ => (0..).zip(servers.iter().copied().map(Some)).collect(),
         };
         let count = u32::try_from(targets.len()).unwrap_or(u32::MAX);
         let concurrency = if proxy.fan_out == FanOut::Sequential {
@@ -59,11 +59,11 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
         } else {
             targets.len()
         };
-        let started = self
+        let started_calls = self
             .workers
             .job(number)
             .map_or(0, |job| job.backend_calls as usize);
-        for (part, target) in targets.into_iter().skip(started).take(concurrency) {
+        for (part, target) in targets.into_iter().skip(started_calls).take(concurrency) {
             let Some(job) = self.workers.job(number) else {
                 return;
             };
@@ -74,7 +74,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
             };
             let call = NewCall {
                 key: IdempotencyKey {
-                    part: job.key.part.wrapping_mul(count).wrapping_add(part),
+                    subcall: job.key.subcall.wrapping_mul(count).wrapping_add(part),
                     ..job.key
                 },
                 request: job.request,
@@ -108,19 +108,20 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
             return;
         };
         let result = match completed.outcome {
-            CallOutcome::Success(reply) => CallResult::Done(reply),
-            CallOutcome::Refused | CallOutcome::Failed(_) => CallResult::Refused,
+            CallOutcome::Success(reply) => CallResult::Success(reply),
+            CallOutcome::Rejected | CallOutcome::Failed(_) => CallResult::Rejected,
             CallOutcome::Expired => CallResult::Expired,
             CallOutcome::Unknown => CallResult::Unknown,
         };
-        let is_done = matches!(result, CallResult::Done(_));
+        let is_success = matches!(result, CallResult::Success(_));
         job.backend_replies += 1;
-        let result = (completed.key.part, result);
+        let result = (completed.key.subcall, result);
         job.result = Some(match job.result.take() {
             Some(merged) => merge_results(merged, result),
             None => result,
         });
-        if job.backend_replies == expected_replies || (fan_out == FanOut::Sequential && !is_done) {
+        if job.backend_replies == expected_replies || (fan_out == FanOut::Sequential && !is_success)
+        {
             let result = job.result.take();
             self.finish_job(number, result.map(|(_, result)| result), fx);
         } else if fan_out == FanOut::Sequential {
@@ -129,22 +130,22 @@ impl<S: Service, Q: AtLeast<FairLoss>> Server<S, Q> {
     }
 }
 
-/// Merges the results of two parts of a call. If both were executed, the merged result is the reply of the
-/// lower-numbered part. The call counts as rejected only if both parts were rejected.
+/// Merges the results of two subcalls, each given with its subcall number. If both succeeded, the merged result is the
+/// reply to the lower-numbered subcall. The whole call counts as rejected only if both subcalls were rejected.
 fn merge_results<R>(
-    one: (u32, CallResult<R>),
-    other: (u32, CallResult<R>),
+    first: (u32, CallResult<R>),
+    second: (u32, CallResult<R>),
 ) -> (u32, CallResult<R>) {
-    let (one, other) = if one.0 <= other.0 {
-        (one, other)
+    let (first, second) = if first.0 <= second.0 {
+        (first, second)
     } else {
-        (other, one)
+        (second, first)
     };
-    let result = match (one.1, other.1) {
-        (CallResult::Done(reply), CallResult::Done(_)) => CallResult::Done(reply),
-        (CallResult::Refused, CallResult::Refused) => CallResult::Refused,
+    let result = match (first.1, second.1) {
+        (CallResult::Success(reply), CallResult::Success(_)) => CallResult::Success(reply),
+        (CallResult::Rejected, CallResult::Rejected) => CallResult::Rejected,
         (CallResult::Expired, _) | (_, CallResult::Expired) => CallResult::Expired,
         _ => CallResult::Unknown,
     };
-    (one.0, result)
+    (first.0, result)
 }

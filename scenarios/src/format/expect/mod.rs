@@ -15,13 +15,13 @@ mod parser;
 mod vocabulary;
 
 use super::entry::{MetricInfo, MetricKind};
+use crate::engine_builder::NodeScope;
+use crate::reader::message_text::{closest_match, sanitize_input};
 use crate::reader::source_span::SourceSpan;
-use crate::reader::words::{shown, similar};
-use crate::stage::NodeScope;
 use sim_core::kernel::time::SimDuration;
 use std::fmt;
 
-pub(super) use parser::read;
+pub(super) use parser::parse_assertion;
 pub(super) use vocabulary::AssertionVocabulary;
 
 /// One assertion from `expect` or `--expect`.
@@ -70,7 +70,7 @@ pub enum AssertionKind {
     /// A bound on a metric over the whole run or a time window.
     Metric {
         /// The metric to compare.
-        term: MetricExpr,
+        expr: MetricExpr,
         /// The part of the run to measure.
         window: TimeWindow,
         /// The comparison operator.
@@ -80,10 +80,11 @@ pub enum AssertionKind {
         /// The source text of the threshold, for the report.
         bound_text: String,
     },
-    /// A bound on the recovery time: the time from the last fault until a metric permanently meets a condition.
+    /// A bound on the recovery time, which is the time from the last fault until a metric meets a condition and keeps
+    /// meeting it.
     Recovery {
         /// The metric to compare.
-        term: MetricExpr,
+        expr: MetricExpr,
         /// The comparison that holds once the metric has recovered.
         comparison: Comparison,
         /// The threshold.
@@ -98,8 +99,8 @@ impl AssertionKind {
     #[must_use]
     pub fn metric(&self) -> Option<&str> {
         match self {
-            AssertionKind::Metric { term, .. } | AssertionKind::Recovery { term, .. } => {
-                Some(&term.metric)
+            AssertionKind::Metric { expr, .. } | AssertionKind::Recovery { expr, .. } => {
+                Some(&expr.metric)
             }
             _ => None,
         }
@@ -123,39 +124,39 @@ impl MetricExpr {
     ///
     /// # Errors
     /// Returns an error message if the expression is invalid.
-    pub fn parse(text: &str, known: &[MetricInfo]) -> Result<(MetricExpr, MetricInfo), String> {
+    pub fn parse(text: &str, metrics: &[MetricInfo]) -> Result<(MetricExpr, MetricInfo), String> {
         let text = text.trim();
         let call = text.strip_suffix(')').and_then(|rest| rest.split_once('('));
         let info = |name: &str| {
-            let found = known.iter().find(|info| info.name == name).copied();
-            let suggestion = similar(name, known.iter().map(|info| info.name));
+            let metric_info = metrics.iter().find(|info| info.name == name).copied();
+            let suggestion = closest_match(name, metrics.iter().map(|info| info.name));
             let help = match suggestion {
                 Some(suggestion) => format!("did you mean `{suggestion}`?"),
                 None => "see `stormglass list metrics`".to_owned(),
             };
-            found.ok_or_else(|| format!("unknown metric `{}` ({help})", shown(name)))
+            metric_info.ok_or_else(|| format!("unknown metric `{}` ({help})", sanitize_input(name)))
         };
         let (mut statistic, mut kind) = (None, None);
-        let found = match call {
+        let metric_info = match call {
             None => info(text)?,
-            Some((word, inner)) => match (self::statistic(word.trim()), info(word.trim())) {
-                (Some(read), _) => {
-                    statistic = Some(read);
+            Some((word, inner)) => match (self::parse_statistic(word.trim()), info(word.trim())) {
+                (Some(parsed), _) => {
+                    statistic = Some(parsed);
                     info(inner.trim())?
                 }
-                (None, Ok(found)) if found.by_kind => {
+                (None, Ok(metric_info)) if metric_info.is_filterable_by_kind => {
                     kind = Some(inner.trim().to_owned());
-                    found
+                    metric_info
                 }
                 _ => {
                     return Err(format!(
                         "unknown statistic `{}`; expected one of mean, min, max, p1 .. p99",
-                        shown(word)
+                        sanitize_input(word)
                     ));
                 }
             },
         };
-        let default_statistic = match found.kind {
+        let default_statistic = match metric_info.kind {
             MetricKind::Scalar => None,
             MetricKind::Distribution => Some(Statistic::Mean),
             MetricKind::Gauge => Some(Statistic::Max),
@@ -163,22 +164,22 @@ impl MetricExpr {
         if default_statistic.is_none() && statistic.is_some() {
             return Err(format!(
                 "`{}` has only one value per run, so it takes no statistic",
-                found.name
+                metric_info.name
             ));
         }
-        let term = MetricExpr {
+        let expr = MetricExpr {
             statistic: statistic.or(default_statistic),
-            metric: found.name.to_owned(),
+            metric: metric_info.name.to_owned(),
             kind,
         };
-        Ok((term, found))
+        Ok((expr, metric_info))
     }
 }
 
 impl fmt::Display for MetricExpr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let of = self.kind.as_ref().map(|kind| format!("({kind})"));
-        let metric = format!("{}{}", self.metric, of.unwrap_or_default());
+        let kind_suffix = self.kind.as_ref().map(|kind| format!("({kind})"));
+        let metric = format!("{}{}", self.metric, kind_suffix.unwrap_or_default());
         match self.statistic {
             None => f.write_str(&metric),
             Some(Statistic::Mean) => write!(f, "mean({metric})"),
@@ -196,21 +197,21 @@ impl fmt::Display for MetricExpr {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimeWindow {
     /// The whole run.
-    Whole,
-    /// From this time to the end of the run.
+    WholeRun,
+    /// From the given time to the end of the run.
     After(SimDuration),
-    /// From the start of the run to this time.
+    /// From the start of the run to the given time.
     Before(SimDuration),
     /// From the first time to the second.
     Between(SimDuration, SimDuration),
 }
 
 impl TimeWindow {
-    /// Returns the start and end of the window. `None` stands for the start or end of the run.
+    /// Returns the start and end of the window. A bound is `None` if the window extends to the start or end of the run.
     #[must_use]
     pub const fn bounds(self) -> [Option<SimDuration>; 2] {
         match self {
-            TimeWindow::Whole => [None, None],
+            TimeWindow::WholeRun => [None, None],
             TimeWindow::After(from) => [Some(from), None],
             TimeWindow::Before(to) => [None, Some(to)],
             TimeWindow::Between(from, to) => [Some(from), Some(to)],
@@ -293,7 +294,7 @@ pub enum Threshold {
 }
 
 /// Parses the name of a statistic, such as `mean` or `p99`.
-pub(in crate::format) fn statistic(name: &str) -> Option<Statistic> {
+pub(in crate::format) fn parse_statistic(name: &str) -> Option<Statistic> {
     match name {
         "mean" => Some(Statistic::Mean),
         "min" => Some(Statistic::Min),

@@ -2,71 +2,71 @@
 
 use super::vocabulary::AssertionVocabulary;
 use super::{Assertion, AssertionKind};
+use crate::engine_builder::NodeScope;
 use crate::reader::amount::Dimension;
 use crate::reader::context::Context;
 use crate::reader::diagnostic::{Code, Diagnostic};
 use crate::reader::expr::Value;
-use crate::reader::lexemes::{Token, tokens};
-use crate::reader::range::ranges;
-use crate::reader::raw::Raw;
+use crate::reader::lexer::{Token, tokenize};
+use crate::reader::range::parse_ranges;
+use crate::reader::raw::RawRon;
 use crate::reader::source_span::SourceSpan;
-use crate::reader::units::bad_time;
-use crate::stage::NodeScope;
+use crate::reader::units::invalid_duration_diagnostic;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::PropertyKind;
 use sim_core::kernel::time::SimDuration;
 use std::ops::Range;
 
-/// Maximum number of nodes that the `for nodes` prefixes of all assertions may list in total.
+/// Maximum total number of nodes in the `for nodes` prefixes of all assertions.
 const ASSERTED_NODES_MAX: u64 = 20_000_000;
 
 /// Parses the assertion `content`, which is the unquoted text of `raw`. Returns `None` after reporting an error.
-pub(in crate::format) fn read(
+pub(in crate::format) fn parse_assertion(
     cx: &Context<'_>,
-    raw: Raw<'_>,
+    raw: RawRon<'_>,
     content: &str,
     vocabulary: &AssertionVocabulary,
 ) -> Option<Assertion> {
-    let (scope, masked) = match node_scope(cx, content) {
+    let (scope, masked) = match parse_node_scope(cx, content) {
         Ok((scope, end)) => (scope, " ".repeat(end) + &content[end..]),
         Err((range, label)) => {
-            let place = raw.inside_quotes(content, range.start, range.end);
-            let diagnostic = Diagnostic::error(Code::S132, place, "invalid assertion");
-            cx.report(diagnostic.label(label).note(FORMS));
+            let span = raw.content_subspan(content, range.start, range.end);
+            let diagnostic = Diagnostic::error(Code::S132, span, "invalid assertion");
+            cx.report(diagnostic.label(label).note(SYNTAX_NOTE));
             return None;
         }
     };
-    let tokens = match tokens(&masked) {
+    let tokens = match tokenize(&masked) {
         Ok(tokens) => tokens,
         Err(error) => {
-            cx.report_expr(raw, content, 0, error);
+            cx.report_expr_error(raw, content, 0, error);
             return None;
         }
     };
-    let split = tokens
+    let where_index = tokens
         .iter()
         .position(|(token, _)| *token == Token::Name("where"));
-    let (main, condition) = match split {
-        Some(at) => (&tokens[..at], Some(tokens[at].1.end..content.len())),
+    let (body_tokens, condition) = match where_index {
+        Some(index) => (&tokens[..index], Some(tokens[index].1.end..content.len())),
         None => (&tokens[..], None),
     };
-    let end = split.map_or(content.len(), |at| tokens[at].1.start);
+    let end = where_index.map_or(content.len(), |index| tokens[index].1.start);
     let parser = AssertionParser {
         cx,
         raw,
         content,
         vocabulary,
-        tokens: main,
+        tokens: body_tokens,
         end,
     };
     // Parse both the condition and the body before returning, so that errors in both are reported.
     let condition = match condition {
-        Some(range) => parser.condition(range).map(Some),
+        Some(range) => parser.parse_condition(range).map(Some),
         None => Some(None),
     };
-    let assertion = parser.body()?;
+    let assertion = parser.parse_body()?;
     if scope != NodeScope::All && !parser.supports_node_scope(&assertion) {
-        return parser.malformed(
+        return parser.report_invalid(
             &(0..end),
             "this assertion applies to the whole cluster and cannot be restricted to some nodes",
         );
@@ -74,11 +74,11 @@ pub(in crate::format) fn read(
     if matches!(scope, NodeScope::Most(_)) && parser.is_cross_node(&assertion) {
         let label = "violations of this property cannot be attributed to a single node; list the nodes explicitly, as in `for \
             nodes [0, 2..=5]: ..`";
-        return parser.malformed(&(0..end), label);
+        return parser.report_invalid(&(0..end), label);
     }
     let text = content[..end].trim().to_owned();
     Some(Assertion {
-        span: raw.place,
+        span: raw.span,
         text,
         kind: assertion,
         scope,
@@ -88,19 +88,19 @@ pub(in crate::format) fn read(
 
 /// Parses an optional `for nodes [0, 2..=5]:` or `for 90% of nodes:` prefix. Also returns the byte offset of the
 /// remaining text.
-fn node_scope(
+fn parse_node_scope(
     cx: &Context<'_>,
     content: &str,
 ) -> Result<(NodeScope, usize), (Range<usize>, String)> {
     let begin = content.len() - content.trim_start().len();
-    if let Some((share, _)) = content[begin..].split_once("of nodes:")
-        && let Some(share) = share.strip_prefix("for ")
+    if let Some((percentage, _)) = content[begin..].split_once("of nodes:")
+        && let Some(percentage) = percentage.strip_prefix("for ")
     {
-        let end = content.len() - content[begin..].len() + "for of nodes:".len() + share.len();
-        let percent = share.trim().strip_suffix('%');
-        let permille = percent.and_then(|percent| permille(percent.trim()));
+        let end = content.len() - content[begin..].len() + "for of nodes:".len() + percentage.len();
+        let percent = percentage.trim().strip_suffix('%');
+        let permille = percent.and_then(|percent| parse_permille(percent.trim()));
         return permille
-            .map(|share| (NodeScope::Most(share), end))
+            .map(|percentage| (NodeScope::Most(percentage), end))
             .ok_or_else(|| {
                 let label =
                     "expected a percentage above 0% and up to 100%, as in `for 90% of nodes: ..`";
@@ -117,9 +117,9 @@ fn node_scope(
         ));
     };
     let start = content.len() - rest.len();
-    let total = cx.total.borrow().as_ref().map(|total| total.number);
+    let total = cx.cluster_size.borrow().as_ref().map(|total| total.nodes);
     let exists = |(_, last): &(u64, u64)| total.is_none_or(|total| *last < u64::from(total));
-    let ranges = ranges(&rest[..colon]).filter(|ranges| ranges.iter().all(exists));
+    let ranges = parse_ranges(&rest[..colon]).filter(|ranges| ranges.iter().all(exists));
     let Some(mut ranges) = ranges else {
         let label = "expected existing nodes, as in `[0, 2..=5]`";
         return Err((start..start + colon, label.to_owned()));
@@ -131,7 +131,7 @@ fn node_scope(
     ranges.sort();
     let (mut nodes, mut next) = (Vec::new(), 0);
     for (first, last) in ranges {
-        let new = (next.max(first)..=last).filter_map(|node| u32::try_from(node).ok());
+        let new_nodes = (next.max(first)..=last).filter_map(|node| u32::try_from(node).ok());
         let count = (last + 1).saturating_sub(next.max(first));
         if cx.asserted_nodes.get() + count > ASSERTED_NODES_MAX {
             let label = format!(
@@ -140,14 +140,14 @@ fn node_scope(
             return Err((start..start + colon, label));
         }
         cx.asserted_nodes.set(cx.asserted_nodes.get() + count);
-        nodes.extend(new.map(NodeId));
+        nodes.extend(new_nodes.map(NodeId));
         next = next.max(last + 1);
     }
     Ok((NodeScope::Only(nodes), start + colon + 1))
 }
 
 /// Converts a percentage to thousandths. For example, `99.5` becomes 995.
-fn permille(percent: &str) -> Option<u32> {
+fn parse_permille(percent: &str) -> Option<u32> {
     let (whole, tenths) = percent.split_once('.').unwrap_or((percent, "0"));
     let tenths = tenths.parse().ok().filter(|_| tenths.len() == 1);
     let (whole, tenths): (u32, u32) = (whole.parse().ok()?, tenths?);
@@ -155,13 +155,13 @@ fn permille(percent: &str) -> Option<u32> {
     (1..=1_000).contains(&permille).then_some(permille)
 }
 
-pub(super) const FORMS: &str = "expected `always P`, `eventually P within T`, `sometimes P`, `METRIC <= EXPR`, `METRIC after T <= EXPR` or \
+pub(super) const SYNTAX_NOTE: &str = "expected `always P`, `eventually P within T`, `sometimes P`, `METRIC <= EXPR`, `METRIC after T <= EXPR` or \
     `recovery(METRIC <= EXPR) <= T`, optionally followed by `where EXPR`";
 
 /// A parser for one assertion.
 pub(super) struct AssertionParser<'a> {
     pub(super) cx: &'a Context<'a>,
-    pub(super) raw: Raw<'a>,
+    pub(super) raw: RawRon<'a>,
     pub(super) content: &'a str,
     pub(super) vocabulary: &'a AssertionVocabulary,
     pub(super) tokens: &'a [(Token<'a>, Range<usize>)],
@@ -171,31 +171,36 @@ pub(super) struct AssertionParser<'a> {
 
 impl<'a> AssertionParser<'a> {
     pub(super) fn source_span(&self, range: &Range<usize>) -> SourceSpan {
-        self.raw.inside_quotes(self.content, range.start, range.end)
+        self.raw
+            .content_subspan(self.content, range.start, range.end)
     }
 
-    pub(super) fn malformed<T>(&self, range: &Range<usize>, label: impl Into<String>) -> Option<T> {
+    pub(super) fn report_invalid<T>(
+        &self,
+        range: &Range<usize>,
+        label: impl Into<String>,
+    ) -> Option<T> {
         let diagnostic =
             Diagnostic::error(Code::S132, self.source_span(range), "invalid assertion")
                 .label(label);
-        self.cx.report(diagnostic.note(FORMS));
+        self.cx.report(diagnostic.note(SYNTAX_NOTE));
         None
     }
 
-    pub(super) fn name(&self, index: usize) -> Option<(&'a str, Range<usize>)> {
+    pub(super) fn name_at(&self, index: usize) -> Option<(&'a str, Range<usize>)> {
         match self.tokens.get(index) {
             Some((Token::Name(name), range)) => Some((name, range.clone())),
             _ => None,
         }
     }
 
-    pub(super) fn range(&self, index: usize) -> Range<usize> {
+    pub(super) fn range_at(&self, index: usize) -> Range<usize> {
         self.tokens
             .get(index)
             .map_or(self.end..self.end, |(_, range)| range.clone())
     }
 
-    fn condition(&self, range: Range<usize>) -> Option<(String, bool)> {
+    fn parse_condition(&self, range: Range<usize>) -> Option<(String, bool)> {
         let text = self.content[range.clone()].trim();
         match self
             .cx
@@ -214,43 +219,45 @@ impl<'a> AssertionParser<'a> {
         }
     }
 
-    fn body(&self) -> Option<AssertionKind> {
-        let Some((word, _)) = self.name(0) else {
-            return self.malformed(&self.range(0), "expected a keyword or a metric");
+    fn parse_body(&self) -> Option<AssertionKind> {
+        let Some((word, _)) = self.name_at(0) else {
+            return self.report_invalid(&self.range_at(0), "expected a keyword or a metric");
         };
         match word {
             "always" | "eventually" | "sometimes" => {}
-            _ => return self.metric(),
+            _ => return self.parse_metric_assertion(),
         }
-        let Some((name, range)) = self.name(1) else {
-            return self.malformed(&self.range(1), format!("expected a name after `{word}`"));
+        let Some((name, range)) = self.name_at(1) else {
+            return self
+                .report_invalid(&self.range_at(1), format!("expected a name after `{word}`"));
         };
-        let name_of = |name: &str| name.to_owned();
+        let to_owned = |name: &str| name.to_owned();
         match word {
             "always" => {
                 self.expect_end(2)?;
-                self.property(name, &range, PropertyKind::Safety)?;
+                self.check_property(name, &range, PropertyKind::Safety)?;
                 Some(AssertionKind::Always {
-                    property: name_of(name),
+                    property: to_owned(name),
                 })
             }
             "sometimes" => {
                 self.expect_end(2)?;
-                self.goal(name, &range)?;
+                self.check_goal(name, &range)?;
                 Some(AssertionKind::Sometimes {
-                    goal: name_of(name),
+                    goal: to_owned(name),
                 })
             }
             _ => {
-                let property = self.property(name, &range, PropertyKind::Liveness);
-                let Some(("within", word)) = self.name(2) else {
+                let property = self.check_property(name, &range, PropertyKind::Liveness);
+                let Some(("within", word)) = self.name_at(2) else {
                     property?;
-                    return self.malformed(&self.range(2), "expected `within` and a duration");
+                    return self
+                        .report_invalid(&self.range_at(2), "expected `within` and a duration");
                 };
-                let within = self.duration(word.end..self.end)?;
+                let within = self.parse_duration(word.end..self.end)?;
                 property?;
                 Some(AssertionKind::Eventually {
-                    property: name_of(name),
+                    property: to_owned(name),
                     within,
                 })
             }
@@ -258,17 +265,18 @@ impl<'a> AssertionParser<'a> {
     }
 
     /// Parses the duration in `range`, which may be a literal or an expression.
-    pub(super) fn duration(&self, range: Range<usize>) -> Option<SimDuration> {
+    pub(super) fn parse_duration(&self, range: Range<usize>) -> Option<SimDuration> {
         let text = &self.content[range.clone()];
         let error = match text.parse() {
             Ok(span) => return Some(span),
-            Err(_) if self.cx.is_computed(text) => return self.evaluate_duration(range),
+            Err(_) if self.cx.is_expression(text) => return self.evaluate_duration(range),
             Err(error) => error,
         };
-        let lead = text.len() - text.trim_start().len();
-        let start = range.start + lead;
+        let leading_spaces = text.len() - text.trim_start().len();
+        let start = range.start + leading_spaces;
         let end = start.max(range.start + text.trim_end().len());
-        let mut diagnostic = bad_time(self.source_span(&(start..end)), text, error);
+        let mut diagnostic =
+            invalid_duration_diagnostic(self.source_span(&(start..end)), text, error);
         // The suggested fix adds quotes, as a field would need. Remove them, because the assertion is already quoted.
         if let Some((_, edits)) = &mut diagnostic.help {
             let edits = edits.iter_mut();
@@ -285,14 +293,14 @@ impl<'a> AssertionParser<'a> {
             .evaluate_part(self.raw, self.content, range.clone())?;
         match value {
             Value::Amount(amount) if amount.dimension == Dimension::Time && amount.value >= 0.0 => {
-                amount.whole().map(SimDuration::from_nanos)
+                amount.to_u64().map(SimDuration::from_nanos)
             }
-            other => self.malformed(&range, format!("expected a duration, found {other}")),
+            other => self.report_invalid(&range, format!("expected a duration, found {other}")),
         }
     }
 
-    /// Returns whether the assertion can be restricted to some nodes. Invariants cannot because they inspect all nodes,
-    /// and metrics cannot because they are aggregates.
+    /// Returns whether the assertion can be restricted to some nodes. Invariants inspect all nodes and metrics are
+    /// aggregates, so neither can be restricted.
     fn supports_node_scope(&self, assertion: &AssertionKind) -> bool {
         match assertion {
             AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
@@ -302,12 +310,14 @@ impl<'a> AssertionParser<'a> {
         }
     }
 
-    /// Returns whether the property relates several nodes, so that a violation cannot be attributed to one of them.
+    /// Returns whether the property relates several nodes. A violation of such a property cannot be attributed to one
+    /// node.
     fn is_cross_node(&self, assertion: &AssertionKind) -> bool {
         match assertion {
-            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
-                self.vocabulary.cross_node.contains(&property.as_str())
-            }
+            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => self
+                .vocabulary
+                .cross_node_properties
+                .contains(&property.as_str()),
             _ => false,
         }
     }
@@ -315,16 +325,21 @@ impl<'a> AssertionParser<'a> {
     /// Reports an error if there are tokens at or after `index`.
     fn expect_end(&self, index: usize) -> Option<()> {
         if index < self.tokens.len() {
-            return self.malformed(
-                &(self.range(index).start..self.tokens.last()?.1.end),
+            return self.report_invalid(
+                &(self.range_at(index).start..self.tokens.last()?.1.end),
                 "unexpected text after the assertion",
             );
         }
         Some(())
     }
 
-    fn property(&self, name: &str, range: &Range<usize>, expected: PropertyKind) -> Option<()> {
-        let place = self.source_span(range);
+    fn check_property(
+        &self,
+        name: &str,
+        range: &Range<usize>,
+        expected: PropertyKind,
+    ) -> Option<()> {
+        let span = self.source_span(range);
         let Some(property) = self.vocabulary.property(name) else {
             let names: Vec<_> = self.vocabulary.property_names().collect();
             let description = if self.vocabulary.marks.contains(&name) {
@@ -334,8 +349,10 @@ impl<'a> AssertionParser<'a> {
             } else {
                 "not a property"
             };
-            self.cx
-                .report(self.vocabulary.unknown(place, name, description, &names));
+            self.cx.report(
+                self.vocabulary
+                    .unknown_name_error(span, name, description, &names),
+            );
             return None;
         };
         if property.kind == expected {
@@ -366,7 +383,7 @@ impl<'a> AssertionParser<'a> {
         None
     }
 
-    fn goal(&self, name: &str, range: &Range<usize>) -> Option<()> {
+    fn check_goal(&self, name: &str, range: &Range<usize>) -> Option<()> {
         if self.vocabulary.property(name).is_some() || self.vocabulary.marks.contains(&name) {
             return Some(());
         }
@@ -377,7 +394,7 @@ impl<'a> AssertionParser<'a> {
             .copied()
             .chain(self.vocabulary.property_names())
             .collect();
-        self.cx.report(self.vocabulary.unknown(
+        self.cx.report(self.vocabulary.unknown_name_error(
             self.source_span(range),
             name,
             "not a mark or property",

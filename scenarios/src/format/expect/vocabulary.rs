@@ -4,11 +4,11 @@ use crate::format::entry::{ConfiguredProtocol, MetricInfo};
 use crate::metrics;
 use crate::reader::context::Context;
 use crate::reader::diagnostic::{Code, Diagnostic};
+use crate::reader::message_text::{join_names, sanitize_input};
 use crate::reader::source_span::SourceSpan;
-use crate::reader::words::{listed, shown};
 use sim_core::kernel::property::{PropertyInfo, Quiescence};
 
-/// The properties, metrics, marks and message kinds that assertions about one protocol can refer to.
+/// The names that assertions can use with one protocol: its properties, metrics, marks and message kinds.
 pub(in crate::format) struct AssertionVocabulary {
     protocol: &'static str,
     properties: Vec<PropertyInfo>,
@@ -17,9 +17,9 @@ pub(in crate::format) struct AssertionVocabulary {
     /// The properties that are invariants over process states.
     pub(super) invariants: Vec<&'static str>,
     /// The properties whose violations cannot be attributed to a single process.
-    pub(super) cross_node: &'static [&'static str],
+    pub(super) cross_node_properties: &'static [&'static str],
     /// The message kinds, if they are known.
-    kinds: Option<Vec<&'static str>>,
+    message_kinds: Option<Vec<&'static str>>,
 }
 
 impl AssertionVocabulary {
@@ -37,11 +37,11 @@ impl AssertionVocabulary {
         AssertionVocabulary {
             protocol,
             properties,
-            metrics: metrics::all(configured.metrics()).collect(),
+            metrics: metrics::available_metrics(configured.metrics()).collect(),
             marks: configured.marks(),
             invariants: configured.invariants(),
-            cross_node: configured.cross_node_properties(),
-            kinds: configured.message_kinds(),
+            cross_node_properties: configured.cross_node_properties(),
+            message_kinds: configured.message_kinds(),
         }
     }
 
@@ -60,19 +60,24 @@ impl AssertionVocabulary {
     }
 
     /// Builds the error for a name that is unknown or of the wrong kind, with a note that lists the valid `candidates`.
-    pub(super) fn unknown(
+    pub(super) fn unknown_name_error(
         &self,
         span: SourceSpan,
         name: &str,
         description: &str,
         candidates: &[&'static str],
     ) -> Diagnostic {
-        let available = format!("available for {}: {}", self.protocol, listed(candidates));
-        let diagnostic = Self::unknown_among(span, name, description, candidates).note(available);
+        let available = format!(
+            "available for {}: {}",
+            self.protocol,
+            join_names(candidates)
+        );
+        let diagnostic = Self::unknown_name_error_without_note(span, name, description, candidates)
+            .note(available);
         if name != "deliveries" || !candidates.contains(&"indications") {
             return diagnostic;
         }
-        let edits = vec![(diagnostic.place.range(), "indications".to_owned())];
+        let edits = vec![(diagnostic.span.range(), "indications".to_owned())];
         diagnostic.help(
             "this protocol has indications other than deliveries; use `indications` to count all of them",
             edits,
@@ -80,52 +85,61 @@ impl AssertionVocabulary {
     }
 
     /// Builds the error for an unknown name, without listing the candidates.
-    pub(super) fn unknown_among(
+    pub(super) fn unknown_name_error_without_note(
         span: SourceSpan,
         name: &str,
         description: &str,
         candidates: &[&'static str],
     ) -> Diagnostic {
-        let title = format!("`{}` is {description}", shown(name));
+        let title = format!("`{}` is {description}", sanitize_input(name));
         let diagnostic = Diagnostic::error(Code::S130, span, title).label("not valid here");
         diagnostic.suggest(name, candidates.iter().copied())
     }
 
-    /// Returns an error if the protocol and its links never send this kind of message, because the count would always
-    /// be zero.
-    pub(super) fn unknown_message_kind(&self, span: SourceSpan, name: &str) -> Option<Diagnostic> {
-        let kinds = self.kinds.as_ref()?;
+    /// Returns an error if neither the protocol nor its links send messages of the kind `name`. An assertion that
+    /// counted such messages would always see zero.
+    pub(super) fn unknown_message_kind_error(
+        &self,
+        span: SourceSpan,
+        name: &str,
+    ) -> Option<Diagnostic> {
+        let kinds = self.message_kinds.as_ref()?;
         (!kinds.contains(&name)).then(|| {
-            let sent = format!(
+            let note = format!(
                 "{} and its links send: {}",
                 self.protocol,
-                listed(kinds.iter().copied())
+                join_names(kinds.iter().copied())
             );
-            Self::unknown_among(span, name, "not a message kind", kinds).note(sent)
+            Self::unknown_name_error_without_note(span, name, "not a message kind", kinds)
+                .note(note)
         })
     }
 
     /// Builds the error for an unknown metric in a sweep.
-    pub(in crate::format) fn unknown_metric(&self, span: SourceSpan, name: &str) -> Diagnostic {
-        let names: Vec<_> = self.metrics.iter().map(|info| info.name).collect();
-        self.unknown(span, name, "not a metric", &names)
-    }
-
-    /// Builds the error for an unknown metric whose source location includes the surrounding quotes.
-    pub(in crate::format) fn unknown_quoted_metric(
+    pub(in crate::format) fn unknown_metric_error(
         &self,
         span: SourceSpan,
         name: &str,
     ) -> Diagnostic {
-        self.unknown_metric(span, name).in_quotes()
+        let names: Vec<_> = self.metrics.iter().map(|info| info.name).collect();
+        self.unknown_name_error(span, name, "not a metric", &names)
+    }
+
+    /// Builds the error for an unknown metric, for use when `span` includes the quotes around the name.
+    pub(in crate::format) fn unknown_quoted_metric_error(
+        &self,
+        span: SourceSpan,
+        name: &str,
+    ) -> Diagnostic {
+        self.unknown_metric_error(span, name).quote_suggestion()
     }
 
     /// Reports an error if `name`, a string in `expect_violation`, is not a property.
     pub(in crate::format) fn check_property(&self, cx: &Context<'_>, span: SourceSpan, name: &str) {
         if self.property(name).is_none() {
             let names: Vec<_> = self.property_names().collect();
-            let diagnostic = self.unknown(span, name, "not a property", &names);
-            cx.report(diagnostic.in_quotes());
+            let diagnostic = self.unknown_name_error(span, name, "not a property", &names);
+            cx.report(diagnostic.quote_suggestion());
         }
     }
 }

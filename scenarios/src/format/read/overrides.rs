@@ -1,21 +1,21 @@
 //! Command-line overrides for a scenario file, and their syntax.
 
-use super::{OwnedSet, rest};
+use super::{OwnedOverride, trimmed_suffix};
 use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::raw::{Opened, Origin};
-use crate::reader::sets::Segment;
+use crate::reader::overrides::Segment;
+use crate::reader::raw::{Origin, ShallowValue};
 use crate::reader::source_span::{SourceId, SourceSpan, Sources};
 use crate::reader::syntax;
 
-/// The command-line overrides for a scenario file. Each one is a separate source, so its errors are rendered like
-/// errors in the file.
+/// The command-line overrides for a scenario file. Each override has its own entry in [`Sources`], so its errors are
+/// rendered like errors in the file.
 #[derive(Clone, Debug, Default)]
 pub struct Overrides {
     /// The name of the variant to run (`--variant`).
     pub variant: Option<SourceId>,
     /// The `-p` arguments, such as `n=10`. The value is a number, a Boolean or an unquoted expression.
     pub params: Vec<SourceId>,
-    /// The `--set` arguments, such as `network.loss=0.2`. The value is RON. Also used for `--seed` and `--trace`.
+    /// The `--set` arguments, such as `network.loss=0.2`. The value is RON. `--seed` and `--trace` are stored here too.
     pub sets: Vec<SourceId>,
     /// The `--without` arguments, such as `faults[1]`. Each is the path of a list item or field to omit.
     pub without: Vec<SourceId>,
@@ -32,67 +32,73 @@ pub struct Overrides {
 
 /// Parses a sweep axis from the command line, such as `n=4,8,16..=64`. Brackets around the list and quotes around
 /// strings are optional.
-pub(super) fn axis(sources: &Sources, id: SourceId) -> Result<OwnedSet<'_>, Box<Diagnostic>> {
+pub(super) fn parse_axis(
+    sources: &Sources,
+    id: SourceId,
+) -> Result<OwnedOverride<'_>, Box<Diagnostic>> {
     let split = sources.text(id).split_once('=');
     let Some((name, value)) =
         split.filter(|(name, value)| !name.trim().is_empty() && !value.trim().is_empty())
     else {
         let title = "expected NAME=AXIS, such as `n=4,8,16..=64`";
-        let diagnostic = Diagnostic::error(Code::S003, sources.whole(id), title);
+        let diagnostic = Diagnostic::error(Code::S003, sources.full_span(id), title);
         return Err(diagnostic.label("missing name or values").into());
     };
     let end = name.len();
     let span = SourceSpan {
         end,
-        ..sources.whole(id)
+        ..sources.full_span(id)
     };
     let segment = |name: &str| Segment {
         name: name.to_owned(),
-        place: span,
+        span,
     };
-    let mut origin = Origin::Bare;
+    let mut origin = Origin::Unquoted;
     if value.contains(['(', '[', '{', '"', '\'']) {
         syntax::check(id, value, end + 1)?;
-        origin = Origin::Written;
+        origin = Origin::Source;
     }
     let path = ["sweep", "vary", name.trim()].map(segment).to_vec();
-    Ok((path, rest(sources, id, end + 1, origin)))
+    Ok((path, trimmed_suffix(sources, id, end + 1, origin)))
 }
 
 /// Parses a `path=value` argument. The value of a parameter may be an unquoted expression.
-pub(super) fn argument(
+pub(super) fn parse_assignment(
     sources: &Sources,
     id: SourceId,
-    param: bool,
-) -> Result<OwnedSet<'_>, Box<Diagnostic>> {
-    let form = if param { "NAME=VALUE" } else { "PATH=VALUE" };
-    let malformed = |label: &str| {
+    is_param: bool,
+) -> Result<OwnedOverride<'_>, Box<Diagnostic>> {
+    let form = if is_param { "NAME=VALUE" } else { "PATH=VALUE" };
+    let syntax_error = |label: &str| {
         let title = format!("expected {form}");
-        Box::new(Diagnostic::error(Code::S003, sources.whole(id), title).label(label))
+        Box::new(Diagnostic::error(Code::S003, sources.full_span(id), title).label(label))
     };
     let split = sources.text(id).split_once('=');
     let Some((path, value)) = split.filter(|(path, _)| !path.trim().is_empty()) else {
-        return Err(malformed("missing name or value"));
+        return Err(syntax_error("missing name or value"));
     };
-    let segments = match param {
-        true => ["params", path].map(|name| segment(id, name, 0)).to_vec(),
+    let segments = match is_param {
+        true => ["params", path]
+            .map(|name| new_segment(id, name, 0))
+            .to_vec(),
         false => path_segments(id, path),
     };
     if value.trim().is_empty() {
-        return Err(malformed("missing value"));
+        return Err(syntax_error("missing value"));
     }
     let start = path.len() + 1;
     let ron = syntax::check(id, value, start);
-    let mut raw = rest(sources, id, start, Origin::Written);
-    let literal = ron.is_ok()
+    let mut raw = trimmed_suffix(sources, id, start, Origin::Source);
+    let is_literal = ron.is_ok()
         && matches!(
-            raw.open(),
-            Opened::Number | Opened::Bool(_) | Opened::Text(_)
+            raw.parse_shallow(),
+            ShallowValue::Number | ShallowValue::Bool(_) | ShallowValue::Text(_)
         );
-    // Invalid RON without brackets or quotes is treated as a duration or expression whose quotes the shell removed.
-    let bare = ron.is_err() && !value.contains(['(', '[', '{', ')', ']', '}', '"', '\'']);
-    if (param && !literal) || bare {
-        raw.origin = Origin::Bare;
+    // If the value is invalid RON and has no brackets or quotes, assume that it is a duration or an expression, and
+    // that the shell removed its quotes.
+    let is_unquoted = ron.is_err() && !value.contains(['(', '[', '{', ')', ']', '}', '"', '\'']);
+    if (is_param && !is_literal) || is_unquoted {
+        raw.origin = Origin::Unquoted;
         return Ok((segments, raw));
     }
     ron?;
@@ -102,18 +108,18 @@ pub(super) fn argument(
 /// Splits a path such as `faults[0].node` or `faults.0.node` into segments.
 pub(super) fn path_segments(id: SourceId, path: &str) -> Vec<Segment> {
     let mut start = 0;
-    let step = |part: &str| {
-        let segment = segment(id, part, start);
+    let next_segment = |part: &str| {
+        let segment = new_segment(id, part, start);
         start += part.len() + 1;
         segment
     };
-    path.split(['.', '[']).map(step).collect()
+    path.split(['.', '[']).map(next_segment).collect()
 }
 
 /// Creates the path segment that starts at byte `start` of `source`.
-fn segment(source: SourceId, text: &str, start: usize) -> Segment {
+fn new_segment(source: SourceId, text: &str, start: usize) -> Segment {
     let end = start + text.len();
     let span = SourceSpan { source, start, end };
     let name = text.trim().trim_end_matches(']').trim().to_owned();
-    Segment { name, place: span }
+    Segment { name, span }
 }

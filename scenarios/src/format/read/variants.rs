@@ -1,21 +1,22 @@
 //! Scenario variants: named sets of overrides in a scenario file.
 
-use super::OwnedSet;
+use super::OwnedOverride;
 use crate::format::declare::{is_valid_directory_name, reserved_name_label};
 use crate::reader::context::Context;
 use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::raw::{Entry as Field, Opened, Raw};
-use crate::reader::sets::Segment;
+use crate::reader::message_text::{join_names_or_none, sanitize_input};
+use crate::reader::overrides::Segment;
+use crate::reader::raw::{Entry as Field, RawRon, ShallowValue};
 use crate::reader::source_span::SourceSpan;
 use crate::reader::syntax;
-use crate::reader::words::{listed_or_none, shown};
 
 /// A variant defined in a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variant {
     /// The variant's name.
     pub name: String,
-    /// The properties listed in the variant's `expect_violation` field. Does not include inherited ones.
+    /// The properties listed in the variant's own `expect_violation` field. Does not include those inherited from the
+    /// base scenario.
     pub expect_violation: Vec<String>,
     /// The source location of the variant.
     pub span: SourceSpan,
@@ -25,7 +26,7 @@ pub struct Variant {
 const VARIANTS_MAX: usize = 50;
 
 /// Returns the variants of a file together with their fields. Reports malformed variants.
-pub(super) fn variants<'s>(
+pub(super) fn parse_variants<'s>(
     cx: &Context<'s>,
     fields: &[Field<'s>],
 ) -> Vec<(Variant, Vec<Field<'s>>)> {
@@ -35,13 +36,13 @@ pub(super) fn variants<'s>(
     let report = |code, span, title: &str, label: &str| {
         cx.report(Diagnostic::error(code, span, title).label(label))
     };
-    let entries = match field.value.open() {
-        Opened::Map(entries) => entries,
+    let entries = match field.value.parse_shallow() {
+        ShallowValue::Map(entries) => entries,
         other => {
             let label = format!("found {}", other.describe());
             report(
                 Code::S104,
-                field.value.place,
+                field.value.span,
                 "`variants` must be a map, such as `{ \"name\": ( .. ) }`",
                 &label,
             );
@@ -52,14 +53,14 @@ pub(super) fn variants<'s>(
     for entry in entries {
         if variants.len() == VARIANTS_MAX {
             let title = format!("a scenario can have at most {VARIANTS_MAX} variants");
-            report(Code::S004, entry.key_place, &title, "exceeds the limit");
+            report(Code::S004, entry.key_span, &title, "exceeds the limit");
             return Vec::new();
         }
-        if !entry.sound || !is_valid_directory_name(&entry.key) {
-            let title = format!("invalid variant name `{}`", shown(&entry.key));
+        if !entry.is_key_valid || !is_valid_directory_name(&entry.key) {
+            let title = format!("invalid variant name `{}`", sanitize_input(&entry.key));
             report(
                 Code::S105,
-                entry.key_place,
+                entry.key_span,
                 &title,
                 reserved_name_label(&entry.key)
                     .unwrap_or("expected a string of letters, digits, `-`, `_` and `.`"),
@@ -70,17 +71,21 @@ pub(super) fn variants<'s>(
             .iter()
             .find(|(variant, _)| variant.name == entry.key)
         {
-            let description = format!("variant `{}`", shown(&entry.key));
-            cx.report(Diagnostic::twice(&description, entry.key_place, first.span));
+            let description = format!("variant `{}`", sanitize_input(&entry.key));
+            cx.report(Diagnostic::duplicate(
+                &description,
+                entry.key_span,
+                first.span,
+            ));
             continue;
         }
-        let fields = match entry.value.open() {
-            Opened::Struct("", fields) => fields,
-            Opened::Tuple("", items) if items.is_empty() => Vec::new(),
-            Opened::Map(_) => {
+        let fields = match entry.value.parse_shallow() {
+            ShallowValue::Struct("", fields) => fields,
+            ShallowValue::Tuple("", items) if items.is_empty() => Vec::new(),
+            ShallowValue::Map(_) => {
                 let value = entry.value;
-                cx.report(syntax::curly(value.text, 0, &|range| {
-                    value.inside(range.start, range.end)
+                cx.report(syntax::diagnose_curly_braces(value.text, 0, &|range| {
+                    value.subspan(range.start, range.end)
                 }));
                 continue;
             }
@@ -88,7 +93,7 @@ pub(super) fn variants<'s>(
                 let label = format!("found {}", other.describe());
                 report(
                     Code::S104,
-                    entry.value.place,
+                    entry.value.span,
                     "a variant must be a struct of the fields to override, `( .. )`",
                     &label,
                 );
@@ -99,26 +104,26 @@ pub(super) fn variants<'s>(
             .iter()
             .find(|field| matches!(field.key.as_str(), "name" | "variants"))
         {
-            let title = format!("a variant cannot override `{}`", shown(&inner.key));
+            let title = format!("a variant cannot override `{}`", sanitize_input(&inner.key));
             report(
                 Code::S101,
-                inner.key_place,
+                inner.key_span,
                 &title,
                 "allowed only at the top level",
             );
         }
         let violations = fields.iter().find(|field| field.key == "expect_violation");
-        let expect_violation = match violations.map(|field| field.value.open()) {
-            Some(Opened::List(items)) => {
-                let text = |raw: Raw<'_>| match raw.open() {
-                    Opened::Text(text) => Some(text),
+        let expect_violation = match violations.map(|field| field.value.parse_shallow()) {
+            Some(ShallowValue::List(items)) => {
+                let text = |raw: RawRon<'_>| match raw.parse_shallow() {
+                    ShallowValue::Text(text) => Some(text),
                     _ => None,
                 };
                 items.into_iter().filter_map(text).collect()
             }
             _ => Vec::new(),
         };
-        let span = entry.place();
+        let span = entry.span();
         variants.push((
             Variant {
                 name: entry.key,
@@ -133,16 +138,20 @@ pub(super) fn variants<'s>(
 
 /// Converts a variant to overrides. `params`, `network` and `stop` are merged key by key, and all other fields are
 /// replaced.
-pub(super) fn variant_sets<'s>(fields: &[Field<'s>]) -> Vec<OwnedSet<'s>> {
+pub(super) fn variant_overrides<'s>(fields: &[Field<'s>]) -> Vec<OwnedOverride<'s>> {
     let segment = |field: &Field<'s>| Segment {
         name: field.key.clone(),
-        place: field.key_place,
+        span: field.key_span,
     };
     let mut sets = Vec::new();
     for field in fields {
-        let inner = match (field.key.as_str(), field.value.open()) {
-            ("params", Opened::Map(entries)) if entries.iter().all(|entry| entry.sound) => entries,
-            ("network" | "stop", Opened::Struct("", fields)) => fields,
+        let inner = match (field.key.as_str(), field.value.parse_shallow()) {
+            ("params", ShallowValue::Map(entries))
+                if entries.iter().all(|entry| entry.is_key_valid) =>
+            {
+                entries
+            }
+            ("network" | "stop", ShallowValue::Struct("", fields)) => fields,
             _ => {
                 sets.push((vec![segment(field)], field.value));
                 continue;
@@ -157,15 +166,15 @@ pub(super) fn variant_sets<'s>(fields: &[Field<'s>]) -> Vec<OwnedSet<'s>> {
     sets
 }
 
-pub(super) fn unknown_variant(
+pub(super) fn unknown_variant_error(
     variants: &[(Variant, Vec<Field<'_>>)],
     name: &str,
     span: SourceSpan,
 ) -> Diagnostic {
     let names = || variants.iter().map(|(variant, _)| variant.name.as_str());
-    let title = format!("unknown variant `{}`", shown(name));
+    let title = format!("unknown variant `{}`", sanitize_input(name));
     let diagnostic = Diagnostic::error(Code::S102, span, title).label("unknown name");
-    let known = listed_or_none(names());
+    let available = join_names_or_none(names());
     let diagnostic = diagnostic.suggest(name, names());
-    diagnostic.note(format!("variants of this scenario: {known}"))
+    diagnostic.note(format!("variants of this scenario: {available}"))
 }

@@ -7,7 +7,7 @@ fn only_erroneous_examples_produce_their_code() {
     for code in Code::ALL {
         let Explanation { wrong, right, .. } = code.explanation();
         let codes = |field: &str, graph: &str| -> Vec<Code> {
-            let mut fixture = Fixture::of(&scenario_with(field));
+            let mut fixture = Fixture::new(&scenario_with(field));
             fixture.sources.add("graph.txt", graph);
             fixture
                 .read()

@@ -14,7 +14,7 @@ fn all_errors_are_reported_together() {
     variants: { "v": (nodes: 0) },
 )"#;
     assert_eq!(
-        Fixture::of(text).short(),
+        Fixture::new(text).short_diagnostics(),
         [
             "test.ron:2:11: error[S105]: invalid scenario name `bad name`",
             "test.ron:2:34: error[S101]: a scenario has no field `colour`",
@@ -82,17 +82,22 @@ fn the_first_syntax_error_is_reported_alone_and_at_its_cause() {
         ("/* (", "1:1: error[S003]: unterminated comment"),
     ] {
         assert_eq!(
-            Fixture::of(text).short(),
+            Fixture::new(text).short_diagnostics(),
             [format!("test.ron:{message}")],
             "{text}"
         );
     }
 }
 
-/// Users often write the end field of a different kind of fault, or a percentage instead of a probability.
+/// Users often end a fault with a field that belongs to another kind of fault, such as `heal` in a `Crash`. They also
+/// write percentages instead of probabilities.
 #[test]
 fn suggests_fixes_for_wrong_end_fields_and_percentages() {
-    let first = |text: &str| Fixture::of(&scenario_with(text)).short().remove(0);
+    let first = |text: &str| {
+        Fixture::new(&scenario_with(text))
+            .short_diagnostics()
+            .remove(0)
+    };
     for (text, message) in [
         (
             "faults: [Crash(node: 0, at: \"1ms\", heal: \"1s\")],",
@@ -163,7 +168,7 @@ fn suggests_fixes_for_syntax_from_other_languages() {
         ),
     ] {
         assert_eq!(
-            Fixture::of(text).short(),
+            Fixture::new(text).short_diagnostics(),
             [format!("test.ron:{message}")],
             "{text}"
         );
@@ -173,7 +178,7 @@ fn suggests_fixes_for_syntax_from_other_languages() {
 /// The shell removes the quotes from `--set stop.at="3ms"`.
 #[test]
 fn quotes_are_optional_on_the_command_line() {
-    let fixture = Fixture::of(EAGER_SENDER_CRASH)
+    let fixture = Fixture::new(EAGER_SENDER_CRASH)
         .set("stop.at=3ms")
         .set("stop.events=2*n");
     let stop = fixture.scenario().stop;
@@ -182,11 +187,11 @@ fn quotes_are_optional_on_the_command_line() {
 
 #[test]
 fn command_line_errors_render_like_file_errors() {
-    let fixture = Fixture::of(EAGER_SENDER_CRASH)
+    let fixture = Fixture::new(EAGER_SENDER_CRASH)
         .variant("no-rely")
         .param("m=3");
     assert_eq!(
-        fixture.human(),
+        fixture.rendered_diagnostics(),
         "\
 error[S102]: unknown variant `no-rely`
  --> --variant:1:1
@@ -200,7 +205,7 @@ help: did you mean `no-relay`?
   |       +
 note: variants of this scenario: no-relay"
     );
-    let fixture = Fixture::of(EAGER_SENDER_CRASH)
+    let fixture = Fixture::new(EAGER_SENDER_CRASH)
         .param("m=3")
         .param("k=2 * fanout")
         .set("network.los=0.2")
@@ -210,7 +215,7 @@ note: variants of this scenario: no-relay"
         .set("nonsense")
         .expect("always agreement");
     assert_eq!(
-        fixture.short(),
+        fixture.short_diagnostics(),
         [
             "-p:1:1: error[S102]: unknown parameter `m`",
             "-p:1:7: error[S112]: unknown parameter or function `fanout`",
@@ -251,19 +256,25 @@ fn assertion_errors_point_inside_the_string() {
         ("messages <= 3 where n", "20: error[S112]"),
         ("messages <= 3 where m < 4", "21: error[S112]"),
         ("messages <= n /  0", "15: error[S112]"),
-        ("always relay_saved_a_node", "8: error[S130]"),
+        ("always delivered_via_relay", "8: error[S130]"),
         ("sometimes messages", "11: error[S130]"),
         ("always no_creation now", "20: error[S132]"),
         ("", "1: error[S132]"),
     ] {
-        let found = Fixture::of(EAGER_SENDER_CRASH).expect(assertion).short();
+        let actual = Fixture::new(EAGER_SENDER_CRASH)
+            .expect(assertion)
+            .short_diagnostics();
         assert!(
-            found[0].starts_with(&format!("--expect:1:{message}")),
-            "{assertion}: {found:?}"
+            actual[0].starts_with(&format!("--expect:1:{message}")),
+            "{assertion}: {actual:?}"
         );
         let text =
             EAGER_SENDER_CRASH.replace("\"always no_creation\"", &format!("\"{assertion}\""));
-        assert_eq!(Fixture::of(&text).short().len(), 1, "{assertion}");
+        assert_eq!(
+            Fixture::new(&text).short_diagnostics().len(),
+            1,
+            "{assertion}"
+        );
     }
 }
 
@@ -276,7 +287,7 @@ fn unknown_node_error_shows_cluster_size() {
     faults: [Crash(node: 64, at: \"5ms\")],
 )";
     assert_eq!(
-        Fixture::of(text).human(),
+        Fixture::new(text).rendered_diagnostics(),
         "\
 error[S120]: node 64 does not exist
  --> test.ron:5:26
@@ -294,7 +305,7 @@ error[S120]: node 64 does not exist
 fn misspelled_field_error_matches_documentation() {
     let text = "(\n    name: \"gossip\", nodes: 3, protocol: PushGossip,\n    network: (latency: Fixed(\"10ms\"), los: 0.1),\n)";
     assert_eq!(
-        Fixture::of(text).human(),
+        Fixture::new(text).rendered_diagnostics(),
         "\
 error[S101]: `network` has no field `los`
  --> test.ron:3:39
@@ -316,11 +327,11 @@ fn error_on_long_line_keeps_its_column() {
         "(name: \"a\", nodes: 3, about: \"{}\", protocol: PushGossip, colour: 3)",
         "x".repeat(200)
     );
-    let shown = Fixture::of(&text).human();
+    let rendered = Fixture::new(&text).rendered_diagnostics();
     let column = text.find("colour").unwrap() + 1;
     assert!(
-        shown.contains(&format!(" --> test.ron:1:{column}\n  |\n1 | …x")),
-        "{shown}"
+        rendered.contains(&format!(" --> test.ron:1:{column}\n  |\n1 | …x")),
+        "{rendered}"
     );
 }
 
@@ -330,21 +341,21 @@ fn warns_about_events_after_stop_time() {
         "faults: [Crash(node: 0, at: \"50s\")],\n    workload: [(at: \"1min\", node: 0, do: Multicast(\"x\"))],\n    stop: (at: \"10s\"),",
     );
     assert_eq!(
-        Fixture::of(&text).short(),
+        Fixture::new(&text).short_diagnostics(),
         [
             "test.ron:3:14: warning[W201]: this fault never fires: crash at 50s, but the run stops at 10s (line 5)",
             "test.ron:4:16: warning[W201]: this workload entry never runs: it starts at 1min, but the run stops at 10s (line 5)",
         ]
     );
-    assert!(Fixture::of(&text).read().scenario.is_some());
+    assert!(Fixture::new(&text).read().scenario.is_some());
 }
 
 #[test]
 fn json_output_has_one_object_per_diagnostic() {
-    let fixture = Fixture::of("(name: \"a\", nodes: 3, protocol: PushGossip, trace: \"Full\")");
+    let fixture = Fixture::new("(name: \"a\", nodes: 3, protocol: PushGossip, trace: \"Full\")");
     let diagnostics = fixture.read().diagnostics;
     assert_eq!(
-        json(&fixture.sources, &diagnostics[0]),
+        render_diagnostic_json(&fixture.sources, &diagnostics[0]),
         "{\"file\":\"test.ron\",\"line\":1,\"column\":52,\"severity\":\"error\",\"code\":\"S104\",\
          \"message\":\"`trace` must be a name, not a string\",\"label\":\"found a string\",\"help\":\"remove the quotes\",\"notes\":[]}"
     );
@@ -353,7 +364,7 @@ fn json_output_has_one_object_per_diagnostic() {
 #[test]
 fn links_must_meet_protocol_requirements() {
     let codes = |field: &str| -> Vec<String> {
-        Fixture::of(&scenario_with(field))
+        Fixture::new(&scenario_with(field))
             .read()
             .diagnostics
             .iter()
@@ -370,9 +381,9 @@ fn links_must_meet_protocol_requirements() {
 
 /// Asserts that `field` produces exactly one diagnostic, and returns its message.
 fn single_diagnostic(field: &str) -> String {
-    let found = Fixture::of(&scenario_with(field)).short();
-    assert_eq!(found.len(), 1, "{field}: {found:#?}");
-    let (_, message) = found[0].split_once(": ").unwrap();
+    let actual = Fixture::new(&scenario_with(field)).short_diagnostics();
+    assert_eq!(actual.len(), 1, "{field}: {actual:#?}");
+    let (_, message) = actual[0].split_once(": ").unwrap();
     message.to_owned()
 }
 
@@ -434,28 +445,28 @@ fn rejects_invalid_faults() {
             "error[S111]: this duration cannot have a sign (remove the sign)",
         ),
         (
-            "Crash(node: 0, when: Mark(\"relay_saved_a_nod\"))",
-            "error[S130]: the protocol has no mark `relay_saved_a_nod` (did you mean `relay_saved_a_node`?)",
+            "Crash(node: 0, when: Mark(\"delivered_via_rela\"))",
+            "error[S130]: the protocol has no mark `delivered_via_rela` (did you mean `delivered_via_relay`?)",
         ),
         (
             "Omission(node: 0)",
             "error[S103]: this `Omission` never drops a message (set `send` or `receive` to a probability greater than zero)",
         ),
         (
-            "Byzantine(node: 0, behaviour: [])",
-            "error[S103]: `Byzantine` requires at least one behavior (add a behavior, such as `behaviour: [Silent()]`)",
+            "Byzantine(node: 0, behavior: [])",
+            "error[S103]: `Byzantine` requires at least one behavior (add a behavior, such as `behavior: [Silent()]`)",
         ),
         (
             "Byzantine(node: 0)",
-            "error[S103]: missing field `behaviour`",
+            "error[S103]: missing field `behavior`",
         ),
         (
-            "Byzantine(node: 0, behaviour: [Equivocate(values: [\"a\"])])",
+            "Byzantine(node: 0, behavior: [Equivocate(values: [\"a\"])])",
             "error[S105]: `values` must be empty or contain two strings (write `values: [\"a\", \"b\"]` to replace \
                 `a` with `b` for some receivers)",
         ),
         (
-            "Byzantine(node: 0, behaviour: [Forge(sender: 5)])",
+            "Byzantine(node: 0, behavior: [Forge(sender: 5)])",
             "error[S120]: node 5 does not exist",
         ),
         (
@@ -509,7 +520,7 @@ fn rejects_invalid_faults() {
 
 #[test]
 fn rejects_invalid_workload_entries() {
-    for (times, message) in [
+    for (schedule, message) in [
         (
             "",
             "error[S103]: a workload entry requires `at` or `every` (add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`)",
@@ -575,8 +586,8 @@ fn rejects_invalid_workload_entries() {
             "error[S104]: `every` must be a duration such as \"5ms\"",
         ),
     ] {
-        let job = format!("workload: [({times} node: 0, do: Multicast(\"x\"))],");
-        assert_eq!(single_diagnostic(&job), message, "{times}");
+        let workload = format!("workload: [({schedule} node: 0, do: Multicast(\"x\"))],");
+        assert_eq!(single_diagnostic(&workload), message, "{schedule}");
     }
 }
 
@@ -654,7 +665,7 @@ fn rejects_invalid_networks() {
             "error[S107]: a hypercube needs 2^k nodes, found 5; use 4 or 8",
         ),
         (
-            "topology: Star(centre: 5),",
+            "topology: Star(center: 5),",
             "error[S120]: node 5 does not exist",
         ),
         (
@@ -682,7 +693,7 @@ fn rejects_invalid_networks() {
 fn overlapping_groups_are_both_shown() {
     let text = "(\n    name: \"a\", nodes: 5, protocol: PushGossip,\n    faults: [Partition(groups: [First(2), [1, 4]], at: \"1s\")],\n)";
     assert_eq!(
-        Fixture::of(text).human(),
+        Fixture::new(text).rendered_diagnostics(),
         "\
 error[S106]: node 1 is in two groups
  --> test.ron:3:43
@@ -705,23 +716,23 @@ fn link_guarantees_follow_textbook_hierarchy() {
         (Fifo, &[FairLoss, Reliable, Fifo]),
         (Authenticated, &[FairLoss, Reliable, Authenticated]),
     ] {
-        let found = LinkGuarantee::ALL
+        let actual = LinkGuarantee::ALL
             .into_iter()
             .filter(|guarantee| links.implies(*guarantee));
-        assert_eq!(found.collect::<Vec<_>>(), implied, "{links:?}");
+        assert_eq!(actual.collect::<Vec<_>>(), implied, "{links:?}");
     }
 }
 
 #[test]
 fn warns_about_every_fault_kind_after_stop_time() {
     for (path, text) in examples().filter(|(path, _)| path.starts_with("scenario.faults.")) {
-        let timed = text.contains("at: \"1s\"");
-        if !timed || path.contains("when") {
+        let has_start_time = text.contains("at: \"1s\"");
+        if !has_start_time || path.contains("when") {
             continue;
         }
         let text = text.replace("at: \"10s\"", "at: \"10ms\"");
-        let found = Fixture::of(&text).short();
-        assert_eq!(found.len(), 1, "{path}: {found:?}");
-        assert!(found[0].contains("W201"), "{path}: {found:?}");
+        let actual = Fixture::new(&text).short_diagnostics();
+        assert_eq!(actual.len(), 1, "{path}: {actual:?}");
+        assert!(actual[0].contains("W201"), "{path}: {actual:?}");
     }
 }

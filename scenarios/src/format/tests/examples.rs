@@ -6,17 +6,22 @@ use super::*;
 fn every_example_is_a_valid_scenario() {
     for (path, text) in examples() {
         // One example references a graph file in `overlays/`.
-        let fixture = Fixture::named("overlays/test.ron", &text);
-        assert_eq!(fixture.short(), [""; 0], "{path}\n{text}");
+        let fixture = Fixture::with_path("overlays/test.ron", &text);
+        assert_eq!(fixture.short_diagnostics(), [""; 0], "{path}\n{text}");
         let (_, option) = path.rsplit_once('.').unwrap();
         let scenario = fixture.scenario();
         let debug_text = format!("{:?} {:?}", scenario.faults, scenario.links);
         if path.starts_with("scenario.faults") {
             assert!(debug_text.contains(option), "{path}: {debug_text}");
         }
-        let again = Fixture::named("overlays/test.ron", &scenario.resolved()).scenario();
-        assert_eq!(again.resolved(), scenario.resolved(), "{path}");
-        assert_eq!(contents(&again), contents(&scenario), "{path}");
+        let reparsed =
+            Fixture::with_path("overlays/test.ron", &scenario.resolved_text()).scenario();
+        assert_eq!(reparsed.resolved_text(), scenario.resolved_text(), "{path}");
+        assert_eq!(
+            comparable_text(&reparsed),
+            comparable_text(&scenario),
+            "{path}"
+        );
     }
 }
 
@@ -24,8 +29,10 @@ fn every_example_is_a_valid_scenario() {
 fn every_kind_of_fault_has_an_example() {
     for (name, _) in fault_kinds() {
         let path = format!("scenario.faults.{name}");
-        let (_, text) = examples().find(|(known, _)| *known == path).unwrap();
-        let scenario = Fixture::of(&text).scenario();
+        let (_, text) = examples()
+            .find(|(example_path, _)| *example_path == path)
+            .unwrap();
+        let scenario = Fixture::new(&text).scenario();
         assert_eq!(scenario.faults[0].kind.name(), name);
         assert_eq!(scenario.faults[0].index, 0);
         assert!(scenario.faults[0].text.starts_with(name));

@@ -3,14 +3,14 @@
 use super::*;
 
 fn scenario(nodes: &str, fields: &str) -> Fixture {
-    Fixture::of(&format!(
+    Fixture::new(&format!(
         "(name: \"a\", nodes: {nodes}, protocol: PushGossip, {fields})"
     ))
 }
 
 #[track_caller]
 fn assert_reports(fixture: &Fixture, expected: &str) {
-    let diagnostics = fixture.short();
+    let diagnostics = fixture.short_diagnostics();
     assert!(
         diagnostics
             .iter()
@@ -22,19 +22,24 @@ fn assert_reports(fixture: &Fixture, expected: &str) {
 #[test]
 fn ranges_inside_node_lists_are_limited() {
     let expected = "ranges inside lists expand to more than 1000000 nodes";
-    // An invalid `nodes` leaves node IDs unbounded.
-    let huge = "faults: [Crash(at: \"1ms\", node: [0..=4000000000, 1])]";
-    assert_reports(&scenario("0", huge), expected);
-    let many = "Crash(at: \"1ms\", node: [0..=99999, 1]),".repeat(1_000);
-    assert_reports(&scenario("100000", &format!("faults: [{many}]")), expected);
+    // `nodes: 0` is invalid, so the cluster size is unknown and does not limit the node IDs.
+    let huge_range = "faults: [Crash(at: \"1ms\", node: [0..=4000000000, 1])]";
+    assert_reports(&scenario("0", huge_range), expected);
+    let many_faults = "Crash(at: \"1ms\", node: [0..=99999, 1]),".repeat(1_000);
+    assert_reports(
+        &scenario("100000", &format!("faults: [{many_faults}]")),
+        expected,
+    );
 }
 
 #[test]
 fn repeating_faults_are_counted_without_expansion_or_overflow() {
-    let pause = |node, every| {
-        format!("Churn(node: {node}, stays: Fixed(\"{every}\"), away: Fixed(\"{every}\")),")
+    let churn = |node, every| {
+        format!(
+            "Churn(node: {node}, session_length: Fixed(\"{every}\"), downtime: Fixed(\"{every}\")),"
+        )
     };
-    let faults = pause("0", "1000s") + &pause("First(4000000000)", "1ns");
+    let faults = churn("0", "1000s") + &churn("First(4000000000)", "1ns");
     let fields = format!("stop: (at: \"10000s\"), faults: [{faults}]");
     assert_reports(
         &scenario("0", &fields),
@@ -87,10 +92,10 @@ fn the_size_of_a_sweep_plan_is_limited() {
         error("vary: {\"a\": 1..=1000}, seeds: 1000000"),
         "this sweep has 1000000000 runs, and the limit is 10000000"
     );
-    let long = "x".repeat(100_000);
+    let long_value = "x".repeat(100_000);
     assert_eq!(
         error(&format!(
-            "vary: {{\"a\": 1..=1000, \"b\": 1..=1000, \"c\": [\"{long}\"]}}"
+            "vary: {{\"a\": 1..=1000, \"b\": 1..=1000, \"c\": [\"{long_value}\"]}}"
         )),
         "the 1000000 points of this sweep need more than 1 GiB of memory"
     );
@@ -102,7 +107,7 @@ fn node_ranges_in_assertions_are_limited() {
     let fixture = scenario("10000000", &format!("expect: [{assertions}]"));
     assert!(
         fixture
-            .human()
+            .rendered_diagnostics()
             .contains("`for nodes` lists cover more than 20000000 nodes")
     );
 }
@@ -118,5 +123,5 @@ fn a_node_list_may_be_longer_than_the_maximum_format_width() {
 fn many_attributes_are_skipped_quickly() {
     let attributes = "#![enable(implicit_some)]".repeat(10_000);
     let text = format!("{attributes}(name: \"a\", nodes: 3, protocol: PushGossip)");
-    assert_eq!(Fixture::of(&text).scenario().nodes, 3);
+    assert_eq!(Fixture::new(&text).scenario().nodes, 3);
 }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 /// Reads and validates `text`, then checks its diagnostics in every output format.
 fn assert_robust(text: &str) {
-    let fixture = Fixture::of(text);
+    let fixture = Fixture::new(text);
     let result = fixture.read();
     let errors = result
         .diagnostics
@@ -21,9 +21,9 @@ fn assert_robust(text: &str) {
         &REGISTRY,
     ) {
         for (span, _) in diagnostic
-            .also
+            .secondary_labels
             .iter()
-            .chain([&(diagnostic.place, String::new())])
+            .chain([&(diagnostic.span, String::new())])
         {
             assert!(
                 fixture
@@ -38,34 +38,38 @@ fn assert_robust(text: &str) {
             assert!(
                 fixture
                     .sources
-                    .text(diagnostic.place.source)
+                    .text(diagnostic.span.source)
                     .get(range.clone())
                     .is_some(),
                 "{diagnostic:?}\n{text:?}"
             );
         }
-        let shown = human(&fixture.sources, diagnostic, Look::Plain);
-        assert!(shown.len() <= 3000, "{} bytes\n{shown}", shown.len());
+        let rendered = render_diagnostic(&fixture.sources, diagnostic, DiagnosticStyle::Plain);
         assert!(
-            !shown.contains(|c: char| c.is_control() && c != '\n'),
-            "{shown:?}"
+            rendered.len() <= 3000,
+            "{} bytes\n{rendered}",
+            rendered.len()
         );
-        let colored = human(&fixture.sources, diagnostic, Look::Coloured);
-        assert!(colored.len() > shown.len());
-        assert!(short(&fixture.sources, diagnostic).len() <= 1500);
-        assert!(!json(&fixture.sources, diagnostic).contains('\n'));
+        assert!(
+            !rendered.contains(|c: char| c.is_control() && c != '\n'),
+            "{rendered:?}"
+        );
+        let colored = render_diagnostic(&fixture.sources, diagnostic, DiagnosticStyle::Colored);
+        assert!(colored.len() > rendered.len());
+        assert!(render_diagnostic_line(&fixture.sources, diagnostic).len() <= 1500);
+        assert!(!render_diagnostic_json(&fixture.sources, diagnostic).contains('\n'));
     }
 }
 
 #[test]
-fn every_truncation_and_a_flipped_bit_in_every_byte() {
+fn truncations_and_bit_flips_never_panic() {
     let bytes = EAGER_SENDER_CRASH.as_bytes();
     for end in 0..bytes.len() {
         assert_robust(&EAGER_SENDER_CRASH[..end]);
     }
-    for at in 0..bytes.len() {
+    for index in 0..bytes.len() {
         let mut flipped = bytes.to_vec();
-        flipped[at] ^= 1 << (at % 8);
+        flipped[index] ^= 1 << (index % 8);
         if let Ok(text) = std::str::from_utf8(&flipped) {
             assert_robust(text);
         }
@@ -73,7 +77,7 @@ fn every_truncation_and_a_flipped_bit_in_every_byte() {
 }
 
 #[test]
-fn edge_case_values() {
+fn edge_case_values_never_panic() {
     let values = [
         "NaN",
         "inf",
@@ -162,7 +166,7 @@ fn edge_case_values() {
         "Flooding(ttl: -1)",
         "SmallWorld(k: 99999999999)",
         "RandomRegular(degree: 4294967295)",
-        "Star(centre: 4294967295)",
+        "Star(center: 4294967295)",
         "File(3)",
         "PartiallySynchronous",
         "Weaker(Weaker(FairLoss))",
@@ -173,7 +177,7 @@ fn edge_case_values() {
         "(bandwidth: \"\u{e9}bit/s\", between: [(), 3])",
         "[Partition(groups: [0, 0, [], First(0)]), Partition(groups: 3)]",
         "[Partition(groups: [All, Random(fraction: 1)], flap: 3)]",
-        "[Byzantine(behaviour: [Silent, Equivocate, Forge, Flood(copies: 1), 3])]",
+        "[Byzantine(behavior: [Silent, Equivocate, Forge, Flood(copies: 1), 3])]",
         "[Drift(ppm: 1e99), Drift(within: -1), Drift(node: 0, ppm: \"n\")]",
         "[Skew(node: 0, by: \"-\"), Step(node: 0, by: \"+-1s\"), Skew(node: 0, by: \"-18446744073709551615ns\")]",
         "[Pause(node: 0, when: Mark()), Pause(node: 0, when: AfterRecv(3, \"x\"))]",
@@ -233,11 +237,14 @@ fn edge_case_values() {
             "...",
             "variants.v",
         ] {
-            let fixture = Fixture::of(EAGER_SENDER_CRASH)
+            let fixture = Fixture::new(EAGER_SENDER_CRASH)
                 .set(&format!("{path}={value}"))
                 .param(&format!("n={value}"));
             for diagnostic in fixture.read().diagnostics {
-                assert!(human(&fixture.sources, &diagnostic, Look::Plain).len() <= 3000);
+                assert!(
+                    render_diagnostic(&fixture.sources, &diagnostic, DiagnosticStyle::Plain).len()
+                        <= 3000
+                );
             }
         }
     }
@@ -261,12 +268,12 @@ fn depth_and_length_have_limits() {
             ));
         }
     }
-    let long = "x".repeat(1 << 20);
+    let long_word = "x".repeat(1 << 20);
     assert_robust(&format!(
-        "(name: \"{long}\", nodes: 3, protocol: {long}, {long}: 1)"
+        "(name: \"{long_word}\", nodes: 3, protocol: {long_word}, {long_word}: 1)"
     ));
     assert_robust(&format!(
-        "(name: \"a\", nodes: \"{long} + 1\", protocol: PushGossip, expect: [\"always {long}\"])"
+        "(name: \"a\", nodes: \"{long_word} + 1\", protocol: PushGossip, expect: [\"always {long_word}\"])"
     ));
     assert_robust(&format!(
         "(name: \"a\", nodes: 5, protocol: PushGossip, faults: [{}])",
@@ -277,28 +284,29 @@ fn depth_and_length_have_limits() {
 
 #[test]
 fn files_with_many_items_parse_quickly() {
-    let many =
-        |piece: &dyn Fn(usize) -> String, count: usize| (0..count).map(piece).collect::<String>();
+    let repeat = |fragment: &dyn Fn(usize) -> String, count: usize| {
+        (0..count).map(fragment).collect::<String>()
+    };
     let valid_prefix = "(name: \"a\", nodes: 5, protocol: EagerMulticast, ";
     for field in [
-        many(&|i| format!("f{i}: 1, "), 15_000),
-        many(&|_| "name: 1, ".to_owned(), 15_000),
+        repeat(&|i| format!("f{i}: 1, "), 15_000),
+        repeat(&|_| "name: 1, ".to_owned(), 15_000),
         format!(
             "params: {{{}}}",
-            many(&|i| format!("\"p{i}\": \"p{} + 1\", ", i + 1), 7_500)
+            repeat(&|i| format!("\"p{i}\": \"p{} + 1\", ", i + 1), 7_500)
         ),
         format!(
             "params: {{{}}}",
-            many(&|i| format!("\"p{i}\": \"p{} + 1\", ", i + 1), 199)
+            repeat(&|i| format!("\"p{i}\": \"p{} + 1\", ", i + 1), 199)
         ),
         format!("params: {{\"a\": \"{}1\"}}", "1 + ".repeat(60_000)),
         format!(
             "variants: {{{}}}",
-            many(&|i| format!("\"v{i}\": (seed: {i}), "), 7_500)
+            repeat(&|i| format!("\"v{i}\": (seed: {i}), "), 7_500)
         ),
         format!(
             "faults: [{}]",
-            many(&|i| format!("Crash(node: {i}, at: \"1ms\"), "), 5_000)
+            repeat(&|i| format!("Crash(node: {i}, at: \"1ms\"), "), 5_000)
         ),
         format!(
             "faults: [Crash(at: \"1ms\", node: [{}])]",
@@ -317,7 +325,7 @@ fn files_with_many_items_parse_quickly() {
 }
 
 #[test]
-fn byte_order_marks_and_control_characters() {
+fn byte_order_marks_and_control_characters_never_panic() {
     for text in [
         "\u{feff}",
         "\u{feff}\u{feff}(",
@@ -343,10 +351,10 @@ proptest! {
 
     /// Concatenates random fragments of a valid scenario.
     #[test]
-    fn random_mixtures(pieces in proptest::collection::vec((0_usize..1400, 1_usize..60), 1..12), noise in "\\PC{0,8}") {
+    fn random_mixtures(fragments in proptest::collection::vec((0_usize..1400, 1_usize..60), 1..12), noise in "\\PC{0,8}") {
         let text = EAGER_SENDER_CRASH;
         let mut mixture = String::from("(name: \"a\", nodes: 5, protocol: EagerMulticast, ");
-        for (start, length) in pieces {
+        for (start, length) in fragments {
             mixture.push_str(text.get(start..(start + length).min(text.len())).unwrap_or(&noise));
         }
         assert_robust(&mixture);
@@ -356,13 +364,13 @@ proptest! {
     #[test]
     fn random_mutations(edits in proptest::collection::vec((0_usize..1400, any::<char>(), 0_u8..4), 1..5)) {
         let mut chars: Vec<char> = EAGER_SENDER_CRASH.chars().collect();
-        for (at, c, how) in edits {
-            let at = at % chars.len();
-            match how {
-                0 => chars[at] = c,
-                1 => { chars.remove(at); }
-                2 => chars.insert(at, c),
-                _ => { let c = chars[(at * 7 + 1) % chars.len()]; chars.insert(at, c); }
+        for (index, c, edit_kind) in edits {
+            let index = index % chars.len();
+            match edit_kind {
+                0 => chars[index] = c,
+                1 => { chars.remove(index); }
+                2 => chars.insert(index, c),
+                _ => { let c = chars[(index * 7 + 1) % chars.len()]; chars.insert(index, c); }
             }
         }
         assert_robust(&chars.into_iter().collect::<String>());

@@ -13,7 +13,7 @@ use sim_core::kernel::property::{self, Metric, PropertyKind, RunEnd};
 use sim_core::sim::{AnyEngine, PropertyVerdict};
 
 use super::*;
-use crate::stage::{Experiment, RecordedObservation, Watched};
+use crate::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
 
 /// A fake protocol: either a multicast that requires reliable links, or a gossip protocol that does not.
 pub(super) struct FakeProtocol(ProtocolInfo);
@@ -72,7 +72,7 @@ impl RegistryEntry for FakeProtocol {
         let (mut relay, mut fanout) = (false, 0);
         if self.0.name == "PushGossip" {
             let doc = "Number of nodes that each rumor is pushed to";
-            fanout = args.field("fanout", whole(1..=100).or(3), doc);
+            fanout = args.field("fanout", integer(1..=100).or(3), doc);
         } else {
             let doc = "Relay each message to all nodes on first receipt";
             relay = args.field("relay", flag().or(true), doc);
@@ -126,12 +126,17 @@ impl ConfiguredProtocol for Configuration {
         unreachable!("fake protocols are parsed but never run")
     }
 
-    fn check(&self, _: &Watched, _: &[RecordedObservation], _: &RunEnd) -> Vec<PropertyVerdict> {
+    fn check(
+        &self,
+        _: &MonitorConfig,
+        _: &[RecordedObservation],
+        _: &RunEnd,
+    ) -> Vec<PropertyVerdict> {
         unreachable!("fake protocols are parsed but never run")
     }
 
     fn marks(&self) -> Vec<&'static str> {
-        vec!["relay_saved_a_node"]
+        vec!["delivered_via_relay"]
     }
 }
 
@@ -156,7 +161,7 @@ Scenario(
         "always no_creation",
         "eventually quiescent within 1s",
         "messages <= n*(n-1)",
-        "sometimes relay_saved_a_node where 0 < k and k < n - 1",
+        "sometimes delivered_via_relay where 0 < k and k < n - 1",
     ],
     stop: (at: "5s"),
     trace: Full,
@@ -175,11 +180,11 @@ pub(super) struct Fixture {
 }
 
 impl Fixture {
-    pub(super) fn of(text: &str) -> Fixture {
-        Fixture::named("test.ron", text)
+    pub(super) fn new(text: &str) -> Fixture {
+        Fixture::with_path("test.ron", text)
     }
 
-    pub(super) fn named(name: &str, text: &str) -> Fixture {
+    pub(super) fn with_path(name: &str, text: &str) -> Fixture {
         let mut sources = Sources::new();
         let file = sources.add(name, text);
         Fixture {
@@ -227,7 +232,7 @@ impl Fixture {
         let diagnostics: Vec<_> = result
             .diagnostics
             .iter()
-            .map(|diagnostic| short(&self.sources, diagnostic))
+            .map(|diagnostic| render_diagnostic_line(&self.sources, diagnostic))
             .collect();
         result
             .scenario
@@ -235,31 +240,31 @@ impl Fixture {
     }
 
     /// Returns the diagnostics for all variants, one line each.
-    pub(super) fn short(&self) -> Vec<String> {
+    pub(super) fn short_diagnostics(&self) -> Vec<String> {
         let diagnostics = validate(&self.sources, self.file, &self.overrides, &REGISTRY);
         diagnostics
             .iter()
-            .map(|diagnostic| short(&self.sources, diagnostic))
+            .map(|diagnostic| render_diagnostic_line(&self.sources, diagnostic))
             .collect()
     }
 
     /// Returns the fully rendered diagnostics for the selected variant.
-    pub(super) fn human(&self) -> String {
+    pub(super) fn rendered_diagnostics(&self) -> String {
         let diagnostics: Vec<_> = self
             .read()
             .diagnostics
             .iter()
-            .map(|diagnostic| human(&self.sources, diagnostic, Look::Plain))
+            .map(|diagnostic| render_diagnostic(&self.sources, diagnostic, DiagnosticStyle::Plain))
             .collect();
         diagnostics.join("\n\n")
     }
 }
 
 /// Returns the contents of a scenario without source locations, for comparisons.
-pub(super) fn contents(scenario: &Scenario) -> String {
+pub(super) fn comparable_text(scenario: &Scenario) -> String {
     let Scenario {
         name,
-        about,
+        description,
         seed,
         params,
         nodes,
@@ -277,25 +282,25 @@ pub(super) fn contents(scenario: &Scenario) -> String {
         ..
     } = scenario;
     let topology = match topology {
-        crate::overlay::Shape::File { text, .. } => format!("File {text}"),
+        crate::overlay::TopologySpec::File { text, .. } => format!("File {text}"),
         other => format!("{other:?}"),
     };
-    let everywhere = (&network.default_channel, network.checksum);
+    let default_channel = (&network.default_channel, network.checksum);
     let between: Vec<_> = network
-        .between
+        .overrides
         .iter()
         .map(|entry| {
             (
                 entry.index,
                 &entry.from,
                 &entry.to,
-                entry.both,
+                entry.is_bidirectional,
                 &entry.changes,
                 &entry.text,
             )
         })
         .collect();
-    let jobs: Vec<_> = workload
+    let entries: Vec<_> = workload
         .iter()
         .map(|job| (&job.schedule, &job.node, job.operation, &job.text))
         .collect();
@@ -313,11 +318,11 @@ pub(super) fn contents(scenario: &Scenario) -> String {
         .collect();
     let expect: Vec<_> = expect
         .iter()
-        .map(|one| (&one.text, &one.kind, &one.condition))
+        .map(|assertion| (&assertion.text, &assertion.kind, &assertion.condition))
         .collect();
     format!(
-        "{name} {about} {seed} {params:?} {nodes} {topology} {routing:?} {everywhere:?} {between:?} {timing:?} \
-         {protocol:?} {links:?} {stop:?} {trace:?} {jobs:?} {faults:?} {expect:?}"
+        "{name} {description} {seed} {params:?} {nodes} {topology} {routing:?} {default_channel:?} {between:?} {timing:?} \
+         {protocol:?} {links:?} {stop:?} {trace:?} {entries:?} {faults:?} {expect:?}"
     )
 }
 

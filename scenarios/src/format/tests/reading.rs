@@ -5,7 +5,7 @@ use sim_core::kernel::time::SimDuration;
 
 #[test]
 fn parses_first_example() {
-    let scenario = Fixture::of(EAGER_SENDER_CRASH).scenario();
+    let scenario = Fixture::new(EAGER_SENDER_CRASH).scenario();
     assert_eq!(
         (scenario.name.as_str(), scenario.seed, scenario.nodes),
         ("eager-sender-crash", 42, 5)
@@ -52,18 +52,18 @@ fn parses_first_example() {
     );
     assert_eq!(scenario.trace, TraceLevel::Full);
     let metric = AssertionKind::Metric {
-        term: MetricExpr {
+        expr: MetricExpr {
             statistic: None,
             metric: "messages".to_owned(),
             kind: None,
         },
-        window: TimeWindow::Whole,
+        window: TimeWindow::WholeRun,
         comparison: Comparison::AtMost,
         bound: Threshold::Number(20.0),
         bound_text: "n*(n-1)".to_owned(),
     };
     assert_eq!(scenario.expect[4].kind, metric);
-    assert_eq!(scenario.expect[5].text, "sometimes relay_saved_a_node");
+    assert_eq!(scenario.expect[5].text, "sometimes delivered_via_relay");
     assert_eq!(
         scenario.expect[5].condition,
         Some(("0 < k and k < n - 1".to_owned(), true))
@@ -76,18 +76,18 @@ fn parses_first_example() {
 
 #[test]
 fn a_variant_overrides_whole_fields_and_merges_parameters() {
-    let reading = Fixture::of(EAGER_SENDER_CRASH).variant("no-relay").read();
-    let scenario = reading.scenario.unwrap();
+    let result = Fixture::new(EAGER_SENDER_CRASH).variant("no-relay").read();
+    let scenario = result.scenario.unwrap();
     assert_eq!(scenario.name, "eager-sender-crash/no-relay");
     assert_eq!(scenario.expect_violation, ["agreement"]);
     assert!(format!("{:?}", scenario.protocol).contains("relay: false"));
-    assert_eq!(reading.variants[0].name, "no-relay");
-    assert_eq!(reading.variants[0].expect_violation, ["agreement"]);
+    assert_eq!(result.variants[0].name, "no-relay");
+    assert_eq!(result.variants[0].expect_violation, ["agreement"]);
 
     let text = scenario_with(
         "params: {\"a\": 1, \"b\": \"2 * a\"}, stop: (at: \"9s\"), variants: {\"v\": (params: {\"a\": 7}, stop: (events: 5))},",
     );
-    let scenario = Fixture::of(&text).variant("v").scenario();
+    let scenario = Fixture::new(&text).variant("v").scenario();
     assert_eq!(
         scenario.params,
         [
@@ -103,7 +103,7 @@ fn a_variant_overrides_whole_fields_and_merges_parameters() {
 
 #[test]
 fn command_line_overrides_take_precedence() {
-    let fixture = Fixture::of(EAGER_SENDER_CRASH)
+    let fixture = Fixture::new(EAGER_SENDER_CRASH)
         .variant("no-relay")
         .param("n=3 + 4")
         .param("k=floor(n / 2)")
@@ -139,7 +139,7 @@ fn command_line_overrides_take_precedence() {
 
 #[test]
 fn resolved_scenario_round_trips() {
-    let full = r#"(
+    let all_features = r#"(
         name: "all", nodes: "2 * f + 1", seed: "f", params: { "f": "floor(x)", "n": "2 * f", "x": 2.9, "mode": "fast", "lag": "5ms" },
         protocol: PushGossip(fanout: "f"), about: "quotes \" and \\ and \u{7}",
         topology: SmallWorld(k: 2, p: "x / 29"), routing: Flooding, timing: PartiallySynchronous(gst: "lag", bound: "1ms"),
@@ -162,10 +162,10 @@ fn resolved_scenario_round_trips() {
             Crash(node: First("f"), between: ("0ms", "1s")), Crash(node: All, at: "1500ms", restart: "2s", disk: Lost),
             Crash(node: 1, when: AfterRecv("Rumour"), for: "lag"), Crash(node: 1, when: AfterReceipts("f")),
             Crash(node: 1, when: AfterWrites(1)), Crash(node: 1, when: AfterEffects(0)),
-            Pause(node: 2, when: Mark("relay_saved_a_node", 3), for: "lag"), Pause(node: 2, at: "0s", until: "1s"),
+            Pause(node: 2, when: Mark("delivered_via_relay", 3), for: "lag"), Pause(node: 2, at: "0s", until: "1s"),
             Slow(node: All, processing: Uniform("0s", "lag")), Slow(node: 0, processing: Fixed("lag"), at: "1s", for: "1s"),
             Omission(node: 0, send: "x / 3"), Omission(node: 0, receive: 1, between: ("1s", "2s"), until: "3s"),
-            Byzantine(node: Random(count: 1), behaviour: [
+            Byzantine(node: Random(count: 1), behavior: [
                 Silent(kinds: ["Rumour"], to: [0, 1]), Silent(), Equivocate(values: ["a", "\"b\""], to: First(2)),
                 Mutate(kinds: ["Rumour", "Pull"]), Replay(), Delay(by: "lag"), Forge(sender: "f"), Flood(copies: 3),
             ], at: "lag"),
@@ -174,20 +174,20 @@ fn resolved_scenario_round_trips() {
             Skew(node: 0, by: "-500ms"), Skew(node: All, within: "lag"), Skew(node: 1, by: "+1us"),
             Drift(node: 0, ppm: "-100 * f"), Drift(node: 0, within: 50, at: "1s"), Step(node: 0, by: "-1h", at: "1s"),
             Partition(groups: [[0, 1], 2..=3], at: "1s", heal: "2s", flap: (down: "lag", up: "2ms")),
-            Partition(groups: [0, Random(count: 2)], when: Mark("relay_saved_a_node"), for: "2s"),
+            Partition(groups: [0, Random(count: 2)], when: Mark("delivered_via_relay"), for: "2s"),
             OneWay(from: 0, to: All, when: AfterRecv("Rumour", 2)), Bridge(node: "n", between: ("1s", "2s"), for: "1s"),
             MajorityRing(at: "1s"), Isolate(node: [1, 2], at: "0s"),
         ],
         expect: ["p99(delivery_latency) <= 2s where f >= 1", "delivery_ratio >= x / 3", "sometimes agreement"],
         stop: (when: Never, memory: "1536MiB"), trace: Off, links: Stubborn(every: "lag", acks: true),
     )"#;
-    for text in [EAGER_SENDER_CRASH, full] {
-        let first = Fixture::of(text).scenario();
-        let second = Fixture::of(&first.resolved()).scenario();
-        assert_eq!(second.resolved(), first.resolved());
-        assert_eq!(contents(&second), contents(&first));
+    for text in [EAGER_SENDER_CRASH, all_features] {
+        let first = Fixture::new(text).scenario();
+        let second = Fixture::new(&first.resolved_text()).scenario();
+        assert_eq!(second.resolved_text(), first.resolved_text());
+        assert_eq!(comparable_text(&second), comparable_text(&first));
     }
-    let resolved = Fixture::of(full).scenario().resolved();
+    let resolved = Fixture::new(all_features).scenario().resolved_text();
     assert!(
         resolved.contains(
             "loss: 0.1,\n        duplicate: 0.0000000000000000001,\n        corrupt: 0.5,\n"
@@ -198,9 +198,9 @@ fn resolved_scenario_round_trips() {
 
 #[test]
 fn minimal_scenario_uses_defaults() {
-    let scenario = Fixture::of("(name: \"s\", nodes: 3, protocol: PushGossip)").scenario();
+    let scenario = Fixture::new("(name: \"s\", nodes: 3, protocol: PushGossip)").scenario();
     assert_eq!(
-        scenario.resolved(),
+        scenario.resolved_text(),
         r#"(
     name: "s",
     about: "",
@@ -230,13 +230,13 @@ fn minimal_scenario_uses_defaults() {
 )
 "#
     );
-    let eager = Fixture::of("(name: \"s\", nodes: 3, protocol: EagerMulticast)").scenario();
+    let eager = Fixture::new("(name: \"s\", nodes: 3, protocol: EagerMulticast)").scenario();
     assert_eq!(
         eager.links,
-        LinkSpec::Built(LinkLayerSpec::Reliable(RetransmitSettings::default()))
+        LinkSpec::Simulated(LinkLayerSpec::Reliable(RetransmitSettings::default()))
     );
     let weaker =
-        Fixture::of("(name: \"s\", nodes: 3, protocol: EagerMulticast, links: Weaker(FairLoss))")
+        Fixture::new("(name: \"s\", nodes: 3, protocol: EagerMulticast, links: Weaker(FairLoss))")
             .scenario();
     assert_eq!(weaker.links, LinkSpec::Weaker(LinkLayerSpec::FairLoss));
 }
@@ -245,7 +245,7 @@ fn minimal_scenario_uses_defaults() {
 #[test]
 fn plain_duration_is_a_fixed_delay() {
     let latency = |distribution: &str| {
-        let scenario = Fixture::of(&scenario_with(&format!(
+        let scenario = Fixture::new(&scenario_with(&format!(
             "network: (latency: {distribution}),"
         )))
         .scenario();
@@ -260,11 +260,11 @@ fn plain_duration_is_a_fixed_delay() {
 
 #[test]
 fn workload_repeats_at_fixed_or_random_intervals() {
-    let schedule = |times: &str| {
+    let schedule = |fields: &str| {
         let text = scenario_with(&format!(
-            "params: {{\"lag\": \"5ms\"}}, workload: [({times}, node: 0, do: Multicast(\"x\"))],"
+            "params: {{\"lag\": \"5ms\"}}, workload: [({fields}, node: 0, do: Multicast(\"x\"))],"
         ));
-        Fixture::of(&text).scenario().workload[0].clone()
+        Fixture::new(&text).scenario().workload[0].clone()
     };
     let ms = SimDuration::from_millis;
     let period = schedule("every: \"lag\", until: \"1s\"");
@@ -280,7 +280,7 @@ fn workload_repeats_at_fixed_or_random_intervals() {
     let text =
         r#"(every: "5ms", from: "0s", until: "1s", numbered: true, node: 0, do: Multicast("x"))"#;
     assert_eq!(period.text, text);
-    let drawn = schedule("every: Exponential(mean: \"lag\"), from: \"1s\", count: 1_000_000");
+    let random = schedule("every: Exponential(mean: \"lag\"), from: \"1s\", count: 1_000_000");
     let (mean, min, max) = (ms(5), SimDuration::ZERO, None);
     let repeated = RequestSchedule::Repeated {
         every: RequestInterval::Random(Delay::Exponential { mean, min, max }),
@@ -289,18 +289,18 @@ fn workload_repeats_at_fixed_or_random_intervals() {
         until: None,
         count: Some(1_000_000),
     };
-    assert_eq!(drawn.schedule, repeated);
+    assert_eq!(random.schedule, repeated);
     let text = r#"(every: Exponential(mean: "5ms", min: "0s"), from: "1s", count: 1000000, numbered: true, node: 0, do: Multicast("x"))"#;
-    assert_eq!(drawn.text, text);
+    assert_eq!(random.text, text);
     let set = scenario_with(
         "workload: [(every: Pareto(scale: \"1ms\", shape: 2), until: \"1s\", node: 0, do: Multicast(\"x\"))],",
     );
-    let fixture = Fixture::of(&set)
+    let fixture = Fixture::new(&set)
         .set("workload.0.every.scale=\"7ms\"")
         .set("workload.0.count=3");
-    let job = fixture.scenario().workload[0].clone();
-    assert!(job.text.contains("scale: \"7ms\""), "{}", job.text);
-    assert!(job.text.contains("count: 3"), "{}", job.text);
+    let entry = fixture.scenario().workload[0].clone();
+    assert!(entry.text.contains("scale: \"7ms\""), "{}", entry.text);
+    assert!(entry.text.contains("count: 3"), "{}", entry.text);
 }
 
 #[test]
@@ -317,14 +317,14 @@ fn percentiles_are_parsed_as_thousandths() {
         ("p999", Percentile(999)),
     ] {
         let assertion = format!("{word}(delivery_latency) <= 5ms");
-        let scenario = Fixture::of(EAGER_SENDER_CRASH)
+        let scenario = Fixture::new(EAGER_SENDER_CRASH)
             .expect(&assertion)
             .scenario();
         let parsed = scenario.expect.last().map(|last| last.kind.clone());
-        let Some(AssertionKind::Metric { term, .. }) = parsed else {
+        let Some(AssertionKind::Metric { expr, .. }) = parsed else {
             panic!("{parsed:?}")
         };
-        assert_eq!(term.statistic, Some(expected), "{word}");
+        assert_eq!(expr.statistic, Some(expected), "{word}");
     }
 }
 
@@ -339,13 +339,16 @@ fn every_field_is_described() {
     assert_eq!(find("scenario.network.loss").default.as_deref(), Some("0"));
     assert_eq!(find("scenario.name").default, None);
     assert_eq!(find("scenario.network.latency").options.len(), 7);
-    assert_eq!(find("scenario.network.latency.Uniform.min").kind, "time");
+    assert_eq!(
+        find("scenario.network.latency.Uniform.min").kind,
+        "duration"
+    );
     assert_eq!(find("scenario.faults.Crash.node").kind, "nodes");
     assert_eq!(
         find("scenario.faults.Crash.when").default.as_deref(),
         Some("")
     );
-    assert_eq!(find("scenario.faults.Crash.between.from").kind, "time");
+    assert_eq!(find("scenario.faults.Crash.between.from").kind, "duration");
     assert_eq!(
         find("scenario.protocol.PushGossip.fanout")
             .default
@@ -354,7 +357,7 @@ fn every_field_is_described() {
     );
     assert_eq!(
         find("scenario.protocol.PushGossip.do.Multicast.payload").kind,
-        "text"
+        "string"
     );
     assert_eq!(
         find("scenario.workload.at").doc,
@@ -363,7 +366,7 @@ fn every_field_is_described() {
     assert_eq!(find("scenario.workload.every").options.len(), 8);
     assert_eq!(
         find("scenario.workload.every.Exponential.mean").kind,
-        "time"
+        "duration"
     );
     assert_eq!(
         find("scenario.stop.memory").default.as_deref(),
@@ -376,7 +379,7 @@ fn every_field_is_described() {
 fn ignores_attributes_bom_and_crlf() {
     let text =
         format!("\u{feff}#![type = \"a.b\"]\n// hi\n{EAGER_SENDER_CRASH}").replace('\n', "\r\n");
-    assert_eq!(Fixture::of(&text).scenario().nodes, 5);
+    assert_eq!(Fixture::new(&text).scenario().nodes, 5);
 }
 
 #[test]
@@ -384,16 +387,16 @@ fn removing_a_fault_preserves_other_indexes() {
     let text = scenario_with(
         "faults: [Crash(node: 0, at: \"1ms\"), Crash(node: 1, at: \"2ms\"), Crash(node: 2, at: \"3ms\")], stop: (at: \"9s\"),",
     );
-    let scenario = Fixture::of(&text)
+    let scenario = Fixture::new(&text)
         .set("faults[2].node=1")
         .without("faults[1]")
         .without("stop.at")
         .scenario();
-    let numbers: Vec<_> = scenario.faults.iter().map(|fault| fault.index).collect();
-    assert_eq!(numbers, [0, 2]);
+    let indexes: Vec<_> = scenario.faults.iter().map(|fault| fault.index).collect();
+    assert_eq!(indexes, [0, 2]);
     assert!(scenario.faults[1].text.contains("node: 1"));
     assert_eq!(scenario.stop.at, SimDuration::from_secs(60));
-    let short = Fixture::of(&text).without("faults[3]").short();
+    let short = Fixture::new(&text).without("faults[3]").short_diagnostics();
     assert_eq!(
         short,
         ["--without:1:8: error[S101]: `faults` has no item `3`"]
@@ -402,7 +405,7 @@ fn removing_a_fault_preserves_other_indexes() {
 
 #[test]
 fn field_passed_as_parameter_suggests_set_flag() {
-    let fixture = Fixture::of(EAGER_SENDER_CRASH)
+    let fixture = Fixture::new(EAGER_SENDER_CRASH)
         .param("loss=0.2")
         .param("x=1");
     let notes: Vec<_> = fixture
@@ -426,7 +429,7 @@ fn assertion_scope_accepts_node_ranges() {
         let text = scenario_with(&format!(
             "expect: [\"for nodes {nodes}: always no_duplication\"]"
         ));
-        let scenario = Fixture::of(&text).scenario();
+        let scenario = Fixture::new(&text).scenario();
         format!("{:?}", scenario.expect[0].kind)
     };
     let expected = assertion("[0, 1, 2]");
@@ -440,9 +443,9 @@ fn assertion_scope_accepts_node_ranges() {
 fn node_range_is_not_expanded_without_cluster_size() {
     let text = r#"(name: "s", nodes: "x", protocol: EagerMulticast,
         expect: ["for nodes [0..=4000000000]: always no_duplication"])"#;
-    let found = Fixture::of(text).short();
-    assert_eq!(found.len(), 1, "{found:#?}");
-    assert!(found[0].contains("unknown parameter or function `x`"));
+    let diagnostics = Fixture::new(text).short_diagnostics();
+    assert_eq!(diagnostics.len(), 1, "{diagnostics:#?}");
+    assert!(diagnostics[0].contains("unknown parameter or function `x`"));
 }
 
 /// A node range includes both bounds in every notation.
@@ -450,7 +453,7 @@ fn node_range_is_not_expanded_without_cluster_size() {
 fn node_ranges_accept_all_notations() {
     let resolved = |nodes: &str| {
         let text = scenario_with(&format!("faults: [Crash(node: {nodes}, at: \"1ms\")]"));
-        Fixture::of(&text).scenario().resolved()
+        Fixture::new(&text).scenario().resolved_text()
     };
     let expected = resolved("1..=3");
     assert!(expected.contains("node: 1..=3"), "{expected}");
@@ -461,12 +464,12 @@ fn node_ranges_accept_all_notations() {
     assert_eq!(resolved("\"3-1\""), resolved("2"));
     let text = scenario_with("faults: [Crash(node: 0..5, at: \"1ms\")]");
     assert_eq!(
-        Fixture::of(&text).short(),
+        Fixture::new(&text).short_diagnostics(),
         ["test.ron:3:26: error[S120]: node 5 does not exist (ranges include their upper bound)"]
     );
     let text = scenario_with("stop: (memory: \"100B\")");
     assert_eq!(
-        Fixture::of(&text).short(),
+        Fixture::new(&text).short_diagnostics(),
         ["test.ron:3:5: error[S105]: 5 nodes exceed the memory limit of 100B"]
     );
 }

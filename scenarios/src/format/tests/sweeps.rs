@@ -10,7 +10,7 @@ fn with_sweep(sweep: &str) -> String {
 }
 
 fn values(axis: &str) -> Vec<String> {
-    let scenario = Fixture::of(&with_sweep(&format!("vary: {{ \"n\": {axis} }}"))).scenario();
+    let scenario = Fixture::new(&with_sweep(&format!("vary: {{ \"n\": {axis} }}"))).scenario();
     let axis = &scenario.sweep.axes[0];
     assert_eq!(axis.name, "n");
     axis.values.iter().map(ToString::to_string).collect()
@@ -53,7 +53,7 @@ fn string_parameter_is_not_parsed_as_range() {
     let text = scenario_with(
         "params: { \"rack\": \"1-2\" }, sweep: (vary: { \"rack\": [\"1-2\", \"1-3\", \"b\"] }),",
     );
-    let scenario = Fixture::of(&text).scenario();
+    let scenario = Fixture::new(&text).scenario();
     let values = scenario.sweep.axes[0].values.iter();
     let values: Vec<String> = values.map(ToString::to_string).collect();
     assert_eq!(values, ["1-2", "1-3", "b"]);
@@ -64,16 +64,22 @@ fn string_parameter_is_not_parsed_as_range() {
 fn command_line_axes_need_no_brackets_and_take_precedence() {
     let file = with_sweep("vary: { \"n\": [1, 2], \"k\": 0..=1 }, seeds: 3");
     let axes = |arguments: &[&str]| -> Vec<String> {
-        let mut fixture = Fixture::of(&file);
+        let mut fixture = Fixture::new(&file);
         for argument in arguments {
             let source = fixture.sources.add("-s", *argument);
             fixture.overrides.axes.push(source);
         }
-        let shown = |axis: &SweepAxis| {
+        let format_axis = |axis: &SweepAxis| {
             let values: Vec<String> = axis.values.iter().map(ToString::to_string).collect();
             format!("{}={}", axis.name, values.join(","))
         };
-        fixture.scenario().sweep.axes.iter().map(shown).collect()
+        fixture
+            .scenario()
+            .sweep
+            .axes
+            .iter()
+            .map(format_axis)
+            .collect()
     };
     assert_eq!(axes(&[]), ["n=1,2", "k=0,1"]);
     assert_eq!(axes(&["n=4, 8,16..=64"]), ["n=4,8,16,32,64", "k=0,1"]);
@@ -86,17 +92,17 @@ fn command_line_axes_need_no_brackets_and_take_precedence() {
         ["n=1,2", "k=0,1,2"]
     );
     for seeds in ["100..119", "100-119", "[100..=119]", "\"100-119\""] {
-        let fixture = Fixture::of(&file).set(&format!("sweep.seeds={seeds}"));
+        let fixture = Fixture::new(&file).set(&format!("sweep.seeds={seeds}"));
         let seeds = fixture.scenario().sweep.seeds;
         assert_eq!(seeds, SweepSeeds::Explicit((100..=119).collect()));
     }
     for seeds in ["9,1,5..6", "[9, 1, 5..=6]", "[9, 1, 5, 6]"] {
-        let fixture = Fixture::of(&file).set(&format!("sweep.seeds={seeds}"));
+        let fixture = Fixture::new(&file).set(&format!("sweep.seeds={seeds}"));
         let seeds = fixture.scenario().sweep.seeds;
         assert_eq!(seeds, SweepSeeds::Explicit(vec![9, 1, 5, 6]));
     }
     assert_eq!(axes(&["n=4-6", "k=0..1"]), ["n=4,5,6", "k=0,1"]);
-    let fixture = Fixture::of(&file)
+    let fixture = Fixture::new(&file)
         .set("sweep.seeds=100..=119")
         .set("sweep.vary.n=[9]");
     let sweep = fixture.scenario().sweep;
@@ -274,7 +280,7 @@ fn rejects_invalid_sweeps() {
             "S141]: invalid sweep assertion",
         ),
     ] {
-        let diagnostics = Fixture::of(&with_sweep(sweep)).short();
+        let diagnostics = Fixture::new(&with_sweep(sweep)).short_diagnostics();
         let [diagnostic] = &diagnostics[..] else {
             panic!("{sweep}: {diagnostics:?}");
         };
@@ -288,40 +294,43 @@ fn rejects_invalid_sweeps() {
 #[test]
 fn error_location_is_exact() {
     let text = with_sweep("expect: [\"exponent(messages, m) in 1 .. 2\"]");
-    let human = Fixture::of(&text).human();
+    let rendered = Fixture::new(&text).rendered_diagnostics();
     assert!(
-        human.contains("                                   ^ unknown parameter")
-            || human.contains("^ unknown parameter"),
-        "{human}"
+        rendered.contains("                                   ^ unknown parameter")
+            || rendered.contains("^ unknown parameter"),
+        "{rendered}"
     );
     let column = text
         .lines()
         .nth(2)
         .and_then(|line| line.find(", m)"))
-        .expect("line 3 contains the assertion")
+        .expect("line 3 should contain the assertion")
         + 3;
-    assert!(human.contains(&format!("test.ron:3:{column}")), "{human}");
+    assert!(
+        rendered.contains(&format!("test.ron:3:{column}")),
+        "{rendered}"
+    );
 }
 
 /// The `sweep` field affects neither the scenario of a single run nor its resolved text.
 #[test]
 fn single_run_ignores_sweep() {
-    let plain = Fixture::of(&scenario_with(
+    let without_sweep = Fixture::new(&scenario_with(
         "params: { \"n\": 5, \"k\": 2, \"mode\": \"ring\" },",
     ))
     .scenario();
-    let fixture = Fixture::of(&with_sweep(
+    let fixture = Fixture::new(&with_sweep(
         "vary: { \"n\": [1, 2] }, seeds: 3, expect: [\"mean(messages) <= n\"]",
     ));
     let scenario = fixture.scenario();
-    assert_eq!(scenario.resolved(), plain.resolved());
-    assert_eq!(contents(&scenario), contents(&plain));
+    assert_eq!(scenario.resolved_text(), without_sweep.resolved_text());
+    assert_eq!(comparable_text(&scenario), comparable_text(&without_sweep));
     assert_eq!(scenario.sweep.expect[0].text, "mean(messages) <= n");
 }
 
 #[test]
 fn where_condition_filters_points_before_they_are_read() {
-    let fixture = Fixture::of(&with_sweep("vary: { \"n\": [1, 2] }"));
+    let fixture = Fixture::new(&with_sweep("vary: { \"n\": [1, 2] }"));
     let is_included = |fixture: &Fixture, condition: &str| {
         includes_point(
             &fixture.sources,
@@ -334,7 +343,7 @@ fn where_condition_filters_points_before_they_are_read() {
     let fixture = fixture.param("n=2");
     assert_eq!(is_included(&fixture, "k < n"), Ok(false));
     let diagnostics =
-        is_included(&fixture, "k / (n - 2) > 1").expect_err("the condition divides by zero");
+        is_included(&fixture, "k / (n - 2) > 1").expect_err("division by zero should be an error");
     assert_eq!(diagnostics[0].code, Code::S112);
 }
 
@@ -344,22 +353,26 @@ fn corrupted_sweep_never_panics() {
     let valid = "vary: { \"n\": [4, 8, 16..=64], \"k\": Log(1, 9, 3), \"mode\": [\"ring\"] }, zip: [\"n\"], where: \"k < n\", seeds: 1..=3, \
                  expect: [\"exponent(messages, n) in 1.9 .. 2.1 where k > 1\", \"p05(p99(delivery_latency)) <= 5ms\"]";
     assert_eq!(
-        Fixture::of(&with_sweep(valid)).short(),
+        Fixture::new(&with_sweep(valid)).short_diagnostics(),
         Vec::<String>::new()
     );
     let check = |sweep: &str| {
-        let result = Fixture::of(&with_sweep(sweep)).read();
+        let result = Fixture::new(&with_sweep(sweep)).read();
         assert!(
             result.scenario.is_some() || !result.diagnostics.is_empty(),
             "{sweep}"
         );
     };
-    for at in 0..valid.len() {
-        check(&valid[..at]);
-        for other in [
+    for offset in 0..valid.len() {
+        check(&valid[..offset]);
+        for replacement in [
             "", "(", "]", "\"", ".", "..", "-", "9", "e", ",", "é", " where ",
         ] {
-            check(&format!("{}{other}{}", &valid[..at], &valid[at + 1..]));
+            check(&format!(
+                "{}{replacement}{}",
+                &valid[..offset],
+                &valid[offset + 1..]
+            ));
         }
     }
 }

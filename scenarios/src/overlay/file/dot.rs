@@ -1,22 +1,22 @@
-//! Parser for Graphviz DOT: `graph { a -- b [weight=3] }`, `digraph { a -> b -> {c d} }`. Subgraphs are flattened,
-//! unless they are an endpoint of an edge.
+//! Parser for Graphviz DOT: `graph { a -- b [weight=3] }`, `digraph { a -> b -> {c d} }`. A subgraph that is an
+//! endpoint of an edge stands for all of its nodes. Other subgraphs are flattened into the main graph.
 
 use std::collections::BTreeSet;
 
 use super::lexer::{Token, first_tokens, tokenize};
 use super::{ParsedGraph, TopologyError, edge_weight, line_error, sanitize, weight, weight_rank};
 
-/// Maximum number of edges that statements such as `{a b} -- {c d}` may expand to in one file. The expansion is quadratic in the
-/// file size, so it has a lower limit than edges that are listed individually.
+/// Maximum number of edges that statements such as `{a b} -- {c d}` may expand to in one file. The expansion is
+/// quadratic in the file size, so this limit is lower than the limit for individually listed edges.
 const EXPANDED_EDGES_MAX: usize = 1_000_000;
 
 /// Returns whether the text looks like DOT.
 pub(super) fn detect(text: &str) -> bool {
     let tokens = first_tokens(text, 4);
-    let begins = tokens
+    let keyword_index = tokens
         .iter()
         .position(|token| token.is("graph") || token.is("digraph"));
-    begins.is_some_and(|index| {
+    keyword_index.is_some_and(|index| {
         let before = &tokens[..index];
         let open = tokens[index + 1..]
             .iter()
@@ -37,12 +37,12 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     let mut cursor = open + 1;
     let mut depth = 1;
     let source_groups = source_groups(&tokens);
-    let mut expanded = 0;
+    let mut expanded_edges = 0;
     while let Some(token) = tokens.get(cursor) {
         cursor += 1;
         if source_groups.contains(&(cursor - 1)) {
             cursor -= 1;
-            statement(&tokens, &mut cursor, &mut parsed, &mut expanded)?;
+            parse_statement(&tokens, &mut cursor, &mut parsed, &mut expanded_edges)?;
         } else if token.is("{") {
             depth += 1;
         } else if token.is("}") {
@@ -60,7 +60,7 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             // Skip the optional subgraph name, which is not a node.
             cursor += usize::from(tokens.get(cursor).is_some_and(|next| !next.is("{")));
         } else if token.is("graph") || token.is("node") || token.is("edge") {
-            let defaults = attributes(&tokens, &mut cursor)?;
+            let defaults = parse_attributes(&tokens, &mut cursor)?;
             if token.is("edge")
                 && defaults
                     .iter()
@@ -75,22 +75,23 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             cursor += 2;
         } else if !(token.is(";") || token.is(",")) {
             cursor -= 1;
-            statement(&tokens, &mut cursor, &mut parsed, &mut expanded)?;
+            parse_statement(&tokens, &mut cursor, &mut parsed, &mut expanded_edges)?;
         }
     }
     let line = tokens.last().map_or(1, |token| token.line);
     Err(line_error(line, "unterminated graph, expected `}`"))
 }
 
-/// Parses a node or a chain of edges with its attributes. `expanded` counts toward [`EXPANDED_EDGES_MAX`].
-fn statement(
+/// Parses a node or a chain of edges, with its attributes. `expanded_edges` is the running total that is checked
+/// against [`EXPANDED_EDGES_MAX`].
+fn parse_statement(
     tokens: &[Token],
     cursor: &mut usize,
     parsed: &mut ParsedGraph,
-    expanded: &mut usize,
+    expanded_edges: &mut usize,
 ) -> Result<(), TopologyError> {
     let (start, line) = (*cursor, tokens[*cursor].line);
-    let mut chain = vec![endpoint(tokens, cursor)?];
+    let mut chain = vec![parse_endpoint(tokens, cursor)?];
     while tokens
         .get(*cursor)
         .is_some_and(|token| token.is("--") || token.is("->"))
@@ -102,7 +103,7 @@ fn statement(
             ));
         }
         *cursor += 1;
-        chain.push(endpoint(tokens, cursor)?);
+        chain.push(parse_endpoint(tokens, cursor)?);
     }
     let is_comma = |index: usize| tokens.get(index).is_some_and(|token| token.is(","));
     let is_node_list = is_comma(start - 1) || is_comma(*cursor);
@@ -112,10 +113,10 @@ fn statement(
             "a list of nodes next to an edge is not supported; write `{a b} -- c`, and separate statements with `;`",
         ));
     }
-    let attrs = attributes(tokens, cursor)?;
+    let attrs = parse_attributes(tokens, cursor)?;
     match &chain[..] {
-        [alone] => {
-            for node in alone {
+        [nodes] => {
+            for node in nodes {
                 parsed.add_node(node);
             }
         }
@@ -124,14 +125,15 @@ fn statement(
             for ends in chain.windows(2) {
                 let (sources, targets) = (ends[0].len(), ends[1].len());
                 if sources > 1 && targets > 1 {
-                    *expanded = expanded.saturating_add(sources.saturating_mul(targets));
+                    *expanded_edges =
+                        expanded_edges.saturating_add(sources.saturating_mul(targets));
                 }
-                if *expanded > EXPANDED_EDGES_MAX {
-                    let problem = format!(
+                if *expanded_edges > EXPANDED_EDGES_MAX {
+                    let message = format!(
                         "edges between groups (here {sources} × {targets} nodes) expand to more than {EXPANDED_EDGES_MAX} edges; \
                          use smaller groups or list the edges individually"
                     );
-                    return Err(line_error(line, problem));
+                    return Err(line_error(line, message));
                 }
                 parsed.add_all_edges(&ends[0], &ends[1], weight);
             }
@@ -141,12 +143,12 @@ fn statement(
 }
 
 /// Parses one endpoint of an edge, such as `a` or `{b c}`, and returns its nodes.
-fn endpoint(tokens: &[Token], cursor: &mut usize) -> Result<Vec<String>, TopologyError> {
-    let missing = |line| line_error(line, "an edge needs two endpoints, as in `a -- b`");
+fn parse_endpoint(tokens: &[Token], cursor: &mut usize) -> Result<Vec<String>, TopologyError> {
+    let missing_endpoint = |line| line_error(line, "an edge needs two endpoints, as in `a -- b`");
     let mut next = || {
         let token = tokens.get(*cursor);
         *cursor += 1;
-        token.ok_or_else(|| missing(tokens.last().map_or(1, |token| token.line)))
+        token.ok_or_else(|| missing_endpoint(tokens.last().map_or(1, |token| token.line)))
     };
     let mut first = next()?;
     if first.is("subgraph") {
@@ -167,11 +169,11 @@ fn endpoint(tokens: &[Token], cursor: &mut usize) -> Result<Vec<String>, Topolog
             match next()? {
                 token if token.is("}") => break,
                 token if token.is(";") || token.is(",") => (),
-                token => nodes.push(name(token)?),
+                token => nodes.push(node_name(token)?),
             }
         }
     } else {
-        nodes.push(name(first)?);
+        nodes.push(node_name(first)?);
     }
     skip_port(tokens, cursor);
     Ok(nodes)
@@ -194,8 +196,8 @@ fn source_groups(tokens: &[Token]) -> BTreeSet<usize> {
     groups
 }
 
-fn name(token: &Token) -> Result<String, TopologyError> {
-    let is_punctuation = !token.quoted
+fn node_name(token: &Token) -> Result<String, TopologyError> {
+    let is_punctuation = !token.is_quoted
         && !token
             .text
             .starts_with(|c: char| c.is_alphanumeric() || "_-.".contains(c));
@@ -203,11 +205,11 @@ fn name(token: &Token) -> Result<String, TopologyError> {
         .iter()
         .any(|keyword| token.is(keyword));
     if is_keyword {
-        let problem = format!(
+        let message = format!(
             "`{}`, expected a node; a group at the end of an edge can only list nodes",
             token.text
         );
-        return Err(line_error(token.line, problem));
+        return Err(line_error(token.line, message));
     }
     match is_punctuation {
         true => Err(line_error(
@@ -226,11 +228,11 @@ fn skip_port(tokens: &[Token], cursor: &mut usize) {
 }
 
 /// Parses any attribute lists `[key=value, ..]` at the current position.
-fn attributes(
+fn parse_attributes(
     tokens: &[Token],
     cursor: &mut usize,
 ) -> Result<Vec<(String, String)>, TopologyError> {
-    let mut all = Vec::new();
+    let mut pairs = Vec::new();
     while tokens.get(*cursor).is_some_and(|token| token.is("[")) {
         let begin = tokens[*cursor].line;
         let close = tokens[*cursor..].iter().position(|token| token.is("]"));
@@ -238,10 +240,10 @@ fn attributes(
             return Err(line_error(begin, "this bracket is never closed"));
         };
         let inside = &tokens[*cursor + 1..*cursor + close];
-        for three in inside.windows(3).filter(|three| three[1].is("=")) {
-            all.push((three[0].text.clone(), three[2].text.clone()));
+        for triple in inside.windows(3).filter(|triple| triple[1].is("=")) {
+            pairs.push((triple[0].text.clone(), triple[2].text.clone()));
         }
         *cursor += close + 1;
     }
-    Ok(all)
+    Ok(pairs)
 }

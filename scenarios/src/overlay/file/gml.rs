@@ -28,10 +28,11 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
         if token.is("]") {
             return Ok(parsed);
         }
-        let fields = value(&tokens, &mut cursor, 0)?;
+        let fields = parse_entry(&tokens, &mut cursor, 0)?;
         let field = |name: &str| {
-            let mut all = fields.iter();
-            all.find(|(key, _)| key.eq_ignore_ascii_case(name))
+            let mut entries = fields.iter();
+            entries
+                .find(|(key, _)| key.eq_ignore_ascii_case(name))
                 .map(|(_, text)| text.clone())
         };
         if token.is("directed") {
@@ -40,21 +41,21 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             let id = field("id").ok_or_else(|| line_error(token.line, "node is missing `id`"))?;
             parsed.add_node(&id);
         } else if token.is("edge") {
-            let end = |name| {
+            let endpoint = |name| {
                 field(name)
                     .ok_or_else(|| line_error(token.line, format!("edge is missing `{name}`")))
             };
             let weight = edge_weight(&fields, token.line)?;
-            parsed.add_edge(&end("source")?, &end("target")?, weight);
+            parsed.add_edge(&endpoint("source")?, &endpoint("target")?, weight);
         }
     }
     let line = tokens.last().map_or(1, |token| token.line);
     Err(line_error(line, "unterminated graph, expected `]`"))
 }
 
-/// Parses a key and its value. Returns the key-value pair for a scalar, or the fields for a list. Nested lists are
-/// skipped.
-fn value(
+/// Parses a key and its value. If the value is a scalar, returns that single key-value pair. If the value is a list,
+/// returns the list's scalar fields and skips its nested lists.
+fn parse_entry(
     tokens: &[Token],
     cursor: &mut usize,
     depth: u32,
@@ -68,9 +69,9 @@ fn value(
         return Ok(vec![(key.text.clone(), next.text.clone())]);
     }
     if depth == DEPTH_MAX {
-        let problem =
+        let message =
             format!("lists are nested more than {DEPTH_MAX} levels deep; check for a missing `]`");
-        return Err(line_error(next.line, problem));
+        return Err(line_error(next.line, message));
     }
     let mut fields = Vec::new();
     while let Some(token) = tokens.get(*cursor) {
@@ -79,7 +80,7 @@ fn value(
             return Ok(fields);
         }
         let is_list = tokens.get(*cursor + 1).is_some_and(|next| next.is("["));
-        let inner = value(tokens, cursor, depth + 1)?;
+        let inner = parse_entry(tokens, cursor, depth + 1)?;
         if !is_list {
             fields.extend(inner);
         }

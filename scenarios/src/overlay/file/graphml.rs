@@ -31,11 +31,11 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     let line = |node: Node| document.text_pos_at(node.range().start).row;
     let root = document.root_element();
     if root.tag_name().name() != "graphml" {
-        let problem = format!(
+        let message = format!(
             "`<{}>`, expected `<graphml>`",
             sanitize(root.tag_name().name())
         );
-        return Err(line_error(line(root), problem));
+        return Err(line_error(line(root), message));
     }
     let mut graphs = root
         .descendants()
@@ -51,59 +51,59 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
         directed: graph.attribute("edgedefault") == Some("directed"),
         ..ParsedGraph::default()
     };
-    let mut known = BTreeSet::new();
+    let mut node_ids = BTreeSet::new();
     for node in children(graph, "node") {
-        let name = attribute(node, "id").map_err(|problem| line_error(line(node), problem))?;
-        if !known.insert(name) {
-            let problem = format!("duplicate node `{}`", sanitize(name));
-            return Err(line_error(line(node), problem));
+        let name = attribute(node, "id").map_err(|message| line_error(line(node), message))?;
+        if !node_ids.insert(name) {
+            let message = format!("duplicate node `{}`", sanitize(name));
+            return Err(line_error(line(node), message));
         }
         parsed.add_node(name);
     }
 
     if let Some(hyper) = children(graph, "hyperedge").next() {
-        let problem = "`<hyperedge>` is not supported; use `<edge>`";
-        return Err(line_error(line(hyper), problem));
+        let message = "`<hyperedge>` is not supported; use `<edge>`";
+        return Err(line_error(line(hyper), message));
     }
     // `<key id="d1" attr.name="weight"/>` declares the meaning of `<data key="d1">`.
     let names = root
         .children()
         .filter_map(|key| Some((key.attribute("id")?, key.attribute("attr.name")?)));
-    let weight_key = |name| Some((weight_rank(name)?, name, WeightFormat::of(name)));
+    let weight_key = |name| Some((weight_rank(name)?, name, WeightFormat::from_name(name)));
     let keys: BTreeMap<_, _> = names.map(|(id, name)| (id, weight_key(name))).collect();
     for edge in children(graph, "edge") {
-        let end = |attribute_name| -> Result<&str, TopologyError> {
+        let endpoint = |attribute_name| -> Result<&str, TopologyError> {
             let name = attribute(edge, attribute_name)
-                .map_err(|problem| line_error(line(edge), problem))?;
-            if known.contains(name) {
+                .map_err(|message| line_error(line(edge), message))?;
+            if node_ids.contains(name) {
                 return Ok(name);
             }
-            let problem = format!(
+            let message = format!(
                 "{attribute_name} `{}`, expected the id of a `<node>`",
                 sanitize(name)
             );
-            Err(line_error(line(edge), problem))
+            Err(line_error(line(edge), message))
         };
         let content = children(edge, "data").filter_map(|data| {
             let (rank, name, format) = (*keys.get(data.attribute("key")?)?)?;
             Some((rank, name, data.text()?, format))
         });
-        let best = content.min_by_key(|(rank, name, text, _)| (*rank, *name, *text));
-        let weight = best.map_or(Ok(None), |(rank, _, text, format)| {
+        let preferred = content.min_by_key(|(rank, name, text, _)| (*rank, *name, *text));
+        let weight = preferred.map_or(Ok(None), |(rank, _, text, format)| {
             parse_weight(rank, format, text)
         });
-        let weight = weight.map_err(|problem| line_error(line(edge), problem))?;
-        parsed.add_edge(end("source")?, end("target")?, weight);
+        let weight = weight.map_err(|message| line_error(line(edge), message))?;
+        parsed.add_edge(endpoint("source")?, endpoint("target")?, weight);
     }
     Ok(parsed)
 }
 
-/// Rejects documents on which `roxmltree` needs quadratic time or memory. It compares all pairs of attributes of an element, and
-/// copies every prefix in scope into each element that declares a namespace.
+/// Rejects documents on which `roxmltree` needs quadratic time or memory. `roxmltree` compares all pairs of attributes
+/// of an element, and copies every prefix in scope into each element that declares a namespace.
 fn check_limits(text: &str) -> Result<(), TopologyError> {
     let mut prefixes = BTreeSet::new();
     let mut line: u32 = 1;
-    // `<` cannot occur inside a tag, not even in an attribute value.
+    // Splitting at `<` never splits a tag, because XML forbids `<` inside a tag, even in an attribute value.
     for fragment in text.split('<') {
         let mut rest = if fragment.starts_with(['!', '?']) {
             ""
@@ -115,16 +115,16 @@ fn check_limits(text: &str) -> Result<(), TopologyError> {
             (rest, attributes) = (after, attributes + 1);
             prefixes.extend(name.strip_prefix("xmlns:"));
             if attributes > ATTRIBUTES_MAX {
-                let problem = format!(
+                let message = format!(
                     "an element has more than {ATTRIBUTES_MAX} attributes; move the values into `<data>` elements"
                 );
-                return Err(line_error(line, problem));
+                return Err(line_error(line, message));
             }
             if prefixes.len() > PREFIXES_MAX {
-                let problem = format!(
+                let message = format!(
                     "more than {PREFIXES_MAX} namespace prefixes are declared; remove the unused `xmlns:` attributes"
                 );
-                return Err(line_error(line, problem));
+                return Err(line_error(line, message));
             }
         }
         let newlines = u32::try_from(fragment.matches('\n').count());
@@ -133,7 +133,8 @@ fn check_limits(text: &str) -> Result<(), TopologyError> {
     Ok(())
 }
 
-/// Returns the name of the next attribute in the remainder of a tag, and the text after its value.
+/// Returns the name of the first attribute in `tag`, and the text after that attribute's value. `tag` is the unparsed
+/// remainder of an XML tag.
 fn next_attribute(tag: &str) -> Option<(&str, &str)> {
     let (before, quoted) = tag.split_at(tag.find(['"', '\'', '>'])?);
     let quote = quoted.chars().next().filter(|quote| *quote != '>')?;

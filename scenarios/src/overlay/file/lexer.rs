@@ -5,14 +5,14 @@
 pub(super) struct Token {
     pub(super) text: String,
     /// Whether the token was quoted. A quoted token is never punctuation or a keyword.
-    pub(super) quoted: bool,
+    pub(super) is_quoted: bool,
     pub(super) line: u32,
 }
 
 impl Token {
     /// Returns whether the token is unquoted and equals `text`, ignoring ASCII case.
     pub(super) fn is(&self, text: &str) -> bool {
-        !self.quoted && self.text.eq_ignore_ascii_case(text)
+        !self.is_quoted && self.text.eq_ignore_ascii_case(text)
     }
 }
 
@@ -42,12 +42,16 @@ pub(super) fn first_tokens(text: &str, count: usize) -> Vec<Token> {
             rest.find("*/").map_or(rest.len(), |end| end + 2)
         } else if first == '"' || first == '<' {
             let (text, length) = if first == '<' {
-                html(rest)
+                lex_html_string(rest)
             } else {
-                quoted(rest)
+                lex_quoted_string(rest)
             };
-            let quoted = true;
-            tokens.push(Token { text, quoted, line });
+            let is_quoted = true;
+            tokens.push(Token {
+                text,
+                is_quoted,
+                line,
+            });
             length
         } else {
             let length = match PUNCTUATION.into_iter().find(|sign| rest.starts_with(sign)) {
@@ -55,8 +59,12 @@ pub(super) fn first_tokens(text: &str, count: usize) -> Vec<Token> {
                 None => unquoted_length(rest),
             };
             let text = rest[..length].to_owned();
-            let quoted = false;
-            tokens.push(Token { text, quoted, line });
+            let is_quoted = false;
+            tokens.push(Token {
+                text,
+                is_quoted,
+                line,
+            });
             length
         };
         line += u32::try_from(rest[..length].matches('\n').count()).unwrap_or(u32::MAX);
@@ -67,7 +75,7 @@ pub(super) fn first_tokens(text: &str, count: usize) -> Vec<Token> {
 }
 
 /// Returns the unescaped contents of a quoted string, and its length in the input in bytes.
-fn quoted(rest: &str) -> (String, usize) {
+fn lex_quoted_string(rest: &str) -> (String, usize) {
     let mut text = String::new();
     let mut escaped = false;
     for (index, c) in rest.char_indices().skip(1) {
@@ -84,7 +92,7 @@ fn quoted(rest: &str) -> (String, usize) {
 }
 
 /// Returns a DOT HTML string without its outer angle brackets, and its length in bytes.
-fn html(rest: &str) -> (String, usize) {
+fn lex_html_string(rest: &str) -> (String, usize) {
     let mut depth = 0_usize;
     for (index, c) in rest.char_indices() {
         match c {
@@ -99,10 +107,12 @@ fn html(rest: &str) -> (String, usize) {
 
 /// Returns the length in bytes of an unquoted identifier or number. A minus sign before digits is part of the number.
 fn unquoted_length(rest: &str) -> usize {
-    let ends = |(index, c): (usize, char)| {
+    let token_end = |(index, c): (usize, char)| {
         let tail = &rest[index..];
         let is_punctuation = PUNCTUATION.into_iter().any(|sign| tail.starts_with(sign));
         (index > 0 && (c.is_whitespace() || c == '"' || is_punctuation)).then_some(index)
     };
-    rest.char_indices().find_map(ends).unwrap_or(rest.len())
+    rest.char_indices()
+        .find_map(token_end)
+        .unwrap_or(rest.len())
 }

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use super::{ParsedGraph, TopologyError, WeightFormat, line_error, row, sanitize, weight_rank};
 
 /// Header names that identify the source column.
-const FROM: [&str; 8] = [
+const SOURCE_HEADERS: [&str; 8] = [
     "source", "from", "src", "origin", "start", "node1", "a", "u",
 ];
-const TO: [&str; 9] = [
+const TARGET_HEADERS: [&str; 9] = [
     "target",
     "to",
     "dst",
@@ -35,28 +35,29 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     let mut columns = Columns {
         from: 0,
         to: 1,
-        weight: Some((2, WeightFormat::of(""))),
+        weight: Some((2, WeightFormat::from_name(""))),
     };
     let first = text
         .lines()
         .map(without_comment)
         .find(|line| !line.trim().is_empty());
-    let separator_in = |line: &str| row::delimiter(split_attributes(line).0, *b",;\t");
+    let separator_in = |line: &str| row::find_delimiter(split_attributes(line).0, *b",;\t");
     let separator = first.and_then(separator_in);
     let (mut is_first, mut width) = (true, None);
     for (line, content) in (1..).zip(text.lines()) {
         let (content, weight_field) = split_attributes(without_comment(content));
         let separator = separator.or_else(|| separator_in(content));
-        let cells = row::cells(content, separator).map_err(|problem| line_error(line, problem))?;
+        let cells =
+            row::split_cells(content, separator).map_err(|message| line_error(line, message))?;
         let cells: Vec<&str> = cells.iter().map(AsRef::as_ref).collect();
         if cells.iter().all(|cell| cell.is_empty()) {
             continue;
         }
         if std::mem::take(&mut is_first)
-            && let Some(head) = header(&cells)
+            && let Some(header_columns) = parse_header(&cells)
             && !mentions_any(text.lines().skip(line as usize), &cells)
         {
-            (columns, width) = (head, Some(cells.len()));
+            (columns, width) = (header_columns, Some(cells.len()));
             continue;
         }
         if cells
@@ -64,7 +65,7 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             .skip(width.unwrap_or(3))
             .any(|cell| !cell.is_empty())
         {
-            let problem = match width {
+            let message = match width {
                 Some(_) => {
                     "this row has more cells than the header; quote names that contain the delimiter"
                 }
@@ -72,9 +73,14 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
                     "expected two nodes and at most a weight; for more columns add a header such as `source,target,weight,label`"
                 }
             };
-            return Err(line_error(line, problem));
+            return Err(line_error(line, message));
         }
-        let cell = |place: usize| cells.get(place).copied().filter(|cell| !cell.is_empty());
+        let cell = |column_index: usize| {
+            cells
+                .get(column_index)
+                .copied()
+                .filter(|cell| !cell.is_empty())
+        };
         match (cell(columns.from), cell(columns.to)) {
             (Some(node), None) if cells.len() == 1 => {
                 parsed.add_node(node);
@@ -82,16 +88,17 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             (Some(from), Some(to)) => {
                 let column = columns.weight.as_ref();
                 let column = column.and_then(|(index, format)| Some((*format, cell(*index)?)));
-                let weight_field = column
-                    .or_else(|| weight_field.map(|(name, text)| (WeightFormat::of(name), text)));
+                let weight_field = column.or_else(|| {
+                    weight_field.map(|(name, text)| (WeightFormat::from_name(name), text))
+                });
                 let weight = match weight_field {
                     None => None,
                     Some((format, text)) => Some(format.parse(text).ok_or_else(|| {
-                        let problem = format!(
+                        let message = format!(
                             "invalid weight `{}`, expected a non-negative number or duration",
                             sanitize(text)
                         );
-                        line_error(line, problem)
+                        line_error(line, message)
                     })?),
                 };
                 parsed.add_edge(from, to, weight);
@@ -112,21 +119,23 @@ fn without_comment(line: &str) -> &str {
             .next_back()
             .is_none_or(char::is_whitespace)
     };
-    let comment = row::unquoted(line).find(|(index, c)| *c == '#' && starts_word(*index));
+    let comment =
+        row::chars_outside_quotes(line).find(|(index, c)| *c == '#' && starts_word(*index));
     comment.map_or(line, |(index, _)| &line[..index])
 }
 
-/// Returns whether a cell of the first line appears again in `lines`, in which case the first line is an edge and not a header.
+/// Returns whether any cell in `first`, the file's first row, appears again in `lines`. A cell that recurs is a node
+/// name, so the first row is an edge and not a header.
 fn mentions_any<'t>(lines: impl Iterator<Item = &'t str>, first: &[&str]) -> bool {
     let first: BTreeSet<&str> = first.iter().copied().collect();
     lines
         .flat_map(|line| without_comment(line).split([',', ';', '\t', ' ']))
-        .map(unquoted)
+        .map(strip_quotes)
         .any(|cell| !cell.is_empty() && first.contains(cell))
 }
 
-/// Splits a NetworkX line such as `1 2 {'weight': 3}` into the text before the brace and the preferred weight
-/// attribute.
+/// Splits a NetworkX line such as `1 2 {'weight': 3}` into the text before the brace and the name and value of its
+/// weight attribute. If several attributes could be the weight, [`weight_rank`] selects one.
 fn split_attributes(line: &str) -> (&str, Option<(&str, &str)>) {
     let inside = line
         .trim_end()
@@ -142,11 +151,11 @@ fn split_attributes(line: &str) -> (&str, Option<(&str, &str)>) {
         let quotes = [' ', '\'', '"'];
         (name.trim_matches(quotes), value.trim_matches(quotes))
     });
-    let best = pairs.filter_map(|(name, value)| Some((weight_rank(name)?, (name, value))));
-    (edge, best.min().map(|(_, pair)| pair))
+    let candidates = pairs.filter_map(|(name, value)| Some((weight_rank(name)?, (name, value))));
+    (edge, candidates.min().map(|(_, pair)| pair))
 }
 
-fn unquoted(cell: &str) -> &str {
+fn strip_quotes(cell: &str) -> &str {
     let cell = cell.trim();
     let inner = cell
         .strip_prefix('"')
@@ -155,17 +164,18 @@ fn unquoted(cell: &str) -> &str {
 }
 
 /// Returns the column indices if `cells` is a header row.
-fn header(cells: &[&str]) -> Option<Columns> {
+fn parse_header(cells: &[&str]) -> Option<Columns> {
     let find = |names: &[&str]| {
         let matches_name = |cell: &&str| names.contains(&cell.to_lowercase().as_str());
         cells.iter().position(matches_name)
     };
-    let (from, to) = (find(&FROM)?, find(&TO)?);
+    let (from, to) = (find(&SOURCE_HEADERS)?, find(&TARGET_HEADERS)?);
     let weights = cells.iter().enumerate();
     let weights = weights.filter_map(|(index, cell)| Some((weight_rank(cell)?, index)));
     // If there is exactly one column besides the endpoints, it is the weight, regardless of its name.
-    let only = (0..cells.len()).find(|index| cells.len() == 3 && ![from, to].contains(index));
-    let weight = weights.min().map(|(_, index)| index).or(only);
-    let weight = weight.map(|index| (index, WeightFormat::of(cells[index])));
+    let remaining_column =
+        (0..cells.len()).find(|index| cells.len() == 3 && ![from, to].contains(index));
+    let weight = weights.min().map(|(_, index)| index).or(remaining_column);
+    let weight = weight.map(|index| (index, WeightFormat::from_name(cells[index])));
     Some(Columns { from, to, weight })
 }

@@ -17,7 +17,7 @@ use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::time::SimDuration;
 
 use super::{TopologyError, check_link_limit};
-use crate::reader::words::is_printable;
+use crate::reader::message_text::is_printable;
 
 /// A graph read from a file, with its edge weights.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,13 +42,14 @@ pub enum Weight {
 /// The output of a parser, before node IDs are assigned.
 #[derive(Debug, Default)]
 struct ParsedGraph {
-    /// Each node's name and its index in order of first appearance.
+    /// Maps each node name to its index. Indices are assigned in order of first appearance.
     indices: BTreeMap<String, usize>,
     edges: Vec<Edge>,
     directed: bool,
 }
 
-/// An edge between two node indices. Edges do not copy names, because a short DOT file can use a long name in many edges.
+/// An edge between two node indices. Edges store indices rather than names, because a short DOT file can use a long
+/// name in many edges, and copying the name would exhaust memory.
 #[derive(Debug)]
 struct Edge {
     from: usize,
@@ -76,8 +77,8 @@ pub fn read(text: &str, nodes: Option<u32>) -> Result<GraphFile, TopologyError> 
 }
 
 impl GraphFile {
-    /// Returns the latency of each weighted channel. Weights without a unit are multiplied by `per_weight`, or skipped
-    /// if it is `None`.
+    /// Returns the latency of each weighted channel. Weights without a unit are multiplied by `per_weight`. If
+    /// `per_weight` is `None`, channels with such weights are omitted.
     #[must_use]
     pub fn latencies(
         &self,
@@ -87,10 +88,11 @@ impl GraphFile {
         let unit = per_weight.map(|unit| unit.as_nanos() as f64);
         let length = |weight: &Weight| match weight {
             Weight::Delay(duration) => Some(*duration),
-            Weight::Unitless(number) => nanoseconds(number * unit?),
+            Weight::Unitless(number) => duration_from_nanos(number * unit?),
         };
-        let all = self.weights.iter();
-        all.filter_map(|(ends, weight)| Some((*ends, length(weight)?)))
+        let weights = self.weights.iter();
+        weights
+            .filter_map(|(ends, weight)| Some((*ends, length(weight)?)))
             .collect()
     }
 }
@@ -116,7 +118,8 @@ impl ParsedGraph {
         let (Some(first), [_, ..]) = (sources.first(), targets) else {
             return;
         };
-        // Nodes are indexed as if the edges were listed one by one.
+        // Add the first source before the targets, so that nodes get the same indices as if the edges were listed one
+        // by one.
         self.add_node(first);
         let targets: Vec<usize> = targets.iter().map(|name| self.add_node(name)).collect();
         for source in sources {
@@ -132,13 +135,13 @@ impl ParsedGraph {
         for (name, index) in &self.indices {
             names[*index] = name;
         }
-        let numbers = numbers(&names);
+        let numbers = assign_node_ids(&names);
         let count = u32::try_from(numbers.len()).unwrap_or(u32::MAX);
         if let Some(nodes) = nodes.filter(|nodes| *nodes != count) {
-            let s = if count == 1 { "" } else { "s" };
+            let plural_suffix = if count == 1 { "" } else { "s" };
             let help = "omit `nodes` to use the node count from the file";
             return Err(file_error(format!(
-                "the file has {count} node{s}, but `nodes` is {nodes}: {help}"
+                "the file has {count} node{plural_suffix}, but `nodes` is {nodes}: {help}"
             )));
         }
         let (mut loops, mut duplicates) = (Vec::new(), Vec::new());
@@ -197,14 +200,14 @@ impl ParsedGraph {
     }
 }
 
-/// Returns the node ID for each name. Names that are all integers (`0`) or all `n` plus an integer (`n0`) are numbered in numeric
-/// order, and other names in order of appearance.
-fn numbers(names: &[&str]) -> Vec<NodeId> {
+/// Returns the node ID for each name. If all names are integers (`0`), or all are `n` plus an integer (`n0`), the IDs
+/// follow numeric order. Otherwise they follow the order of appearance.
+fn assign_node_ids(names: &[&str]) -> Vec<NodeId> {
     let mut order: Vec<usize> = (0..names.len()).collect();
     for prefix in ["", "n"] {
         let number = |name: &&str| -> Option<u64> {
             let digits = name.strip_prefix(prefix)?;
-            // Only the canonical spelling counts, not `+1` or `01`.
+            // A name counts as an integer only in its canonical spelling, so `+1` and `01` do not.
             digits
                 .parse()
                 .ok()
@@ -226,27 +229,27 @@ fn numbers(names: &[&str]) -> Vec<NodeId> {
 fn ignored_edges_note(
     edges: &[&Edge],
     describe: impl Fn(&Edge) -> String,
-    one: &str,
-    many: &str,
+    singular: &str,
+    plural: &str,
 ) -> Option<String> {
     let first = describe(edges.first()?);
     Some(match edges.len() - 1 {
-        0 => format!("ignored {one}: {first}"),
-        more => format!("ignored {many}: {first} and {more} more"),
+        0 => format!("ignored {singular}: {first}"),
+        more => format!("ignored {plural}: {first} and {more} more"),
     })
 }
 
-fn line_error(line: u32, problem: impl Into<String>) -> TopologyError {
+fn line_error(line: u32, message: impl Into<String>) -> TopologyError {
     TopologyError::File {
         line: Some(line),
-        problem: problem.into(),
+        message: message.into(),
     }
 }
 
-fn file_error(problem: impl Into<String>) -> TopologyError {
+fn file_error(message: impl Into<String>) -> TopologyError {
     TopologyError::File {
         line: None,
-        problem: problem.into(),
+        message: message.into(),
     }
 }
 
@@ -262,18 +265,18 @@ fn sanitize(word: &str) -> String {
     truncated
 }
 
-/// The interpretation of the weights in a column or attribute. It is derived once from the name, which can be
-/// arbitrarily long.
+/// The interpretation of the weights in a column or attribute. The format is derived from the column or attribute name
+/// once, rather than for each edge, because the name can be arbitrarily long.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct WeightFormat {
     /// Nanoseconds per unit if the name ends in a unit, as `latency_ms` does.
     unit: Option<f64>,
-    /// The values are round-trip times, so each direction takes half.
+    /// Whether the values are round-trip times. If so, the delay in each direction is half the value.
     round_trip: bool,
 }
 
 impl WeightFormat {
-    fn of(name: &str) -> WeightFormat {
+    fn from_name(name: &str) -> WeightFormat {
         let name = name.to_lowercase();
         let unit = name.rsplit(['_', ' ', '(']).next().unwrap_or_default();
         let unit = match unit.trim_end_matches(')') {
@@ -295,24 +298,24 @@ impl WeightFormat {
             Err(_) => {
                 let number: f64 = text.parse().ok().filter(|number: &f64| *number >= 0.0)?;
                 match self.unit {
-                    Some(unit) => nanoseconds(number * unit)?,
+                    Some(unit) => duration_from_nanos(number * unit)?,
                     None => return Some(Weight::Unitless(number)),
                 }
             }
         };
-        let ways = if self.round_trip { 2 } else { 1 };
+        let divisor = if self.round_trip { 2 } else { 1 };
         Some(Weight::Delay(SimDuration::from_nanos(
-            total.as_nanos() / ways,
+            total.as_nanos() / divisor,
         )))
     }
 }
 
 /// Parses the value of the attribute `name` as a weight.
 fn weight(name: &str, text: &str) -> Option<Weight> {
-    WeightFormat::of(name).parse(text)
+    WeightFormat::from_name(name).parse(text)
 }
 
-/// Returns the weight among the attributes of the edge on `line`, or an error if that attribute is not a weight.
+/// Returns the weight of the edge on `line`, given its attributes. Fails if the weight attribute has an invalid value.
 fn edge_weight(
     attributes: &[(String, String)],
     line: u32,
@@ -321,15 +324,16 @@ fn edge_weight(
         .iter()
         .filter_map(|(key, text)| Some((weight_rank(key)?, key, text)));
     candidates.min().map_or(Ok(None), |(rank, key, text)| {
-        parse_weight(rank, WeightFormat::of(key), text).map_err(|problem| line_error(line, problem))
+        parse_weight(rank, WeightFormat::from_name(key), text)
+            .map_err(|message| line_error(line, message))
     })
 }
 
-/// Parses the attribute with this index in [`WEIGHTS`].
+/// Parses `text` as a weight. `rank` is the attribute's index in [`WEIGHT_PREFIXES`].
 fn parse_weight(rank: usize, format: WeightFormat, text: &str) -> Result<Option<Weight>, String> {
     match format.parse(text) {
-        // These two attributes often hold free text.
-        None if !["value", "label"].contains(&WEIGHTS[rank]) => Err(format!(
+        // `value` and `label` often hold free text, so an invalid weight in one of them is not an error.
+        None if !["value", "label"].contains(&WEIGHT_PREFIXES[rank]) => Err(format!(
             "`{}` is not a valid weight; write a non-negative number, or a duration such as \"12ms\"",
             sanitize(text)
         )),
@@ -345,22 +349,24 @@ pub(crate) fn is_round_trip(name: &str) -> bool {
 }
 
 /// Converts a number of nanoseconds to a duration, with rounding.
-pub(crate) fn nanoseconds(number: f64) -> Option<SimDuration> {
+pub(crate) fn duration_from_nanos(number: f64) -> Option<SimDuration> {
     let amount = crate::format::Amount {
         value: number,
         dimension: crate::format::Dimension::Time,
     };
-    amount.whole().map(SimDuration::from_nanos)
+    amount.to_u64().map(SimDuration::from_nanos)
 }
 
 /// Name prefixes of attributes that hold an edge weight, in order of preference.
-const WEIGHTS: [&str; 11] = [
+const WEIGHT_PREFIXES: [&str; 11] = [
     "latency", "delay", "rtt", "ping", "round", "weight", "length", "distance", "cost", "value",
     "label",
 ];
 
-/// Returns the index in [`WEIGHTS`] of the prefix that `name` starts with, or `None` if the attribute is not a weight.
+/// Returns the index in [`WEIGHT_PREFIXES`] of the prefix that `name` starts with, or `None` if the attribute is not a weight.
 fn weight_rank(name: &str) -> Option<usize> {
     let name = name.to_lowercase();
-    WEIGHTS.iter().position(|known| name.starts_with(known))
+    WEIGHT_PREFIXES
+        .iter()
+        .position(|prefix| name.starts_with(prefix))
 }

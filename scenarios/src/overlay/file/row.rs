@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 /// Returns the characters of `line` that are outside double quotes, with their byte offsets.
-pub(crate) fn unquoted(line: &str) -> impl Iterator<Item = (usize, char)> {
+pub(crate) fn chars_outside_quotes(line: &str) -> impl Iterator<Item = (usize, char)> {
     let mut is_quoted = false;
     line.char_indices().filter(move |(_, c)| {
         is_quoted ^= *c == '"';
@@ -12,21 +12,25 @@ pub(crate) fn unquoted(line: &str) -> impl Iterator<Item = (usize, char)> {
 }
 
 /// Returns the first of `candidates` that occurs in `line` outside quotes.
-pub(crate) fn delimiter(line: &str, candidates: [u8; 3]) -> Option<u8> {
-    let occurs = |byte: &u8| unquoted(line).any(|(_, c)| c == char::from(*byte));
+pub(crate) fn find_delimiter(line: &str, candidates: [u8; 3]) -> Option<u8> {
+    let occurs = |byte: &u8| chars_outside_quotes(line).any(|(_, c)| c == char::from(*byte));
     candidates.into_iter().find(occurs)
 }
 
-/// Returns the trimmed cells of a row, with quotes as in RFC 4180. Without a delimiter, spaces separate cells.
-pub(crate) fn cells(line: &str, delimiter: Option<u8>) -> Result<Vec<Cow<'_, str>>, &'static str> {
+/// Returns the trimmed cells of a row. Cells may be quoted as in RFC 4180. If `delimiter` is `None`, whitespace
+/// separates the cells.
+pub(crate) fn split_cells(
+    line: &str,
+    delimiter: Option<u8>,
+) -> Result<Vec<Cow<'_, str>>, &'static str> {
     let byte = delimiter.unwrap_or(b' ');
-    let separates = |c: char| c == char::from(byte) || delimiter.is_none() && c.is_whitespace();
+    let is_separator = |c: char| c == char::from(byte) || delimiter.is_none() && c.is_whitespace();
     let mut cells: Vec<Cow<'_, str>> = if line.contains('"') {
         if line.matches('"').count() % 2 == 1 {
             return Err("a quote is never closed; a quoted cell cannot span lines");
         }
         // CSV recognizes a quote only at the start of a cell, so remove the padding first.
-        let ends = unquoted(line).filter(|(_, c)| separates(*c));
+        let ends = chars_outside_quotes(line).filter(|(_, c)| is_separator(*c));
         let (mut row, mut start) = (String::new(), 0);
         for (end, c) in ends {
             row.push_str(line[start..end].trim());
@@ -46,7 +50,7 @@ pub(crate) fn cells(line: &str, delimiter: Option<u8>) -> Result<Vec<Cow<'_, str
             .map(|cell| cell.trim().to_owned().into())
             .collect()
     } else {
-        line.split(separates)
+        line.split(is_separator)
             .map(|cell| cell.trim().into())
             .collect()
     };

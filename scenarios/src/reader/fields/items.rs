@@ -2,30 +2,30 @@
 
 use super::Fields;
 use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::raw::{Entry, Opened, Origin, Raw};
-use crate::reader::sets::{Node, Set};
+use crate::reader::message_text::sanitize_input;
+use crate::reader::overrides::{Node, RelativeOverride};
+use crate::reader::raw::{Entry, Origin, RawRon, ShallowValue};
 use crate::reader::source_span::SourceSpan;
-use crate::reader::words::shown;
 
 impl<'r> Fields<'r> {
-    /// Returns the entries of a map. If the value is not a map, reports an error that shows `example` and that
-    /// `explain` can extend.
+    /// Returns the entries of a map. If the value is not a map, reports an error that shows `example`. The callback
+    /// `explain` can add details to that error.
     pub(crate) fn entries(
         &self,
         name: &str,
         node: &Node<'r>,
         example: &str,
-        explain: impl FnOnce(Diagnostic, Raw<'r>, Opened<'r>) -> Diagnostic,
+        explain: impl FnOnce(Diagnostic, RawRon<'r>, ShallowValue<'r>) -> Diagnostic,
     ) -> Vec<Entry<'r>> {
-        match node.raw.map(|raw| (raw, raw.open())) {
+        match node.raw.map(|raw| (raw, raw.parse_shallow())) {
             None => Vec::new(),
-            Some((_, Opened::Map(entries))) => entries,
-            Some((_, Opened::Tuple("", items))) if items.is_empty() => Vec::new(),
+            Some((_, ShallowValue::Map(entries))) => entries,
+            Some((_, ShallowValue::Tuple("", items))) if items.is_empty() => Vec::new(),
             Some((raw, other)) => {
                 let title = format!("`{name}` must be a map, `{example}`");
-                let problem = Diagnostic::error(Code::S104, raw.place, title)
+                let diagnostic = Diagnostic::error(Code::S104, raw.span, title)
                     .label(format!("found {}", other.describe()));
-                self.cx.report(explain(problem, raw, other));
+                self.cx.report(explain(diagnostic, raw, other));
                 Vec::new()
             }
         }
@@ -33,49 +33,64 @@ impl<'r> Fields<'r> {
 
     /// Returns the items of a list, each with its overrides.
     pub(crate) fn items(&self, name: &str, node: Node<'r>) -> Vec<Node<'r>> {
-        let items = match node.raw.map(|raw| (raw, raw.open())) {
+        let items = match node.raw.map(|raw| (raw, raw.parse_shallow())) {
             None => Vec::new(),
-            Some((_, Opened::List(items))) => items,
+            Some((_, ShallowValue::List(items))) => items,
             Some((raw, other)) => {
                 let title = format!("`{name}` must be a list, `[ .. ]`");
-                let problem = Diagnostic::error(Code::S104, raw.place, title)
+                let diagnostic = Diagnostic::error(Code::S104, raw.span, title)
                     .label(format!("found {}", other.describe()));
-                let SourceSpan { start, end, .. } = raw.place;
+                let SourceSpan { start, end, .. } = raw.span;
                 let edits = vec![(start..start, "[".to_owned()), (end..end, "]".to_owned())];
                 self.cx
-                    .report(problem.help("enclose it in square brackets", edits));
+                    .report(diagnostic.help("enclose it in square brackets", edits));
                 return Vec::new();
             }
         };
-        let mut nodes: Vec<Node<'r>> = items.into_iter().map(Node::written).collect();
-        for set in node.sets {
-            let adds = set.inner().is_whole() && set.raw.origin != Origin::LeftOut;
-            match set.index() {
-                Some(index) if index < nodes.len() => nodes[index].apply(set.inner()),
-                Some(index) if index == nodes.len() && adds => nodes.push(Node::written(set.raw)),
+        let mut nodes: Vec<Node<'r>> = items.into_iter().map(Node::from_raw).collect();
+        for item_override in node.overrides {
+            let appends = item_override.strip_first_segment().replaces_value()
+                && item_override.raw.origin != Origin::Removed;
+            match item_override.index() {
+                Some(index) if index < nodes.len() => {
+                    nodes[index].apply(item_override.strip_first_segment())
+                }
+                Some(index) if index == nodes.len() && appends => {
+                    nodes.push(Node::from_raw(item_override.raw))
+                }
                 _ => {
-                    let title = format!("`{name}` has no item `{}`", shown(set.first()));
+                    let title = format!(
+                        "`{name}` has no item `{}`",
+                        sanitize_input(item_override.first_segment())
+                    );
                     let label = format!(
                         "the list has length {}, and indices start at 0",
                         nodes.len()
                     );
-                    self.cx
-                        .report(Diagnostic::error(Code::S101, set.place(), title).label(label));
+                    self.cx.report(
+                        Diagnostic::error(Code::S101, item_override.span(), title).label(label),
+                    );
                 }
             }
         }
-        nodes.retain(|node| !node.is_left_out());
+        nodes.retain(|node| !node.is_removed());
         nodes
     }
 
     /// Returns the original indices of the list items that no override removed.
-    pub(crate) fn numbers(&self, name: &str) -> impl Iterator<Item = usize> {
-        let inner = self.sets.iter().filter(|set| set.begins_with(name));
-        let left_out = |set: Set<'_>| {
-            let is_item = set.inner().is_whole() && set.raw.origin == Origin::LeftOut;
-            set.index().filter(|_| is_item)
+    pub(crate) fn retained_indices(&self, name: &str) -> impl Iterator<Item = usize> {
+        let inner = self
+            .overrides
+            .iter()
+            .filter(|item_override| item_override.starts_with(name));
+        let removed = |item_override: RelativeOverride<'_>| {
+            let is_item = item_override.strip_first_segment().replaces_value()
+                && item_override.raw.origin == Origin::Removed;
+            item_override.index().filter(|_| is_item)
         };
-        let left_out: Vec<usize> = inner.filter_map(|set| left_out(set.inner())).collect();
-        (0..).filter(move |number| !left_out.contains(number))
+        let removed: Vec<usize> = inner
+            .filter_map(|item_override| removed(item_override.strip_first_segment()))
+            .collect();
+        (0..).filter(move |index| !removed.contains(index))
     }
 }

@@ -3,18 +3,18 @@
 use sim_core::kernel::id::NodeId;
 use sim_core::trace::{TraceEvent, TraceEventKind, text};
 
-use super::super::assertions::Reason;
+use super::super::assertions::ExplanationStep;
 use super::super::format_instant;
 use super::CausalHistory;
 use crate::format::{BehaviorSpec, DiskAfterCrash, FaultKind};
 use crate::marks;
 
 impl CausalHistory<'_> {
-    /// Counts how many times in a row, at the start of `steps`, the same timer is set for the same duration and fires.
+    /// Counts the consecutive (set, fire) pairs at the start of `steps` that have the same timer and duration.
     pub(super) fn count_timer_repeats(steps: &[&TraceEvent]) -> usize {
         let is_repeat = |pair: &&[&TraceEvent]| {
-            let (arm, timer) = (pair[0].what, pair[1].what);
-            arm == steps[0].what
+            let (arm, timer) = (pair[0].kind, pair[1].kind);
+            arm == steps[0].kind
                 && matches!((arm, timer), (TraceEventKind::Arm(a, _), TraceEventKind::Timer(b)) if a == b)
         };
         steps.chunks_exact(2).take_while(is_repeat).count()
@@ -25,51 +25,51 @@ impl CausalHistory<'_> {
         &self,
         first: &TraceEvent,
         last: &TraceEvent,
-        times: usize,
-    ) -> Vec<Reason> {
-        let mut reasons = self.describe_event(first);
-        for reason in &mut reasons {
-            let more = format!(
-                " {times} times in a row (last at {})",
+        count: usize,
+    ) -> Vec<ExplanationStep> {
+        let mut lines = self.describe_event(first);
+        for line in &mut lines {
+            let suffix = format!(
+                " {count} times in a row (last at {})",
                 format_instant(last.at)
             );
-            reason.text.push_str(&more);
+            line.text.push_str(&suffix);
         }
-        reasons
+        lines
     }
 
-    /// Describes the marks that the protocol recorded in this step, for example that a message had no matching queue.
+    /// Describes the marks that the protocol emitted in this step, such as a mark for a message with no matching queue.
     ///
     /// Skips the common link-layer marks, which other parts of the explanation cover.
-    pub(super) fn describe_marks(&self, step: &TraceEvent) -> Vec<Reason> {
-        let records = &self.index.trace.records;
-        let after = records.partition_point(|it| it.id <= step.id);
-        let simultaneous = records[after..].iter().take_while(|it| it.at == step.at);
-        let is_own = |name| marks::COMMON.iter().all(|mark| mark.name != name);
-        let marks = simultaneous.filter(|it| match it.what {
+    pub(super) fn describe_marks(&self, step: &TraceEvent) -> Vec<ExplanationStep> {
+        let events = &self.index.trace.events;
+        let after = events.partition_point(|it| it.id <= step.id);
+        let simultaneous = events[after..].iter().take_while(|it| it.at == step.at);
+        let is_protocol_mark = |name| marks::COMMON.iter().all(|mark| mark.name != name);
+        let marks = simultaneous.filter(|it| match it.kind {
             TraceEventKind::Mark(name) => {
-                it.cause == step.id && is_own(self.index.trace.text(name))
+                it.cause == step.id && is_protocol_mark(self.index.trace.string(name))
             }
             _ => false,
         });
         marks.flat_map(|mark| self.describe_event(mark)).collect()
     }
 
-    /// Describes one event. Adds a reason for each corruption or duplication of a received message.
-    pub(super) fn describe_event(&self, record: &TraceEvent) -> Vec<Reason> {
+    /// Describes one event. For a received message, adds a step for each corruption or duplication in transit.
+    pub(super) fn describe_event(&self, event: &TraceEvent) -> Vec<ExplanationStep> {
         let index = self.index;
-        let text = |id| index.trace.text(id);
-        let node = record.node.0;
-        let single_reason = |text: String| vec![index.event_reason(record, text)];
-        match record.what {
-            TraceEventKind::Request(summary) => single_reason(format!(
+        let text = |id| index.trace.string(id);
+        let node = event.node.0;
+        let single_step = |text: String| vec![index.event_step(event, text)];
+        match event.kind {
+            TraceEventKind::Request(summary) => single_step(format!(
                 "node {node} received the request {}",
                 text(summary)
             )),
             TraceEventKind::Deliver(summary) => {
-                single_reason(format!("node {node} delivered {}", text(summary)))
+                single_step(format!("node {node} delivered {}", text(summary)))
             }
-            TraceEventKind::Send { msg, to, text: id } => single_reason(format!(
+            TraceEventKind::Send { msg, to, text: id } => single_step(format!(
                 "node {node} sent #{msg} to node {}: {}",
                 to.0,
                 text(id)
@@ -80,56 +80,53 @@ impl CausalHistory<'_> {
                 text: id,
                 ..
             } => {
-                let sender = index.trace.get(record.cause).map_or(from, |send| send.node);
-                let mut reasons = self.describe_transit_faults(record, msg);
+                let sender = index.trace.get(event.cause).map_or(from, |send| send.node);
+                let mut lines = self.describe_transit_faults(event, msg);
                 if sender != from {
-                    reasons.push(self.describe_forgery(record, msg, sender, from));
-                } else if from == record.node {
-                    reasons.push(
-                        index.event_reason(
-                            record,
-                            format!("node {node} received #{msg} from itself"),
-                        ),
+                    lines.push(self.describe_forgery(event, msg, sender, from));
+                } else if from == event.node {
+                    lines.push(
+                        index.event_step(event, format!("node {node} received #{msg} from itself")),
                     );
                 } else {
-                    let summary = if reasons.is_empty() {
+                    let summary = if lines.is_empty() {
                         String::new()
                     } else {
                         format!(": {}", text(id))
                     };
                     let description =
                         format!("node {node} received #{msg} from node {}{summary}", from.0);
-                    reasons.push(index.event_reason(record, description));
+                    lines.push(index.event_step(event, description));
                 }
-                reasons
+                lines
             }
-            TraceEventKind::Arm(tag, span) => single_reason(format!(
+            TraceEventKind::Arm(tag, duration) => single_step(format!(
                 "node {node} set timer `{}` for {}",
                 text(tag),
-                span.rounded()
+                duration.rounded()
             )),
             TraceEventKind::Timer(tag) => {
-                single_reason(format!("timer `{}` fired on node {node}", text(tag)))
+                single_step(format!("timer `{}` fired on node {node}", text(tag)))
             }
             TraceEventKind::Disarm(tag) => {
-                single_reason(format!("node {node} canceled timer `{}`", text(tag)))
+                single_step(format!("node {node} canceled timer `{}`", text(tag)))
             }
             TraceEventKind::Persist(summary) => {
-                single_reason(format!("node {node} wrote to disk: {}", text(summary)))
+                single_step(format!("node {node} wrote to disk: {}", text(summary)))
             }
             TraceEventKind::Mark(name) => {
-                single_reason(format!("node {node} recorded the mark {}", text(name)))
+                single_step(format!("node {node} emitted the mark `{}`", text(name)))
             }
             // These events are reported with the faults.
             TraceEventKind::Crash(_)
             | TraceEventKind::Recover(_)
             | TraceEventKind::Fault(_)
-            | TraceEventKind::Over(_)
-            | TraceEventKind::Away(_)
+            | TraceEventKind::FaultEnd(_)
+            | TraceEventKind::Absent(_)
             | TraceEventKind::Join(_) => vec![],
             _ => {
-                let line = text::line(index.trace, record).to_string();
-                single_reason(
+                let line = text::line(index.trace, event).to_string();
+                single_step(
                     line.split_whitespace()
                         .skip(1)
                         .collect::<Vec<_>>()
@@ -140,28 +137,28 @@ impl CausalHistory<'_> {
     }
 
     /// Describes the corruption or duplication of a message that was nevertheless received.
-    fn describe_transit_faults(&self, recv: &TraceEvent, number: u64) -> Vec<Reason> {
-        let after = |id: u64| self.index.trace.records.partition_point(|it| it.id <= id);
+    fn describe_transit_faults(&self, recv: &TraceEvent, number: u64) -> Vec<ExplanationStep> {
+        let after = |id: u64| self.index.trace.events.partition_point(|it| it.id <= id);
         let between = after(recv.cause)..after(recv.id);
-        let between = self.index.trace.records[between].iter();
-        let reasons = between.filter_map(|record| match record.what {
+        let between = self.index.trace.events[between].iter();
+        let lines = between.filter_map(|event| match event.kind {
             TraceEventKind::Corrupt {
                 msg, text, fault, ..
             } if msg == number => {
-                let text = self.index.trace.text(text);
+                let text = self.index.trace.string(text);
                 let description =
                     format!("#{msg} was corrupted in transit without being detected: {text}");
-                Some(self.index.fault_reason(record, fault, description))
+                Some(self.index.fault_step(event, fault, description))
             }
             TraceEventKind::Duplicate { msg, fault, .. }
                 if msg == number && self.end != u64::MAX =>
             {
                 let description = format!("the network duplicated #{msg}");
-                Some(self.index.fault_reason(record, fault, description))
+                Some(self.index.fault_step(event, fault, description))
             }
             _ => None,
         });
-        reasons.collect()
+        lines.collect()
     }
 
     fn describe_forgery(
@@ -169,23 +166,23 @@ impl CausalHistory<'_> {
         recv: &TraceEvent,
         msg: u64,
         sender: NodeId,
-        name: NodeId,
-    ) -> Reason {
+        claimed_sender: NodeId,
+    ) -> ExplanationStep {
         let node = recv.node.0;
         let description = format!(
             "node {node} received #{msg}, which claimed to be from node {} but was sent by node {}",
-            name.0, sender.0
+            claimed_sender.0, sender.0
         );
-        let forges = |record: &&TraceEvent| {
-            record.node == sender
-                && matches!(record.what, TraceEventKind::Fault(fault) if self.has_behavior(fault, |it| {
+        let forges = |event: &&TraceEvent| {
+            event.node == sender
+                && matches!(event.kind, TraceEventKind::Fault(fault) if self.has_behavior(fault, |it| {
                     matches!(it, BehaviorSpec::Forge { .. })
                 }))
         };
-        let activation = self.index.trace.records.iter().find(forges);
-        match activation.map(|record| record.what) {
-            Some(TraceEventKind::Fault(fault)) => self.index.fault_reason(recv, fault, description),
-            _ => self.index.event_reason(recv, description),
+        let activation = self.index.trace.events.iter().find(forges);
+        match activation.map(|event| event.kind) {
+            Some(TraceEventKind::Fault(fault)) => self.index.fault_step(recv, fault, description),
+            _ => self.index.event_step(recv, description),
         }
     }
 

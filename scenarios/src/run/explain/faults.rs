@@ -7,44 +7,45 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::summary::node_list;
 use sim_core::trace::{TraceEvent, TraceEventKind};
 
-use super::super::assertions::Reason;
+use super::super::assertions::ExplanationStep;
 use super::super::format_instant;
 use super::undelivered::UndeliveredMessage;
 use super::{CausalHistory, LISTED_MAX, remote_receiver};
 use crate::format::{BehaviorSpec, Drift, FaultKind, Skew};
 
 impl<'a> CausalHistory<'a> {
-    pub(super) fn relevant_faults(
+    pub(super) fn describe_relevant_faults(
         &self,
-        undelivered: &[(UndeliveredMessage<'a>, Reason)],
-    ) -> Vec<Reason> {
-        let mut reasons = self.crashes_and_restarts(undelivered);
-        reasons.extend(self.pauses(undelivered));
-        reasons.extend(self.byzantine_faults());
-        reasons.extend(self.partitions(undelivered));
+        undelivered: &[(UndeliveredMessage<'a>, ExplanationStep)],
+    ) -> Vec<ExplanationStep> {
+        let mut steps = self.describe_crashes_and_restarts(undelivered);
+        steps.extend(self.describe_pauses(undelivered));
+        steps.extend(self.describe_byzantine_faults());
+        steps.extend(self.describe_partitions(undelivered));
         // Clock faults are common but rarely matter. Report them only for a safety violation, or if nothing else
         // explains the violation.
-        if self.end != u64::MAX || (reasons.is_empty() && undelivered.is_empty()) {
-            reasons.extend(self.clock_faults());
+        if self.end != u64::MAX || (steps.is_empty() && undelivered.is_empty()) {
+            steps.extend(self.describe_clock_faults());
         }
-        reasons
+        steps
     }
 
-    /// Describes the crashes and restarts of nodes that the causal history reached or that were down when a message
-    /// arrived.
+    /// Describes the crashes and restarts of two groups of nodes: those in the causal history, and those that were down
+    /// when a message arrived.
     ///
-    /// Includes the events during the history and each node's last event before it.
-    fn crashes_and_restarts(
+    /// Includes the crashes and restarts that occurred during the causal history, and the last one of each node before
+    /// the history began.
+    fn describe_crashes_and_restarts(
         &self,
-        undelivered: &[(UndeliveredMessage<'a>, Reason)],
-    ) -> Vec<Reason> {
+        undelivered: &[(UndeliveredMessage<'a>, ExplanationStep)],
+    ) -> Vec<ExplanationStep> {
         let mut reached: BTreeMap<NodeId, u64> = BTreeMap::new();
-        for (record, _) in self.records().filter(|(_, root)| *root == self.root) {
-            reached.entry(record.node).or_insert(record.id);
+        for (event, _) in self.events().filter(|(_, root)| *root == self.root) {
+            reached.entry(event.node).or_insert(event.id);
         }
         // If the history starts with a restart, include the preceding crash.
         if let Some(first) = self.chain.first()
-            && matches!(first.what, TraceEventKind::Recover(_))
+            && matches!(first.kind, TraceEventKind::Recover(_))
         {
             reached.insert(first.node, 0);
         }
@@ -52,7 +53,7 @@ impl<'a> CausalHistory<'a> {
             .iter()
             .filter(|(undelivered, _)| undelivered.receiver_was_down())
         {
-            reached.insert(undelivered.record.node, 0);
+            reached.insert(undelivered.event.node, 0);
         }
         // A safety violation may be caused by state that a node lost in a much earlier crash.
         let involved = self.chain_nodes.union(&self.related);
@@ -60,58 +61,58 @@ impl<'a> CausalHistory<'a> {
             reached.insert(*node, 0);
         }
 
-        let is_lifecycle_event = |record: &&TraceEvent| {
-            self.involves(record.node)
+        let is_lifecycle_event = |event: &&TraceEvent| {
+            self.involves(event.node)
                 && reached
-                    .get(&record.node)
-                    .is_some_and(|since| *since < record.id)
+                    .get(&event.node)
+                    .is_some_and(|since| *since < event.id)
                 && matches!(
-                    record.what,
+                    event.kind,
                     TraceEventKind::Crash(_)
                         | TraceEventKind::Recover(_)
-                        | TraceEventKind::Away(_)
+                        | TraceEventKind::Absent(_)
                         | TraceEventKind::Join(_)
                 )
         };
         let all = self
-            .records()
-            .map(|(record, _)| record)
+            .events()
+            .map(|(event, _)| event)
             .filter(is_lifecycle_event);
         let (before, within): (Vec<&TraceEvent>, Vec<&TraceEvent>) =
-            all.partition(|record| record.id < self.root);
+            all.partition(|event| event.id < self.root);
         let mut last: BTreeMap<NodeId, &TraceEvent> = BTreeMap::new();
-        for record in before {
-            last.insert(record.node, record);
+        for event in before {
+            last.insert(event.node, event);
         }
-        // A node that was down when the history started always matters. A node that had restarted matters only for a
-        // safety violation, because it may have lost state.
-        let matters = |record: &&TraceEvent| {
+        // A crash before the history began always matters, because the node was still down. An earlier restart matters
+        // only for a safety violation, because the node may have lost state.
+        let is_relevant = |event: &&TraceEvent| {
             self.end != u64::MAX
                 || matches!(
-                    record.what,
-                    TraceEventKind::Crash(_) | TraceEventKind::Away(_)
+                    event.kind,
+                    TraceEventKind::Crash(_) | TraceEventKind::Absent(_)
                 )
         };
-        let mut reasons: Vec<&TraceEvent> = last.into_values().filter(matters).collect();
-        reasons.sort_by_key(|record| record.id);
-        reasons.extend(within);
-        reasons.truncate(LISTED_MAX * 2);
-        reasons
+        let mut lifecycle_events: Vec<&TraceEvent> =
+            last.into_values().filter(is_relevant).collect();
+        lifecycle_events.sort_by_key(|event| event.id);
+        lifecycle_events.extend(within);
+        lifecycle_events.truncate(LISTED_MAX * 2);
+        lifecycle_events
             .into_iter()
-            .flat_map(|record| self.describe_lifecycle_event(record))
+            .flat_map(|event| self.describe_lifecycle_event(event))
             .collect()
     }
 
-    pub(super) fn describe_lifecycle_event(&self, record: &TraceEvent) -> Vec<Reason> {
-        let node = record.node.0;
-        match record.what {
+    pub(super) fn describe_lifecycle_event(&self, event: &TraceEvent) -> Vec<ExplanationStep> {
+        let node = event.node.0;
+        match event.kind {
             TraceEventKind::Crash(fault) => {
-                let before =
-                    |other: &&TraceEvent| other.id < record.id && other.node == record.node;
+                let before = |other: &&TraceEvent| other.id < event.id && other.node == event.node;
                 let sends = self
                     .index
                     .trace
-                    .records
+                    .events
                     .iter()
                     .filter(before)
                     .filter_map(remote_receiver);
@@ -129,39 +130,38 @@ impl<'a> CausalHistory<'a> {
                     }
                     _ => format!("node {node} crashed {sent}"),
                 };
-                let mut reasons = vec![self.index.fault_reason(record, fault, description)];
-                reasons.extend(self.lost_writes(record));
-                reasons
+                let mut steps = vec![self.index.fault_step(event, fault, description)];
+                steps.extend(self.describe_lost_writes(event));
+                steps
             }
-            TraceEventKind::Away(fault) => {
+            TraceEventKind::Absent(fault) => {
                 let description = match self.index.fault_kind(fault) {
                     Some(FaultKind::Join { .. }) => format!("node {node} had not joined yet"),
                     _ => format!("node {node} left the cluster"),
                 };
-                vec![self.index.fault_reason(record, fault, description)]
+                vec![self.index.fault_step(event, fault, description)]
             }
             TraceEventKind::Join(fault) => {
-                vec![self.index.fault_reason(
-                    record,
-                    fault,
-                    format!("node {node} joined the cluster"),
-                )]
+                vec![
+                    self.index
+                        .fault_step(event, fault, format!("node {node} joined the cluster")),
+                ]
             }
             TraceEventKind::Recover(fault) => {
-                let with = if self.erases_disk(fault) {
+                let disk_state = if self.erases_disk(fault) {
                     "with an empty disk"
                 } else {
                     "with only its persisted state"
                 };
-                let description = format!("node {node} restarted {with}");
-                vec![self.index.fault_reason(record, fault, description)]
+                let description = format!("node {node} restarted {disk_state}");
+                vec![self.index.fault_step(event, fault, description)]
             }
             _ => vec![],
         }
     }
 
     /// Describes the loss of acknowledged disk writes in this crash, if there was any.
-    fn lost_writes(&self, crash: &TraceEvent) -> Option<Reason> {
+    fn describe_lost_writes(&self, crash: &TraceEvent) -> Option<ExplanationStep> {
         let loses_writes = |fault: &u32| {
             matches!(
                 self.index.fault_kind(*fault),
@@ -177,108 +177,112 @@ impl<'a> CausalHistory<'a> {
         let node = crash.node.0;
         let description =
             format!("the disk of node {node} lost data that it had reported as durable");
-        Some(self.index.fault_reason(crash, fault, description))
+        Some(self.index.fault_step(crash, fault, description))
     }
 
     /// Describes the pauses that delayed a step or a message, or that were still active at the end of the history.
-    fn pauses(&self, undelivered: &[(UndeliveredMessage<'a>, Reason)]) -> Vec<Reason> {
+    fn describe_pauses(
+        &self,
+        undelivered: &[(UndeliveredMessage<'a>, ExplanationStep)],
+    ) -> Vec<ExplanationStep> {
         let delayed_message =
             |fault: u32| undelivered.iter().any(|(it, _)| it.fault == Some(fault));
-        let all = &self.index.trace.records;
-        let mut reasons = Vec::new();
-        for (begin, _) in self.records().filter(|(it, _)| self.involves(it.node)) {
-            let TraceEventKind::Fault(fault) = begin.what else {
+        let all = &self.index.trace.events;
+        let mut steps = Vec::new();
+        for (begin, _) in self.events().filter(|(it, _)| self.involves(it.node)) {
+            let TraceEventKind::Fault(fault) = begin.kind else {
                 continue;
             };
             if !matches!(self.index.fault_kind(fault), Some(FaultKind::Pause { .. })) {
                 continue;
             }
             let node = begin.node.0;
-            let is_end =
-                |it: &&TraceEvent| it.node == begin.node && it.what == TraceEventKind::Over(fault);
+            let is_end = |it: &&TraceEvent| {
+                it.node == begin.node && it.kind == TraceEventKind::FaultEnd(fault)
+            };
             let after = all.partition_point(|it| it.id <= begin.id);
             let from = format_instant(begin.at);
             match all[after..].iter().find(is_end) {
-                Some(over) if over.id <= self.end && self.resumes_at(over) => {
+                Some(fault_end) if fault_end.id <= self.end && self.resumes_at(fault_end) => {
                     let (paused, resumed) = (
                         format!("node {node} was paused"),
                         format!("node {node} resumed"),
                     );
-                    reasons.push(self.index.fault_reason(begin, fault, paused));
-                    reasons.push(self.index.fault_reason(over, fault, resumed));
+                    steps.push(self.index.fault_step(begin, fault, paused));
+                    steps.push(self.index.fault_step(fault_end, fault, resumed));
                 }
-                Some(over) if over.id > self.end || delayed_message(fault) => {
+                Some(fault_end) if fault_end.id > self.end || delayed_message(fault) => {
                     let description = format!(
                         "node {node} was paused from {from} to {}",
-                        format_instant(over.at)
+                        format_instant(fault_end.at)
                     );
-                    reasons.push(self.index.fault_reason(begin, fault, description));
+                    steps.push(self.index.fault_step(begin, fault, description));
                 }
                 Some(_) => (),
                 None => {
                     let description = format!("node {node} was paused and never resumed");
-                    reasons.push(self.index.fault_reason(begin, fault, description));
+                    steps.push(self.index.fault_step(begin, fault, description));
                 }
             }
         }
         // Keep the last pauses, which are closest to the violation.
-        reasons.split_off(reasons.len().saturating_sub(2 * LISTED_MAX))
+        steps.split_off(steps.len().saturating_sub(2 * LISTED_MAX))
     }
 
-    /// Returns whether the node executes a step of this history at the instant when its pause ends.
-    fn resumes_at(&self, over: &TraceEvent) -> bool {
-        let records = &self.index.trace.records;
-        let first = records.partition_point(|it| it.at < over.at);
-        let last = records.partition_point(|it| it.at <= over.at);
-        let mut simultaneous = records[first..last]
+    /// Returns whether the paused node executes a step of this history at the instant when its pause ends.
+    fn resumes_at(&self, fault_end: &TraceEvent) -> bool {
+        let events = &self.index.trace.events;
+        let first = events.partition_point(|it| it.at < fault_end.at);
+        let last = events.partition_point(|it| it.at <= fault_end.at);
+        let mut simultaneous = events[first..last]
             .iter()
             .zip(&self.index.roots[first..last]);
-        simultaneous.any(|(record, root)| record.node == over.node && *root == self.root)
+        simultaneous.any(|(event, root)| event.node == fault_end.node && *root == self.root)
     }
 
     /// Describes the nodes that became Byzantine and their deviations from the protocol.
-    fn byzantine_faults(&self) -> Vec<Reason> {
-        let mut reasons = Vec::new();
-        // Counts the records of each fault on each node. The first records activate the behaviors, one each. All later
-        // records are deviations.
+    fn describe_byzantine_faults(&self) -> Vec<ExplanationStep> {
+        let mut steps = Vec::new();
+        // Counts the events of each fault on each node. A fault with n behaviors first records n activation events.
+        // Every later event is a deviation from the protocol.
         let mut activations: BTreeMap<(NodeId, u32), (usize, &TraceEvent, bool)> = BTreeMap::new();
-        for (record, root) in self.records() {
-            let TraceEventKind::Fault(fault) = record.what else {
+        for (event, root) in self.events() {
+            let TraceEventKind::Fault(fault) = event.kind else {
                 continue;
             };
             let Some(FaultKind::Byzantine { behaviors, .. }) = self.index.fault_kind(fault) else {
                 continue;
             };
             let (count, first, is_reported) = activations
-                .entry((record.node, fault))
-                .or_insert((0, record, false));
+                .entry((event.node, fault))
+                .or_insert((0, event, false));
             *count += 1;
             let is_network_level = |it: &BehaviorSpec| {
                 matches!(it, BehaviorSpec::Delay { .. } | BehaviorSpec::Forge { .. })
             };
             let is_activation = *count <= behaviors.len();
             let deviates =
-                !is_activation && (root == self.root || self.chain_nodes.contains(&record.node));
-            // Delays and forged senders are applied by the network and have no deviation records.
-            let on_the_wire = is_activation
+                !is_activation && (root == self.root || self.chain_nodes.contains(&event.node));
+            // Delays and forged senders are implemented by the network, so these behaviors produce no deviation
+            // events.
+            let acts_in_network = is_activation
                 && *count == 1
                 && behaviors.iter().any(is_network_level)
                 && self.index.has_fired(fault)
-                && self.chain_nodes.contains(&record.node);
-            if (deviates || on_the_wire) && !*is_reported {
+                && self.chain_nodes.contains(&event.node);
+            if (deviates || acts_in_network) && !*is_reported {
                 *is_reported = true;
-                let description = format!("node {} became Byzantine", record.node.0);
-                reasons.push(self.index.fault_reason(first, fault, description));
+                let description = format!("node {} became Byzantine", event.node.0);
+                steps.push(self.index.fault_step(first, fault, description));
             }
-            if deviates && reasons.len() < 2 * LISTED_MAX {
-                reasons.push(self.index.fault_reason(
-                    record,
-                    fault,
-                    self.describe_deviation(record),
-                ));
+            if deviates && steps.len() < 2 * LISTED_MAX {
+                steps.push(
+                    self.index
+                        .fault_step(event, fault, self.describe_deviation(event)),
+                );
             }
         }
-        reasons
+        steps
     }
 
     /// Describes the messages that a node sent when it deviated from the protocol.
@@ -288,14 +292,14 @@ impl<'a> CausalHistory<'a> {
         let sends = self
             .index
             .trace
-            .records
+            .events
             .iter()
-            .filter(|record| record.cause == deviation.cause && record.node == deviation.node);
-        for record in sends {
+            .filter(|event| event.cause == deviation.cause && event.node == deviation.node);
+        for event in sends {
             if let (TraceEventKind::Send { text, .. }, Some(to)) =
-                (record.what, remote_receiver(record))
+                (event.kind, remote_receiver(event))
             {
-                let text = self.index.trace.text(text);
+                let text = self.index.trace.string(text);
                 match description.iter_mut().find(|(other, _)| *other == text) {
                     Some((_, receivers)) => receivers.push(to),
                     None => description.push((text, vec![to])),
@@ -305,14 +309,14 @@ impl<'a> CausalHistory<'a> {
         if description.is_empty() {
             return format!("node {node} deviated from the protocol and sent nothing");
         }
-        let more = description.len().saturating_sub(LISTED_MAX);
+        let omitted = description.len().saturating_sub(LISTED_MAX);
         let mut parts: Vec<String> = description
             .iter()
             .take(LISTED_MAX)
             .map(|(text, receivers)| format!("{text} to {}", node_list(receivers)))
             .collect();
-        if more > 0 {
-            parts.push(format!("{more} more"));
+        if omitted > 0 {
+            parts.push(format!("{omitted} more"));
         }
         format!(
             "node {node} deviated from the protocol and sent {}",
@@ -321,10 +325,13 @@ impl<'a> CausalHistory<'a> {
     }
 
     /// Describes the start and end of the partitions that blocked the undelivered messages.
-    fn partitions(&self, undelivered: &[(UndeliveredMessage<'a>, Reason)]) -> Vec<Reason> {
+    fn describe_partitions(
+        &self,
+        undelivered: &[(UndeliveredMessage<'a>, ExplanationStep)],
+    ) -> Vec<ExplanationStep> {
         let mut spans: BTreeMap<u32, (u64, u64)> = BTreeMap::new();
         for (undelivered, _) in undelivered {
-            let event = undelivered.record.id;
+            let event = undelivered.event.id;
             if let Some(fault) = undelivered.fault {
                 let span = spans.entry(fault).or_insert((event, event));
                 *span = (span.0.min(event), span.1.max(event));
@@ -332,21 +339,21 @@ impl<'a> CausalHistory<'a> {
         }
         let ends = undelivered.iter().flat_map(|(it, _)| [it.from, it.to]);
         let others: BTreeSet<NodeId> = self.chain_nodes.iter().copied().chain(ends).collect();
-        let mut reasons = Vec::new();
+        let mut steps = Vec::new();
         for (fault, (first, last)) in spans {
             let is_partition_event = |record: &&TraceEvent| {
                 record.node == NodeId::ALL
-                    && matches!(record.what, TraceEventKind::Fault(it) | TraceEventKind::Over(it) if it == fault)
+                    && matches!(record.kind, TraceEventKind::Fault(it) | TraceEventKind::FaultEnd(it) if it == fault)
             };
             let all: Vec<&TraceEvent> = self
-                .records()
+                .events()
                 .map(|(it, _)| it)
                 .filter(is_partition_event)
                 .collect();
             let begin = all.iter().rfind(|record| record.id < first);
             let heal = all
                 .iter()
-                .find(|it| it.id > last && matches!(it.what, TraceEventKind::Over(_)));
+                .find(|it| it.id > last && matches!(it.kind, TraceEventKind::FaultEnd(_)));
             if let Some(begin) = begin {
                 let description = match self.partition_sides(fault, &others) {
                     (a, b) if a.is_empty() || b.is_empty() => {
@@ -357,29 +364,28 @@ impl<'a> CausalHistory<'a> {
                     }
                     (a, b) => format!("{} were partitioned from {}", node_list(&a), node_list(&b)),
                 };
-                reasons.push(self.index.fault_reason(begin, fault, description));
+                steps.push(self.index.fault_step(begin, fault, description));
             }
             if let Some(heal) = heal {
-                reasons.push(self.index.fault_reason(
-                    heal,
-                    fault,
-                    "the partition healed".to_owned(),
-                ));
+                steps.push(
+                    self.index
+                        .fault_step(heal, fault, "the partition healed".to_owned()),
+                );
             }
         }
-        reasons
+        steps
     }
 
     /// Describes the clock faults of the involved nodes.
-    fn clock_faults(&self) -> Vec<Reason> {
-        let reasons = self.records().filter_map(|(record, _)| {
-            let TraceEventKind::Fault(fault) = record.what else {
+    fn describe_clock_faults(&self) -> Vec<ExplanationStep> {
+        let steps = self.events().filter_map(|(event, _)| {
+            let TraceEventKind::Fault(fault) = event.kind else {
                 return None;
             };
-            if !self.involves(record.node) || !self.index.has_fired(fault) {
+            if !self.involves(event.node) || !self.index.has_fired(fault) {
                 return None;
             }
-            let node = record.node.0;
+            let node = event.node.0;
             let description = match self.index.fault_kind(fault)? {
                 FaultKind::Skew { offset, .. } => match offset {
                     Skew::By(by) => format!("the wall clock of node {node} was skewed by {by}"),
@@ -398,8 +404,8 @@ impl<'a> CausalHistory<'a> {
                 }
                 _ => return None,
             };
-            Some(self.index.fault_reason(record, fault, description))
+            Some(self.index.fault_step(event, fault, description))
         });
-        reasons.take(LISTED_MAX).collect()
+        steps.take(LISTED_MAX).collect()
     }
 }

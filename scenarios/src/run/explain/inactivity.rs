@@ -6,87 +6,87 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::summary::node_list;
 use sim_core::trace::{TraceEvent, TraceEventKind};
 
-use super::super::assertions::Reason;
+use super::super::assertions::ExplanationStep;
 use super::{CausalHistory, LISTED_MAX, remote_receiver};
 
 impl CausalHistory<'_> {
-    /// Describes the last message that each affected node received and sent in this history, and adds its peers to the
-    /// related nodes.
-    pub(super) fn last_exchange(&mut self) -> Vec<Reason> {
-        let mut reasons = Vec::new();
+    /// Describes the last message that each affected node received in this history, and the last one that it sent. Adds
+    /// the nodes at the other end of those messages to `related`.
+    pub(super) fn describe_last_exchange(&mut self) -> Vec<ExplanationStep> {
+        let mut steps = Vec::new();
         for node in self.affected.iter().copied().take(LISTED_MAX) {
-            let (mut last_received, mut said) = (None, None);
-            for (record, root) in self.records() {
-                match record.what {
+            let (mut last_received, mut last_sent) = (None, None);
+            for (event, root) in self.events() {
+                match event.kind {
                     _ if root != self.root => (),
-                    TraceEventKind::Recv { from, .. } if record.node == node && from != node => {
-                        last_received = Some((record, from));
+                    TraceEventKind::Recv { from, .. } if event.node == node && from != node => {
+                        last_received = Some((event, from));
                     }
-                    TraceEventKind::Send { to, .. } if record.node == node && to != node => {
-                        said = Some((record, to));
+                    TraceEventKind::Send { to, .. } if event.node == node && to != node => {
+                        last_sent = Some((event, to));
                     }
                     _ => (),
                 }
             }
-            let late = last_received.and_then(|(recv, _)| self.describe_delay(recv));
-            if let (Some(late), Some((_, other))) = (&late, last_received) {
-                self.related.insert(other);
-                reasons.extend(late.iter().cloned());
+            let delay = last_received.and_then(|(recv, _)| self.describe_delay(recv));
+            if let (Some(delay), Some((_, peer))) = (&delay, last_received) {
+                self.related.insert(peer);
+                steps.extend(delay.iter().cloned());
                 continue;
             }
-            for (record, other) in [last_received, said].into_iter().flatten() {
-                self.related.insert(other);
+            for (event, peer) in [last_received, last_sent].into_iter().flatten() {
+                self.related.insert(peer);
                 // Events in the chain are already reported.
-                if self.chain.iter().any(|step| step.id == record.id) {
+                if self.chain.iter().any(|step| step.id == event.id) {
                     continue;
                 }
-                let (node, other) = (node.0, other.0);
-                let said = match record.what {
+                let (node, peer) = (node.0, peer.0);
+                let summary = match event.kind {
                     TraceEventKind::Recv { msg, text, .. } => {
-                        let text = self.index.trace.text(text);
+                        let text = self.index.trace.string(text);
                         format!(
-                            "the last message that node {node} received was #{msg} from node {other}: {text}"
+                            "the last message that node {node} received was #{msg} from node {peer}: {text}"
                         )
                     }
                     TraceEventKind::Send { msg, text, .. } => {
-                        let text = self.index.trace.text(text);
+                        let text = self.index.trace.string(text);
                         format!(
-                            "the last message that node {node} sent was #{msg} to node {other}: {text}"
+                            "the last message that node {node} sent was #{msg} to node {peer}: {text}"
                         )
                     }
                     _ => continue,
                 };
-                reasons.push(self.index.event_reason(record, said));
+                steps.push(self.index.event_step(event, summary));
             }
         }
-        reasons.truncate(LISTED_MAX);
-        reasons
+        steps.truncate(LISTED_MAX);
+        steps
     }
 
     /// Describes the late arrival of a message, if a fault delayed it.
-    fn describe_delay(&self, recv: &TraceEvent) -> Option<Vec<Reason>> {
+    fn describe_delay(&self, recv: &TraceEvent) -> Option<Vec<ExplanationStep>> {
         let send = self.index.trace.get(recv.cause)?;
-        let late = self.delivery_failure(send, recv.id - 1)?;
-        late.fault?;
-        let reasons = self.describe_undelivered(&[late]).into_iter();
-        Some(reasons.map(|(_, reason)| reason).collect())
+        let delay = self.delivery_failure(send, recv.id - 1)?;
+        delay.fault?;
+        let steps = self.describe_undelivered(&[delay]).into_iter();
+        Some(steps.map(|(_, description)| description).collect())
     }
 
-    /// Reports the affected nodes that were never sent a message, and the nodes in the chain that never sent one.
-    pub(super) fn inactive_nodes(&self) -> Vec<Reason> {
+    /// Describes the affected nodes to which no message was sent, and the nodes in the chain that sent no message.
+    pub(super) fn describe_inactive_nodes(&self) -> Vec<ExplanationStep> {
         // Collect all senders and receivers, and the nodes whose silence is already explained by a fault.
         let (mut senders, mut receivers) = (BTreeSet::new(), BTreeSet::new());
         let mut faulty = BTreeSet::new();
-        for record in &self.index.trace.records {
-            if let Some(to) = remote_receiver(record) {
-                senders.insert(record.node);
+        for event in &self.index.trace.events {
+            if let Some(to) = remote_receiver(event) {
+                senders.insert(event.node);
                 receivers.insert(to);
             }
             if matches!(
-                record.what,
-                TraceEventKind::Crash(_) | TraceEventKind::Fault(_) | TraceEventKind::Away(_)
+                event.kind,
+                TraceEventKind::Crash(_) | TraceEventKind::Fault(_) | TraceEventKind::Absent(_)
             ) {
-                faulty.insert(record.node);
+                faulty.insert(event.node);
             }
         }
         let unreached: Vec<NodeId> = self.affected.difference(&receivers).copied().collect();
@@ -94,9 +94,9 @@ impl CausalHistory<'_> {
             !senders.contains(node) && !self.affected.contains(node) && !faulty.contains(node)
         });
         let silent: Vec<NodeId> = silent.collect();
-        let mut reasons = Vec::new();
+        let mut steps = Vec::new();
         if !silent.is_empty() && !unreached.is_empty() {
-            reasons.push(Reason {
+            steps.push(ExplanationStep {
                 event: 0,
                 text: format!("{} never sent a message", node_list(&silent)),
                 cause: Some(self.index.scenario.protocol_text.clone()),
@@ -104,13 +104,13 @@ impl CausalHistory<'_> {
             });
         }
         if !unreached.is_empty() {
-            reasons.push(Reason {
+            steps.push(ExplanationStep {
                 event: 0,
                 text: format!("no message was ever sent to {}", node_list(&unreached)),
                 cause: None,
                 span: None,
             });
         }
-        reasons
+        steps
     }
 }

@@ -6,36 +6,36 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
 use sim_core::trace::{TraceEvent, TraceEventKind, causes};
 
-use super::super::assertions::Reason;
+use super::super::assertions::ExplanationStep;
 use super::super::format_instant;
 use super::{CausalHistory, LISTED_MAX, TraceIndex};
 
 impl TraceIndex<'_> {
-    /// Returns the causal history of the peak at event `end`, and the faults that were active after `since`, when the
-    /// gauge was last 0.
-    pub(super) fn explain_peak(&self, since: SimTime, end: u64) -> Vec<Reason> {
+    /// Explains the peak at event `end`. `since` is the time at which the gauge was last 0. The explanation contains
+    /// the causal history of the peak and the faults that were active after `since`.
+    pub(super) fn explain_peak(&self, since: SimTime, end: u64) -> Vec<ExplanationStep> {
         let chain = causes::causal_chain(self.trace, end);
         let Some(last) = chain.last().copied() else {
             return Vec::new();
         };
         let history = CausalHistory::new(self, chain, BTreeSet::new(), end);
         let mut fault_events: Vec<&TraceEvent> = Vec::new();
-        for record in self.trace.records.iter().take_while(|it| it.id <= end) {
-            if record.at < since {
-                fault_events.retain(|fault_start| !ends_fault(record, fault_start));
+        for event in self.trace.events.iter().take_while(|it| it.id <= end) {
+            if event.at < since {
+                fault_events.retain(|fault_start| !ends_fault(event, fault_start));
             }
-            if record.at >= since || starts_fault(record) {
-                fault_events.push(record);
+            if event.at >= since || starts_fault(event) {
+                fault_events.push(event);
             }
         }
-        let mut reasons: Vec<Reason> = (fault_events.into_iter())
-            .flat_map(|record| self.describe_fault_event(&history, record))
+        let mut steps: Vec<ExplanationStep> = (fault_events.into_iter())
+            .flat_map(|event| self.describe_fault_event(&history, event))
             .take(2 * LISTED_MAX)
             .collect();
-        reasons.extend(history.describe_chain());
-        reasons.sort_by_key(|reason| reason.event);
-        reasons.dedup();
-        reasons.push(Reason {
+        steps.extend(history.describe_chain());
+        steps.sort_by_key(|step| step.event);
+        steps.dedup();
+        steps.push(ExplanationStep {
             event: end,
             text: match since {
                 SimTime::ZERO => "the gauge had been above 0 since the start of the run".to_owned(),
@@ -48,52 +48,54 @@ impl TraceIndex<'_> {
             cause: None,
             span: None,
         });
-        reasons
+        steps
     }
 
     /// Describes a crash, a restart, or the start or end of another fault.
     fn describe_fault_event(
         &self,
         history: &CausalHistory<'_>,
-        record: &TraceEvent,
-    ) -> Vec<Reason> {
-        let (fault, verb) = match record.what {
+        event: &TraceEvent,
+    ) -> Vec<ExplanationStep> {
+        let (fault, verb) = match event.kind {
             TraceEventKind::Fault(fault) => (fault, "began"),
-            TraceEventKind::Over(fault) => (fault, "ended"),
-            _ => return history.describe_lifecycle_event(record),
+            TraceEventKind::FaultEnd(fault) => (fault, "ended"),
+            _ => return history.describe_lifecycle_event(event),
         };
         let Some(kind) = self.fault_kind(fault) else {
             return Vec::new();
         };
-        let at = match record.node {
+        let location = match event.node {
             NodeId::ALL => String::new(),
             node => format!(" on node {}", node.0),
         };
-        vec![self.fault_reason(
-            record,
+        vec![self.fault_step(
+            event,
             fault,
-            format!("the {} fault{at} {verb}", kind.display_name()),
+            format!("the {} fault{location} {verb}", kind.display_name()),
         )]
     }
 }
 
 /// Returns whether the event is the start of a fault.
-const fn starts_fault(record: &TraceEvent) -> bool {
+const fn starts_fault(event: &TraceEvent) -> bool {
     matches!(
-        record.what,
-        TraceEventKind::Crash(_) | TraceEventKind::Away(_) | TraceEventKind::Fault(_)
+        event.kind,
+        TraceEventKind::Crash(_) | TraceEventKind::Absent(_) | TraceEventKind::Fault(_)
     )
 }
 
-/// Returns whether `record` ends the fault that began with `fault_start`.
-fn ends_fault(record: &TraceEvent, fault_start: &TraceEvent) -> bool {
-    let is_over = match (record.what, fault_start.what) {
+/// Returns whether `event` ends the fault that began with `fault_start`.
+fn ends_fault(event: &TraceEvent, fault_start: &TraceEvent) -> bool {
+    let is_matching_end = match (event.kind, fault_start.kind) {
         (
             TraceEventKind::Recover(_) | TraceEventKind::Join(_),
-            TraceEventKind::Crash(_) | TraceEventKind::Away(_),
+            TraceEventKind::Crash(_) | TraceEventKind::Absent(_),
         ) => true,
-        (TraceEventKind::Over(over), TraceEventKind::Fault(fault)) => over == fault,
+        (TraceEventKind::FaultEnd(ended_fault), TraceEventKind::Fault(fault)) => {
+            ended_fault == fault
+        }
         _ => false,
     };
-    is_over && record.node == fault_start.node
+    is_matching_end && event.node == fault_start.node
 }

@@ -1,50 +1,52 @@
-//! Tracks the item that a violation names: the nodes that received it last, and whether they crashed.
+//! Tracks the message or operation that a violation names: the nodes that received it last, and whether they crashed.
 
 use std::collections::BTreeSet;
 
 use sim_core::trace::{TraceEvent, TraceEventKind};
 
 use super::CausalHistory;
-use crate::run::Reason;
+use crate::run::ExplanationStep;
 
 /// Maximum number of receivers to report.
 const RECEIVERS_MAX: usize = 2;
 
 impl CausalHistory<'_> {
-    /// Describes the last messages that mention `name` and reached another node, and later crashes of their receivers.
-    pub(super) fn last_receivers(&self, name: &str) -> Vec<Reason> {
+    /// Describes the last messages that mention `name` and that reached another node. If one of their receivers crashed
+    /// afterward, describes that crash too.
+    pub(super) fn describe_last_receivers(&self, name: &str) -> Vec<ExplanationStep> {
         let trace = self.index.trace;
-        let known: BTreeSet<u64> = self.chain.iter().map(|step| step.id).collect();
-        // Responses to the requester also mention the name. Only the nodes that received the item itself are relevant.
+        let chain_events: BTreeSet<u64> = self.chain.iter().map(|step| step.id).collect();
+        // Responses to the requester mention `name` too. Skip them, because only the nodes that received the named
+        // message or operation are relevant.
         let requester = self.chain.first().map(|first| first.node);
-        let arrival_of = |send: &TraceEvent| match send.what {
+        let arrival_of = |send: &TraceEvent| match send.kind {
             TraceEventKind::Send { msg, to, text }
                 if Some(to) != requester
-                    && !known.contains(&send.id)
-                    && mentions(trace.text(text), name) =>
+                    && !chain_events.contains(&send.id)
+                    && mentions(trace.string(text), name) =>
             {
                 self.index.arrival(msg)
             }
             _ => None,
         };
-        let latest = trace.records.iter().rev().skip_while(|it| it.id > self.end);
+        let latest = trace.events.iter().rev().skip_while(|it| it.id > self.end);
         let last = latest.filter_map(|send| Some((send, arrival_of(send)?)));
-        let mut reasons = Vec::new();
-        for (send, end) in last.take(RECEIVERS_MAX) {
-            reasons.extend(self.describe_event(send));
-            reasons.extend(self.describe_event(end));
-            let mut later = self.records().map(|(record, _)| record);
-            let crash = later.find(|record| {
-                let has_crashed = matches!(record.what, TraceEventKind::Crash(_));
-                has_crashed && record.node == end.node && record.id > end.id
+        let mut steps = Vec::new();
+        for (send, arrival) in last.take(RECEIVERS_MAX) {
+            steps.extend(self.describe_event(send));
+            steps.extend(self.describe_event(arrival));
+            let mut later = self.events().map(|(event, _)| event);
+            let crash = later.find(|event| {
+                let has_crashed = matches!(event.kind, TraceEventKind::Crash(_));
+                has_crashed && event.node == arrival.node && event.id > arrival.id
             });
-            reasons.extend(
+            steps.extend(
                 crash
                     .into_iter()
                     .flat_map(|crash| self.describe_lifecycle_event(crash)),
             );
         }
-        reasons
+        steps
     }
 }
 

@@ -1,5 +1,5 @@
-//! Explains why a duration exceeded its bound, using the slowest sample. For the duration of a whole run, uses the last
-//! event.
+//! Explains why a duration exceeded its bound by describing the slowest sample. If the duration is that of the whole
+//! run, the explanation describes the run's last event.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,12 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
 use sim_core::trace::{TraceEvent, TraceEventKind, causes};
 
-use super::super::assertions::Reason;
+use super::super::assertions::ExplanationStep;
 use super::{CausalHistory, TraceIndex};
 
 impl TraceIndex<'_> {
-    /// Returns the causal history of a sample from `since` to the event `end`, and its longest wait.
+    /// Explains a sample that started at time `since` and ended with event `end`: its causal history and its longest
+    /// wait.
     ///
     /// `is_whole_run` specifies whether the sample is the whole run.
     pub(super) fn explain_slowest(
@@ -19,15 +20,15 @@ impl TraceIndex<'_> {
         since: SimTime,
         end: u64,
         is_whole_run: bool,
-    ) -> Vec<Reason> {
-        let records = &self.trace.records;
-        let known = &records[..records.partition_point(|it| it.id <= end)];
+    ) -> Vec<ExplanationStep> {
+        let events = &self.trace.events;
+        let known = &events[..events.partition_point(|it| it.id <= end)];
         // Skip timer cancellations, which are side effects of other events.
-        let happens = |it: &TraceEvent| !matches!(it.what, TraceEventKind::Disarm(_));
-        let Some(index) = known.iter().rposition(happens) else {
+        let is_significant = |it: &TraceEvent| !matches!(it.kind, TraceEventKind::Disarm(_));
+        let Some(index) = known.iter().rposition(is_significant) else {
             return vec![];
         };
-        let last = &records[index];
+        let last = &events[index];
         let end = last.id;
         let chain = causes::causal_chain(self.trace, end);
         let steps = chain.windows(2).filter(|step| step[1].at > since);
@@ -37,7 +38,7 @@ impl TraceIndex<'_> {
             .max_by_key(wait)
             .map(|step| (wait(&step), step[1]));
         let history = CausalHistory::new(self, chain, BTreeSet::from([last.node]), end);
-        let until = longest.and_then(|(longest, step)| {
+        let wait_phrase = longest.and_then(|(longest, step)| {
             let step = history.describe_event(step).pop()?.text;
             let (_, step) = step.split_once("  ")?;
             Some(format!(
@@ -45,49 +46,51 @@ impl TraceIndex<'_> {
                 longest.rounded()
             ))
         });
-        let mut reasons = history.explain(&[], &[], None);
+        let mut explanation = history.explain(&[], &[], None);
         // With gossip, the causal chain of a delivery may not contain the original request.
         if let Some(request) = self.originating_request(since, index)
-            && reasons.iter().all(|reason| reason.event != request.id)
+            && explanation.iter().all(|reason| reason.event != request.id)
         {
             let request_history = CausalHistory::new(self, vec![request], BTreeSet::new(), end);
-            let later = reasons.iter().position(|reason| reason.event > request.id);
-            let index = later.unwrap_or(reasons.len());
-            reasons.splice(index..index, request_history.describe_event(request));
+            let later = explanation
+                .iter()
+                .position(|reason| reason.event > request.id);
+            let index = later.unwrap_or(explanation.len());
+            explanation.splice(index..index, request_history.describe_event(request));
         }
         let prefix = match is_whole_run {
             true => "this was the last event: the run took",
             false => "this was the slowest sample: it took",
         };
-        reasons.push(Reason {
+        explanation.push(ExplanationStep {
             event: end,
             text: format!(
                 "{prefix} {}{}",
                 last.at.since(since).rounded(),
-                until.unwrap_or_default()
+                wait_phrase.unwrap_or_default()
             ),
             cause: None,
             span: None,
         });
-        reasons
+        explanation
     }
 
-    /// Returns the request issued at `since` that led to the record at the given index.
+    /// Returns the request that was issued at `since` and led to the event at `index`.
     fn originating_request(&self, since: SimTime, index: usize) -> Option<&TraceEvent> {
-        let origin = match self.trace.records[index].what {
-            TraceEventKind::Deliver(text) => parse_origin(self.trace.text(text)),
+        let origin = match self.trace.events[index].kind {
+            TraceEventKind::Deliver(text) => parse_origin(self.trace.string(text)),
             _ => None,
         };
         let is_origin = |request: &&TraceEvent| {
-            let payload = match request.what {
-                TraceEventKind::Request(text) => self.trace.text(text).split_once(' '),
+            let payload = match request.kind {
+                TraceEventKind::Request(text) => self.trace.string(text).split_once(' '),
                 _ => None,
             };
             payload.is_some_and(|(_, payload)| origin == Some((request.node, payload)))
         };
         let requests = || {
-            let all = self.trace.records.iter();
-            all.filter(|it| it.at == since && matches!(it.what, TraceEventKind::Request(_)))
+            let all = self.trace.events.iter();
+            all.filter(|it| it.at == since && matches!(it.kind, TraceEventKind::Request(_)))
         };
         requests()
             .find(|request| request.id == self.roots[index])
@@ -97,7 +100,7 @@ impl TraceIndex<'_> {
 }
 
 /// Parses the sender and the payload from a delivery summary such as `"hello" from n1`.
-fn parse_origin(delivered: &str) -> Option<(NodeId, &str)> {
-    let (payload, node) = delivered.rsplit_once(" from n")?;
+fn parse_origin(summary: &str) -> Option<(NodeId, &str)> {
+    let (payload, node) = summary.rsplit_once(" from n")?;
     Some((NodeId(node.parse().ok()?), payload))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use sim_core::kernel::id::NodeId;
 use sim_core::trace::{TraceEvent, TraceEventKind};
 
-use super::super::assertions::Reason;
+use super::super::assertions::ExplanationStep;
 use super::super::format_instant;
 use super::undelivered::UndeliveredMessage;
 use super::{CausalHistory, LISTED_MAX, remote_receiver};
@@ -23,9 +23,9 @@ struct FiredTimer<'a> {
 /// The failures that occurred while a node was waiting for a timer.
 #[derive(Default)]
 pub(super) struct TimeoutCauses<'a> {
-    pub(super) undelivered: Vec<(UndeliveredMessage<'a>, Reason)>,
-    /// Descriptions of the requests whose responses failed, and of the peers that sent nothing.
-    pub(super) context: Vec<Reason>,
+    pub(super) undelivered: Vec<(UndeliveredMessage<'a>, ExplanationStep)>,
+    /// Descriptions of the requests whose responses were lost or late, and of the peers that sent nothing.
+    pub(super) context: Vec<ExplanationStep>,
     /// The peers that the node was waiting for.
     pub(super) peers: BTreeSet<NodeId>,
 }
@@ -37,8 +37,8 @@ impl TimeoutCauses<'_> {
 }
 
 impl<'a> CausalHistory<'a> {
-    /// Returns the failures in the last message exchange before a timeout, limited to the peers that the next step
-    /// concerns.
+    /// Returns the delivery failures in the last message exchange before a timeout. Considers only the peers that
+    /// [`Self::candidate_peers`] returns.
     pub(super) fn timeout_causes(&self) -> TimeoutCauses<'a> {
         let mut end = self.chain.len();
         let mut silent = TimeoutCauses::default();
@@ -64,17 +64,17 @@ impl<'a> CausalHistory<'a> {
         silent
     }
 
-    /// Returns the last sequence of consecutive timeouts before the chain index `end`, latest first, and the index at
-    /// which it starts.
+    /// Returns the last sequence of consecutive timeouts in `chain[..end]`, latest first. Also returns the index in
+    /// `chain` at which the sequence starts.
     fn timeouts_before(&self, end: usize) -> (Vec<FiredTimer<'a>>, usize) {
         let steps = &self.chain[..end];
-        let is_timer = |record: &&TraceEvent| matches!(record.what, TraceEventKind::Timer(_));
+        let is_timer = |event: &&TraceEvent| matches!(event.kind, TraceEventKind::Timer(_));
         let mut first = steps.iter().rposition(is_timer).map_or(0, |last| last + 1);
         let mut timeouts = Vec::new();
         while let Some([arm, timer]) = first
             .checked_sub(2)
             .map(|from| [steps[from], steps[from + 1]])
-            && let (TraceEventKind::Arm(..), TraceEventKind::Timer(_)) = (arm.what, timer.what)
+            && let (TraceEventKind::Arm(..), TraceEventKind::Timer(_)) = (arm.kind, timer.kind)
         {
             timeouts.push(FiredTimer { arm, timer });
             first -= 2;
@@ -82,19 +82,19 @@ impl<'a> CausalHistory<'a> {
         (timeouts, first)
     }
 
-    /// Returns the sets of peers that the step after a timeout may concern, most likely first: the receiver of the next
-    /// message, the nodes that the final indication names, and the affected nodes.
+    /// Returns candidate sets of peers that the node was waiting for, most likely first: the receiver of the next
+    /// message, the nodes named in the final indication, and the affected nodes.
     ///
-    /// If these sets contain no other node, returns all peers that the node has communicated with, and `false` as the
-    /// second value.
+    /// The second value is `true` if these sets contain a node other than the waiting node. If they do not, the
+    /// function instead returns all peers that the node has communicated with, and `false`.
     fn candidate_peers(&self, timer: &TraceEvent) -> (Vec<BTreeSet<NodeId>>, bool) {
         let next = self.chain.iter().find(|step| step.cause == timer.id);
         let receiver = next
             .and_then(|next| remote_receiver(next))
             .into_iter()
             .collect();
-        let mentioned = match self.chain.last().map(|last| last.what) {
-            Some(TraceEventKind::Deliver(text)) => mentioned_nodes(self.index.trace.text(text)),
+        let mentioned = match self.chain.last().map(|last| last.kind) {
+            Some(TraceEventKind::Deliver(text)) => mentioned_nodes(self.index.trace.string(text)),
             _ => BTreeSet::new(),
         };
         let mut all = vec![receiver, mentioned, self.affected.clone()];
@@ -104,13 +104,14 @@ impl<'a> CausalHistory<'a> {
         all.retain(|peers| !peers.is_empty());
         let is_known = !all.is_empty();
         if !is_known {
-            let before = self.index.trace.records.iter();
-            let own = before.filter(|record| record.node == timer.node && record.id < timer.id);
-            let partner = |record: &TraceEvent| match record.what {
+            let before = self.index.trace.events.iter();
+            let local_events =
+                before.filter(|event| event.node == timer.node && event.id < timer.id);
+            let peer_of = |event: &TraceEvent| match event.kind {
                 TraceEventKind::Recv { from, .. } if from != timer.node => Some(from),
-                _ => remote_receiver(record),
+                _ => remote_receiver(event),
             };
-            all.push(own.filter_map(partner).collect());
+            all.push(local_events.filter_map(peer_of).collect());
         }
         (all, is_known)
     }
@@ -147,7 +148,7 @@ impl<'a> CausalHistory<'a> {
             }
         }
         found.context.truncate(LISTED_MAX);
-        undelivered.sort_by_key(|undelivered| undelivered.record.id);
+        undelivered.sort_by_key(|undelivered| undelivered.event.id);
         found.undelivered = self.describe_undelivered(&undelivered);
         if !found.is_empty() {
             found.peers.clone_from(peers);
@@ -155,84 +156,84 @@ impl<'a> CausalHistory<'a> {
         found
     }
 
-    /// Returns the messages that a node sent to the given peers when it set a timer. The timer is assumed to be their
-    /// timeout.
+    /// Returns the messages that a node sent to `peers` in the step in which it set the timer. The timer is assumed to
+    /// be the timeout for these messages.
     fn timed_requests(
         &self,
         timeout: &FiredTimer<'a>,
         peers: &BTreeSet<NodeId>,
     ) -> Vec<&'a TraceEvent> {
-        let records = &self.index.trace.records;
-        let first = records.partition_point(|record| record.at < timeout.arm.at);
-        let simultaneous = records[first..]
+        let events = &self.index.trace.events;
+        let first = events.partition_point(|event| event.at < timeout.arm.at);
+        let simultaneous = events[first..]
             .iter()
-            .take_while(|record| record.at == timeout.arm.at);
-        let requests = simultaneous.filter(|record| {
-            record.node == timeout.arm.node
-                && record.cause == timeout.arm.cause
-                && remote_receiver(record).is_some_and(|to| peers.contains(&to))
+            .take_while(|event| event.at == timeout.arm.at);
+        let requests = simultaneous.filter(|event| {
+            event.node == timeout.arm.node
+                && event.cause == timeout.arm.cause
+                && remote_receiver(event).is_some_and(|to| peers.contains(&to))
         });
         requests.collect()
     }
 
-    /// Returns the lost or late messages that `other` sent to the waiting node after the last one that arrived.
+    /// Returns the lost or late messages that `peer` sent to the waiting node after the last message that did arrive.
     ///
-    /// If there are none and the timeout directly caused the final indication, returns a reason that describes the
-    /// silence.
+    /// If there are no such messages and the timeout directly caused the final indication, also returns a step that
+    /// reports that the node received nothing from `peer`.
     fn undelivered_from_peer(
         &self,
         timeout: &FiredTimer<'a>,
-        other: NodeId,
-    ) -> (Vec<UndeliveredMessage<'a>>, Option<Reason>) {
+        peer: NodeId,
+    ) -> (Vec<UndeliveredMessage<'a>>, Option<ExplanationStep>) {
         let node = timeout.timer.node;
-        let records = &self.index.trace.records;
-        let before = &records[..records.partition_point(|record| record.id < timeout.timer.id)];
-        let last_received = before.iter().rfind(|record| {
-            record.node == node
-                && matches!(record.what, TraceEventKind::Recv { from, .. } if from == other)
+        let events = &self.index.trace.events;
+        let before = &events[..events.partition_point(|event| event.id < timeout.timer.id)];
+        let last_received = before.iter().rfind(|event| {
+            event.node == node
+                && matches!(event.kind, TraceEventKind::Recv { from, .. } if from == peer)
         });
         let since = last_received.map_or(0, |recv| recv.cause);
-        let since = before.partition_point(|record| record.id <= since);
-        let said = before[since..]
+        let since = before.partition_point(|event| event.id <= since);
+        let sends = before[since..]
             .iter()
-            .filter(|record| record.node == other && remote_receiver(record) == Some(node));
-        let undelivered: Vec<UndeliveredMessage<'a>> = said
+            .filter(|event| event.node == peer && remote_receiver(event) == Some(node));
+        let undelivered: Vec<UndeliveredMessage<'a>> = sends
             .filter_map(|send| self.delivery_failure(send, timeout.timer.id))
             .collect();
         let caused_indication = self.chain.last().is_some_and(|last| {
-            last.cause == timeout.timer.id && matches!(last.what, TraceEventKind::Deliver(_))
+            last.cause == timeout.timer.id && matches!(last.kind, TraceEventKind::Deliver(_))
         });
         if !undelivered.is_empty() || !caused_indication {
             return (undelivered, None);
         }
-        let (node, other) = (node.0, other.0);
-        let said = match last_received {
+        let (node, peer) = (node.0, peer.0);
+        let description = match last_received {
             Some(recv) => format!(
-                "node {node} had received nothing from node {other} since {}",
+                "node {node} had received nothing from node {peer} since {}",
                 format_instant(recv.at)
             ),
-            None => format!("node {node} had never received a message from node {other}"),
+            None => format!("node {node} had never received a message from node {peer}"),
         };
         (
             undelivered,
-            Some(self.index.event_reason(timeout.timer, said)),
+            Some(self.index.event_step(timeout.timer, description)),
         )
     }
 
-    /// Returns the first message that the receiver of `send` sent back as a result.
+    /// Returns the first message that the receiver of `send` sent back in response.
     fn response(&self, send: &TraceEvent) -> Option<&'a TraceEvent> {
-        let TraceEventKind::Send { msg, to, .. } = send.what else {
+        let TraceEventKind::Send { msg, to, .. } = send.kind else {
             return None;
         };
         let recv = self.index.arrival(msg)?;
-        let records = &self.index.trace.records;
-        let after = records.partition_point(|record| record.id <= recv.id);
-        let is_response = |record: &&TraceEvent| {
-            record.node == to
-                && remote_receiver(record) == Some(send.node)
-                && self.caused_locally(recv, record)
+        let events = &self.index.trace.events;
+        let after = events.partition_point(|event| event.id <= recv.id);
+        let is_response = |event: &&TraceEvent| {
+            event.node == to
+                && remote_receiver(event) == Some(send.node)
+                && self.caused_locally(recv, event)
         };
-        records[after..].iter().find(is_response)
+        events[after..].iter().find(is_response)
     }
 
     /// Returns whether `first` caused `last` through events on the same node only.
@@ -240,7 +241,7 @@ impl<'a> CausalHistory<'a> {
         let mut cause = last.cause;
         while cause > first.id {
             match self.index.trace.get(cause) {
-                Some(record) if record.node == first.node => cause = record.cause,
+                Some(event) if event.node == first.node => cause = event.cause,
                 _ => return false,
             }
         }

@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
-use sim_core::trace::{DropReason, TextId, TraceEvent, TraceEventKind};
+use sim_core::trace::{DropReason, StringId, TraceEvent, TraceEventKind};
 
-use super::super::assertions::Reason;
+use super::super::assertions::ExplanationStep;
 use super::super::format_instant;
 use super::{CausalHistory, LISTED_MAX};
 
 /// A message that did not arrive in time.
 #[derive(Clone, Copy)]
 pub(super) struct UndeliveredMessage<'a> {
-    pub(super) record: &'a TraceEvent,
+    pub(super) event: &'a TraceEvent,
     msg: u64,
     pub(super) from: NodeId,
     pub(super) to: NodeId,
-    text: TextId,
+    text: StringId,
     cause: DeliveryFailure,
     pub(super) fault: Option<u32>,
 }
@@ -28,37 +28,37 @@ enum DeliveryFailure {
     Dropped(DropReason),
     /// The message is held until a partition heals.
     Held,
-    /// The message was received late at this time, or never if `None`.
+    /// The message was delayed. Holds the arrival time, or `None` if the message never arrived.
     Late(Option<SimTime>),
 }
 
 impl<'a> UndeliveredMessage<'a> {
     /// Returns the key for grouping messages that failed on the same link for the same reason.
-    fn group(&self) -> (NodeId, NodeId, DeliveryFailure, Option<u32>) {
+    fn group_key(&self) -> (NodeId, NodeId, DeliveryFailure, Option<u32>) {
         (self.from, self.to, self.cause, self.fault)
     }
 
-    fn of(record: &'a TraceEvent) -> Option<UndeliveredMessage<'a>> {
-        match record.what {
+    fn from_event(event: &'a TraceEvent) -> Option<UndeliveredMessage<'a>> {
+        match event.kind {
             TraceEventKind::Drop {
                 msg,
                 peer,
                 text,
-                why,
+                reason: drop_reason,
             } => {
-                let (from, to) = if why.is_at_receiver() {
-                    (peer, record.node)
+                let (from, to) = if drop_reason.is_at_receiver() {
+                    (peer, event.node)
                 } else {
-                    (record.node, peer)
+                    (event.node, peer)
                 };
                 Some(UndeliveredMessage {
-                    record,
+                    event,
                     msg,
                     from,
                     to,
                     text,
-                    cause: DeliveryFailure::Dropped(why),
-                    fault: why.fault(),
+                    cause: DeliveryFailure::Dropped(drop_reason),
+                    fault: drop_reason.fault(),
                 })
             }
             TraceEventKind::Hold {
@@ -67,9 +67,9 @@ impl<'a> UndeliveredMessage<'a> {
                 text,
                 fault,
             } => Some(UndeliveredMessage {
-                record,
+                event,
                 msg,
-                from: record.node,
+                from: event.node,
                 to,
                 text,
                 cause: DeliveryFailure::Held,
@@ -86,8 +86,8 @@ impl<'a> UndeliveredMessage<'a> {
 
     fn describe(&self) -> String {
         let (msg, from, to) = (self.msg, self.from.0, self.to.0);
-        let subject = format!("#{msg} from node {from} to node {to}");
-        let why = match self.cause {
+        let subject = format!("message #{msg} from node {from} to node {to}");
+        let drop_reason = match self.cause {
             DeliveryFailure::Held => {
                 return format!("{subject} was held by a partition that never healed");
             }
@@ -97,21 +97,23 @@ impl<'a> UndeliveredMessage<'a> {
             DeliveryFailure::Late(Some(at)) => {
                 return format!("{subject} was not received until {}", format_instant(at));
             }
-            DeliveryFailure::Dropped(why) => why,
+            DeliveryFailure::Dropped(drop_reason) => drop_reason,
         };
-        match why {
+        match drop_reason {
             DropReason::Lost(_) => format!("{subject} was lost"),
             DropReason::Corrupted(_) => format!("{subject} was corrupted and dropped"),
             DropReason::Overflow(_) => format!("{subject} was dropped because the queue was full"),
-            DropReason::Cut(_) => format!("{subject} was dropped by a partition"),
+            DropReason::Partitioned(_) => format!("{subject} was dropped by a partition"),
             DropReason::NotSent(_) => {
-                format!("node {from} failed to send #{msg} to node {to} (omission fault)")
+                format!("node {from} failed to send message #{msg} to node {to} (omission fault)")
             }
             DropReason::NotReceived(_) => {
-                format!("node {to} failed to receive #{msg} from node {from} (omission fault)")
+                format!(
+                    "node {to} failed to receive message #{msg} from node {from} (omission fault)"
+                )
             }
             DropReason::Down(_) => format!("{subject} was dropped because the receiver was down"),
-            DropReason::Refused(_) => {
+            DropReason::ForgeryRejected(_) => {
                 format!("{subject} was rejected because its sender was forged")
             }
             DropReason::NoChannel => {
@@ -124,10 +126,10 @@ impl<'a> UndeliveredMessage<'a> {
 impl<'a> CausalHistory<'a> {
     /// Returns the undelivered messages of this history that were addressed to the affected nodes, with descriptions.
     ///
-    /// For a liveness violation without such messages, falls back to the messages that the affected nodes sent. If
-    /// there are none either, falls back to later messages from nodes in the causal chain, which may have carried the
-    /// same information.
-    pub(super) fn undelivered_messages(&self) -> Vec<(UndeliveredMessage<'a>, Reason)> {
+    /// For a liveness violation, there are two fallbacks if no such messages exist. The first is the undelivered
+    /// messages that the affected nodes sent. The second is later messages from nodes in the causal chain, which may
+    /// have carried the same information.
+    pub(super) fn undelivered_messages(&self) -> Vec<(UndeliveredMessage<'a>, ExplanationStep)> {
         let to_affected = self.find_undelivered(|message, root| {
             root == self.root && self.affected.contains(&message.to)
         });
@@ -146,17 +148,17 @@ impl<'a> CausalHistory<'a> {
         }
         self.describe_undelivered(&self.find_undelivered(|message, _| {
             let since = first_step.get(&message.from);
-            let is_later = since.is_some_and(|since| *since <= message.record.id);
+            let is_later = since.is_some_and(|since| *since <= message.event.id);
             is_later && self.affected.contains(&message.to)
         }))
     }
 
     /// Returns the messages of an earlier causal chain that failed to reach the nodes in this chain. These messages
-    /// would have informed them of the earlier event.
+    /// would have informed those nodes of the earlier event.
     pub(super) fn undelivered_from_earlier_chain(
         &self,
         earlier: &[&'a TraceEvent],
-    ) -> Vec<(UndeliveredMessage<'a>, Reason)> {
+    ) -> Vec<(UndeliveredMessage<'a>, ExplanationStep)> {
         let Some(first) = earlier.first().filter(|first| first.id != self.root) else {
             return Vec::new();
         };
@@ -169,15 +171,16 @@ impl<'a> CausalHistory<'a> {
         &self,
         is_match: impl Fn(&UndeliveredMessage<'_>, u64) -> bool,
     ) -> Vec<UndeliveredMessage<'a>> {
-        let all = self.records().filter_map(|(record, root)| {
-            let message = UndeliveredMessage::of(record)?;
+        let all = self.events().filter_map(|(record, root)| {
+            let message = UndeliveredMessage::from_event(record)?;
             let is_match = message.from != message.to && is_match(&message, root);
             is_match.then(|| self.resolve_held(message)).flatten()
         });
         all.collect()
     }
 
-    /// Updates a held message that was received later. Returns `None` if it was still received in time.
+    /// Changes the cause of a held message to `Late` if the message eventually arrived. Returns `None` if it arrived by
+    /// the last relevant event.
     fn resolve_held(&self, message: UndeliveredMessage<'a>) -> Option<UndeliveredMessage<'a>> {
         let arrival = self.index.arrival(message.msg);
         match arrival.filter(|_| message.cause == DeliveryFailure::Held) {
@@ -190,24 +193,25 @@ impl<'a> CausalHistory<'a> {
         }
     }
 
-    /// Returns why a message had not been received by the event `until`, or `None` if it had been received.
+    /// Returns why the message of `send` was still undelivered at event `until`, or `None` if it had been received by
+    /// then.
     pub(super) fn delivery_failure(
         &self,
         send: &'a TraceEvent,
         until: u64,
     ) -> Option<UndeliveredMessage<'a>> {
-        let TraceEventKind::Send { msg, to, text } = send.what else {
+        let TraceEventKind::Send { msg, to, text } = send.kind else {
             return None;
         };
         let end = self.index.arrival(msg);
-        if end.is_some_and(|end| end.id <= until && matches!(end.what, TraceEventKind::Recv { .. }))
+        if end.is_some_and(|end| end.id <= until && matches!(end.kind, TraceEventKind::Recv { .. }))
         {
             return None;
         }
         let mut failures = self
             .index
             .message_events(msg)
-            .filter_map(UndeliveredMessage::of);
+            .filter_map(UndeliveredMessage::from_event);
         if let Some(failure) = failures.next() {
             return Some(match (failure.cause, end) {
                 (DeliveryFailure::Held, Some(end)) => UndeliveredMessage {
@@ -219,7 +223,7 @@ impl<'a> CausalHistory<'a> {
         }
         let at = end.map(|recv| recv.at);
         Some(UndeliveredMessage {
-            record: send,
+            event: send,
             msg,
             from: send.node,
             to,
@@ -229,48 +233,48 @@ impl<'a> CausalHistory<'a> {
         })
     }
 
-    /// Describes undelivered messages, with one reason per group of similar messages.
+    /// Describes undelivered messages, with one step per group of similar messages.
     pub(super) fn describe_undelivered(
         &self,
         all: &[UndeliveredMessage<'a>],
-    ) -> Vec<(UndeliveredMessage<'a>, Reason)> {
+    ) -> Vec<(UndeliveredMessage<'a>, ExplanationStep)> {
         let mut groups: Vec<(UndeliveredMessage<'a>, usize)> = Vec::new();
-        let mut more = 0;
+        let mut omitted = 0;
         for message in all {
-            let same = |(first, _): &&mut (UndeliveredMessage<'a>, usize)| {
-                first.group() == message.group()
+            let is_same_group = |(first, _): &&mut (UndeliveredMessage<'a>, usize)| {
+                first.group_key() == message.group_key()
             };
-            if let Some((_, count)) = groups.iter_mut().find(same) {
+            if let Some((_, count)) = groups.iter_mut().find(is_same_group) {
                 *count += 1;
             } else if groups.len() < LISTED_MAX {
                 groups.push((*message, 1));
             } else {
-                more += 1;
+                omitted += 1;
             }
         }
-        let reason = |(message, count): (UndeliveredMessage<'a>, usize)| {
-            let text = self.index.trace.text(message.text);
+        let step = |(message, count): (UndeliveredMessage<'a>, usize)| {
+            let text = self.index.trace.string(message.text);
             let suffix = match count {
                 1 => String::new(),
                 n => format!(" (and {} more like it)", n - 1),
             };
             let description = format!("{}: {text}{suffix}", message.describe());
-            let reason = match message.fault {
-                Some(fault) => self.index.fault_reason(message.record, fault, description),
-                None => self.index.event_reason(message.record, description),
+            let step = match message.fault {
+                Some(fault) => self.index.fault_step(message.event, fault, description),
+                None => self.index.event_step(message.event, description),
             };
-            (message, reason)
+            (message, step)
         };
-        let mut reasons: Vec<(UndeliveredMessage<'a>, Reason)> =
-            groups.into_iter().map(reason).collect();
-        if let (Some((last, reason)), true) = (reasons.last().cloned(), more > 0) {
-            let s = if more == 1 { "" } else { "s" };
-            let text = format!("… and {more} more undelivered message{s}");
+        let mut steps: Vec<(UndeliveredMessage<'a>, ExplanationStep)> =
+            groups.into_iter().map(step).collect();
+        if let (Some((last, step)), true) = (steps.last().cloned(), omitted > 0) {
+            let s = if omitted == 1 { "" } else { "s" };
+            let text = format!("… and {omitted} more undelivered message{s}");
             let (cause, span) = (None, None);
-            let event = reason.event;
-            reasons.push((
+            let event = step.event;
+            steps.push((
                 last,
-                Reason {
+                ExplanationStep {
                     event,
                     text,
                     cause,
@@ -278,6 +282,6 @@ impl<'a> CausalHistory<'a> {
                 },
             ));
         }
-        reasons
+        steps
     }
 }

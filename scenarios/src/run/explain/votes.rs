@@ -6,16 +6,17 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::summary::node_list;
 use sim_core::trace::{TraceEvent, TraceEventKind};
 
-use super::super::assertions::Reason;
+use super::super::assertions::ExplanationStep;
 use super::CausalHistory;
 
-/// Maximum number of decisions whose voters are reported, counted from the end of the chain.
+/// Maximum number of decisions for which voters are reported. The latest decisions in the chain are used.
 const DECISIONS_MAX: usize = 2;
 
 impl CausalHistory<'_> {
-    /// Describes the earlier senders of the same message that made a node act, and adds them to the related nodes.
-    pub(super) fn votes(&mut self) -> Vec<Reason> {
-        let mut reasons = Vec::new();
+    /// For each message that made a node act, describes the other senders from which the node had already received an
+    /// identical message. Adds those senders to `related`.
+    pub(super) fn describe_votes(&mut self) -> Vec<ExplanationStep> {
+        let mut explanation = Vec::new();
         for step in self.chain.windows(2).rev() {
             let recv = step[0];
             let voters = self.voters(recv, step[1]);
@@ -27,7 +28,7 @@ impl CausalHistory<'_> {
             let from = match (voters.len(), others.len()) {
                 (0, _) => continue,
                 // The node counted the same sender twice.
-                (1, 1) if matches!(recv.what, TraceEventKind::Recv { from, .. } if voters.contains(&from)) =>
+                (1, 1) if matches!(recv.kind, TraceEventKind::Recv { from, .. } if voters.contains(&from)) =>
                 {
                     format!("{} earlier", node_list(&others))
                 }
@@ -39,23 +40,23 @@ impl CausalHistory<'_> {
                 "node {} had also received the same message from {from}",
                 recv.node.0
             );
-            reasons.push(self.index.event_reason(recv, description));
+            explanation.push(self.index.event_step(recv, description));
             self.related.extend(voters);
-            if reasons.len() == DECISIONS_MAX {
+            if explanation.len() == DECISIONS_MAX {
                 break;
             }
         }
-        reasons
+        explanation
     }
 
-    /// Returns the earlier senders of the message in `last` whose copies had the same causal root and did not trigger
-    /// `then`.
-    fn voters(&self, last: &TraceEvent, then: &TraceEvent) -> Vec<NodeId> {
-        let TraceEventKind::Recv { from, text, .. } = last.what else {
+    /// Returns the nodes from which the receiver of `last` had already received an identical message. An earlier copy
+    /// counts only if it has the same causal root as `last` and did not trigger an action of the same kind as `action`.
+    fn voters(&self, last: &TraceEvent, action: &TraceEvent) -> Vec<NodeId> {
+        let TraceEventKind::Recv { from, text, .. } = last.kind else {
             return vec![];
         };
-        let text = strip_link_headers(self.index.trace.text(text));
-        // A message without a number, such as `Alive`, does not identify a proposal, so equal messages are not
+        let text = strip_link_headers(self.index.trace.string(text));
+        // A message without a number, such as `BrokerHeartbeat`, does not identify a proposal, so equal messages are not
         // related votes.
         if !text.contains(|c: char| c.is_ascii_digit()) {
             return vec![];
@@ -63,17 +64,20 @@ impl CausalHistory<'_> {
         let Some(root) = self.index.root(last) else {
             return vec![];
         };
-        let before = self.records().take_while(|(record, _)| record.id < last.id);
+        let before = self.events().take_while(|(event, _)| event.id < last.id);
         let mut voters = BTreeSet::new();
-        for (record, _) in before.filter(|(record, of)| *of == root && record.node == last.node) {
-            if let TraceEventKind::Recv { from, text: id, .. } = record.what
-                && strip_link_headers(self.index.trace.text(id)) == text
-                && !self.triggered(record, then)
+        for (event, _) in
+            before.filter(|(event, event_root)| *event_root == root && event.node == last.node)
+        {
+            if let TraceEventKind::Recv { from, text: id, .. } = event.kind
+                && strip_link_headers(self.index.trace.string(id)) == text
+                && !self.triggered(event, action)
             {
                 voters.insert(from);
             }
         }
-        // A repeated sender counts once. If it is the only sender, keep it: its duplicate made the node act.
+        // The sender of `last` is not listed again as an earlier voter, unless it is the only one. In that case, a
+        // duplicate of its message made the node act.
         if voters.len() > 1 {
             voters.remove(&from);
         }
@@ -84,23 +88,23 @@ impl CausalHistory<'_> {
     /// did more than count the message.
     fn triggered(&self, recv: &TraceEvent, action: &TraceEvent) -> bool {
         let trace = self.index.trace;
-        let action_kind = |record: &TraceEvent| match record.what {
+        let action_kind = |event: &TraceEvent| match event.kind {
             TraceEventKind::Send { text, .. } => {
-                let kinds = trace.text(text).split(|c: char| !c.is_alphabetic());
+                let kinds = trace.string(text).split(|c: char| !c.is_alphabetic());
                 let kinds = kinds.filter(|kind| !kind.is_empty());
                 kinds.take(2).collect::<Vec<_>>().join(" ")
             }
-            action_kind => action_kind.kind().to_owned(),
+            action_kind => action_kind.name().to_owned(),
         };
-        let after = trace.records.partition_point(|it| it.id <= recv.id);
-        let simultaneous = trace.records[after..]
+        let after = trace.events.partition_point(|it| it.id <= recv.id);
+        let simultaneous = trace.events[after..]
             .iter()
             .take_while(|it| it.at == recv.at);
-        let (action, mut done) = (
+        let (action, mut effects) = (
             action_kind(action),
             simultaneous.filter(|it| it.cause == recv.id),
         );
-        done.any(|it| action_kind(it) == action)
+        effects.any(|it| action_kind(it) == action)
     }
 }
 

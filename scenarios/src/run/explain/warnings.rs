@@ -6,43 +6,46 @@ use sim_core::trace::{TraceEvent, TraceEventKind};
 
 use super::CausalHistory;
 use super::receivers::mentions;
-use crate::run::Reason;
+use crate::run::ExplanationStep;
 
 impl CausalHistory<'_> {
     /// Returns the first relevant occurrence of each mark that the protocol declares as a warning.
     ///
-    /// For a liveness violation, every warning is relevant. Otherwise a warning is relevant only if the same step sent
-    /// a message that contains `name`.
-    pub(super) fn warnings(&self, name: Option<&str>) -> Vec<Reason> {
+    /// For a liveness violation, every warning is relevant. For a safety violation, a warning is relevant only if the
+    /// step that emitted it also sent a message that contains `name`.
+    pub(super) fn describe_warnings(&self, name: Option<&str>) -> Vec<ExplanationStep> {
         let index = self.index;
-        let records = || self.records().map(|(record, _)| record);
-        let mentions_name = |record: &&TraceEvent| match (record.what, name) {
+        let events = || self.events().map(|(event, _)| event);
+        let mentions_name = |event: &&TraceEvent| match (event.kind, name) {
             (TraceEventKind::Send { text, .. }, Some(name)) => {
-                mentions(index.trace.text(text), name)
+                mentions(index.trace.string(text), name)
             }
             _ => false,
         };
-        let steps: BTreeSet<u64> = records().filter(mentions_name).map(|it| it.cause).collect();
-        let never_happened = self.end == u64::MAX;
+        let steps: BTreeSet<u64> = events().filter(mentions_name).map(|it| it.cause).collect();
+        let is_liveness_violation = self.end == u64::MAX;
         let mut found = BTreeMap::new();
-        for record in records() {
-            if let TraceEventKind::Mark(mark) = record.what
-                && (never_happened || steps.contains(&record.cause))
-                && let Some(mark) = index.scenario.protocol.warning(index.trace.text(mark))
+        for event in events() {
+            if let TraceEventKind::Mark(mark) = event.kind
+                && (is_liveness_violation || steps.contains(&event.cause))
+                && let Some(mark) = index
+                    .scenario
+                    .protocol
+                    .warning_mark(index.trace.string(mark))
             {
-                found.entry(mark.description).or_insert((record, 0)).1 += 1;
+                found.entry(mark.description).or_insert((event, 0)).1 += 1;
             }
         }
-        let reason = |(description, (first, count)): (&str, (&TraceEvent, u32))| {
+        let describe = |(description, (first, count)): (&str, (&TraceEvent, u32))| {
             let repeats = match count {
                 1 => String::new(),
                 _ => format!(" ({count} times in total)"),
             };
-            index.event_reason(
+            index.event_step(
                 first,
                 format!("node {}: {description}{repeats}", first.node.0),
             )
         };
-        found.into_iter().map(reason).collect()
+        found.into_iter().map(describe).collect()
     }
 }

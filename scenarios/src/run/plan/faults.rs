@@ -15,12 +15,12 @@ use crate::format::{
 };
 
 /// Returns the nodes that process timers before messages when they resume from a pause.
-pub(super) fn timers_first(scenario: &Scenario) -> NodeBitSet {
+pub(super) fn timers_first_nodes(scenario: &Scenario) -> NodeBitSet {
     let mut all = Vec::new();
     for (index, fault) in scenario.faults.iter().enumerate() {
         if let FaultKind::Pause {
             node,
-            wakes: ResumeOrder::TimersFirst,
+            resume_order: ResumeOrder::TimersFirst,
         } = &fault.kind
         {
             // The target is only known at run time, so include all nodes.
@@ -39,7 +39,8 @@ pub(super) fn timers_first(scenario: &Scenario) -> NodeBitSet {
 pub(in crate::run) struct PlannedFaults {
     /// The faults that the engine injects.
     pub(in crate::run) list: Vec<sim::Fault>,
-    /// The behaviors of each node that becomes Byzantine, in the order of the bits that enable them.
+    /// The behaviors of each node that becomes Byzantine. `Action::Byzantine` enables a behavior by its index in the
+    /// node's list.
     pub(in crate::run) behaviors: BTreeMap<NodeId, Vec<byzantine::ByzantineBehavior>>,
 }
 
@@ -47,7 +48,7 @@ pub(in crate::run) struct PlannedFaults {
 ///
 /// The keyed draws of a fault depend on its text and the node, not on its index. Removing one fault therefore does not
 /// change the others.
-pub(in crate::run) fn faults(scenario: &Scenario) -> PlannedFaults {
+pub(in crate::run) fn plan_faults(scenario: &Scenario) -> PlannedFaults {
     let mut all = PlannedFaults::default();
     for (index, fault) in scenario.faults.iter().enumerate() {
         FaultPlanner::new(scenario, index).plan(fault, &mut all);
@@ -78,7 +79,8 @@ impl<'a> FaultPlanner<'a> {
         DrawKey::new(self.scenario.seed, purpose).at(stream, self.key)
     }
 
-    /// Resolves a node set. The index distinguishes the sets of one fault, so that they are sampled independently.
+    /// Resolves a node set. `index` distinguishes the node sets within one fault, so that they are sampled
+    /// independently.
     fn resolve(&self, set: &NodeSet, index: u64) -> Vec<NodeId> {
         // All node sets are sampled with `Purpose::Selection`. Stream 0 is for faults, 1 for jobs, and 2 and 3 for
         // channels.
@@ -101,7 +103,7 @@ impl<'a> FaultPlanner<'a> {
             Some(mark) => Action::targeting(mark, action),
             None => action,
         };
-        if let Some((partition, flap)) = self.cut(&fault.kind) {
+        if let Some((partition, flap)) = self.partition(&fault.kind) {
             let flap = flap.map(|Flap { down, up }| (down, up));
             let action = retarget(Action::Partition { partition, flap });
             all.list.push(fault_of(self.trigger(fault, None), action));
@@ -118,7 +120,7 @@ impl<'a> FaultPlanner<'a> {
             .expect("every fault except a partition should target nodes");
         for node in self.resolve(nodes, 0) {
             if let FaultKind::Churn { .. } = &fault.kind {
-                self.churn(node, &fault.kind, &mut all.list);
+                self.add_churn(node, &fault.kind, &mut all.list);
                 continue;
             }
             let trigger = self.trigger(fault, Some(node));
@@ -128,8 +130,8 @@ impl<'a> FaultPlanner<'a> {
             } = &fault.kind
             {
                 for (index, behavior) in (1..).zip(behavior) {
-                    let own = all.behaviors.entry(node).or_default();
-                    let action = self.byzantine_action(node, index, behavior, own);
+                    let node_behaviors = all.behaviors.entry(node).or_default();
+                    let action = self.byzantine_action(node, index, behavior, node_behaviors);
                     all.list.push(fault_of(trigger.clone(), action));
                 }
             } else {
@@ -139,7 +141,7 @@ impl<'a> FaultPlanner<'a> {
         }
     }
 
-    /// Adds a fault once or, if it is periodic, once per period until its last time or the end of the run.
+    /// Adds a fault. A periodic fault is added once per period, until `repeat_until` or the end of the run.
     fn add(
         &self,
         fault: &FaultSpec,
@@ -147,7 +149,7 @@ impl<'a> FaultPlanner<'a> {
         action: Action,
         list: &mut Vec<sim::Fault>,
     ) {
-        let (Some(every), sim::Trigger::At(first), FaultDuration::For(long)) =
+        let (Some(interval), sim::Trigger::At(first), FaultDuration::For(length)) =
             (fault.every, &trigger, fault.end)
         else {
             let (number, duration) = (self.number, fault.end);
@@ -164,11 +166,12 @@ impl<'a> FaultPlanner<'a> {
         let is_due = |at: SimDuration| at <= stop && last.is_none_or(|last| at < last);
         let mut at = *first;
         while is_due(at) {
-            let next = at.saturating_add(every);
-            // An endless series must not extend deadlines, or none would ever expire.
+            let next = at.saturating_add(interval);
+            // A fault that repeats until the end of the run is `Recurring`, which does not extend liveness deadlines.
+            // If every repetition extended them, no deadline would ever expire.
             let duration = match last.is_some() {
-                true => FaultDuration::For(long),
-                false => FaultDuration::Recurring(long),
+                true => FaultDuration::For(length),
+                false => FaultDuration::Recurring(length),
             };
             list.push(sim::Fault {
                 number: self.number,
@@ -180,12 +183,13 @@ impl<'a> FaultPlanner<'a> {
         }
     }
 
-    /// Adds the departures and returns of one node under churn. Each node's draws are independent of the other nodes.
-    fn churn(&self, node: NodeId, kind: &FaultKind, list: &mut Vec<sim::Fault>) {
+    /// Adds the events in which one node leaves and rejoins under churn. Each node's draws are independent of the other
+    /// nodes.
+    fn add_churn(&self, node: NodeId, kind: &FaultKind, list: &mut Vec<sim::Fault>) {
         let FaultKind::Churn {
-            stays,
-            away,
-            crashes,
+            session_length,
+            downtime,
+            crash_probability,
             from,
             until,
             ..
@@ -193,25 +197,27 @@ impl<'a> FaultPlanner<'a> {
         else {
             return;
         };
-        let (stays, away) = (sampler(stays), sampler(away));
+        let (session_length, downtime) = (sampler(session_length), sampler(downtime));
         let stop = self.scenario.stop.at;
         let end = until.unwrap_or(stop).min(stop);
-        let draws = |time: u64| self.draws(Purpose::Fault, u64::from(node.0) | time << 32);
+        let draws = |cycle: u64| self.draws(Purpose::Fault, u64::from(node.0) | cycle << 32);
         // Enforce a minimum of 1 ns. Otherwise a distribution that always yields zero would loop forever.
-        let at_least = |long: SimDuration| long.max(SimDuration::from_nanos(1));
-        let mut at = from.saturating_add(at_least(stays.sample(draws(0), 0)));
-        for time in 0_u64.. {
+        let nonzero = |length: SimDuration| length.max(SimDuration::from_nanos(1));
+        let mut at = from.saturating_add(nonzero(session_length.sample(draws(0), 0)));
+        for cycle in 0_u64.. {
             if at >= end {
                 return;
             }
-            let draws_now = draws(time);
-            let long = at_least(away.sample(draws_now, 1));
-            let back = at.saturating_add(long);
-            let next = back.saturating_add(at_least(stays.sample(draws(time + 1), 0)));
-            // Endless churn must not extend deadlines, or none would ever expire.
+            let draws_now = draws(cycle);
+            let length = nonzero(downtime.sample(draws_now, 1));
+            let rejoin_at = at.saturating_add(length);
+            let next =
+                rejoin_at.saturating_add(nonzero(session_length.sample(draws(cycle + 1), 0)));
+            // Churn that lasts until the end of the run is `Recurring`, which does not extend liveness deadlines. If
+            // every cycle extended them, no deadline would ever expire.
             let duration = match until.is_some_and(|until| until <= stop) {
-                true => FaultDuration::For(long),
-                false => FaultDuration::Recurring(long),
+                true => FaultDuration::For(length),
+                false => FaultDuration::Recurring(length),
             };
             let fault = |at, action| sim::Fault {
                 number: self.number,
@@ -223,11 +229,11 @@ impl<'a> FaultPlanner<'a> {
                 node,
                 disk_lost: false,
             };
-            if draws_now.chance(2, *crashes) {
+            if draws_now.chance(2, *crash_probability) {
                 list.push(fault(at, crash));
             } else {
                 list.push(fault(at, Action::Leave(node)));
-                list.push(fault(back, Action::Join(node)));
+                list.push(fault(rejoin_at, Action::Join(node)));
             }
             at = next;
         }
@@ -236,7 +242,7 @@ impl<'a> FaultPlanner<'a> {
     fn trigger(&self, fault: &FaultSpec, node: Option<NodeId>) -> sim::Trigger {
         // A partition fires once for all nodes, so its draw is not keyed by a node.
         let stream = node.map_or(u64::MAX, |node| u64::from(node.0));
-        let own = || node.expect("the parser should reject per-node triggers on partitions");
+        let this_node = || node.expect("the parser should reject per-node triggers on partitions");
         match fault.trigger.clone() {
             None => sim::Trigger::Start,
             Some(TriggerSpec::At(at)) => sim::Trigger::At(at),
@@ -249,7 +255,7 @@ impl<'a> FaultPlanner<'a> {
                 sim::Trigger::At(first.saturating_add(SimDuration::from_nanos(offset)))
             }
             Some(TriggerSpec::When(event)) => match event {
-                TriggerEvent::AfterSends(copies) => sim::Trigger::AfterSends(own(), copies),
+                TriggerEvent::AfterSends(copies) => sim::Trigger::AfterSends(this_node(), copies),
                 TriggerEvent::AfterReceipts(count) => sim::Trigger::AfterReceives {
                     node,
                     kind: None,
@@ -260,15 +266,18 @@ impl<'a> FaultPlanner<'a> {
                     kind: Some(kind),
                     count,
                 },
-                TriggerEvent::AfterWrites(count) => sim::Trigger::AfterWrites(own(), count),
-                TriggerEvent::AfterEffects(count) => sim::Trigger::AfterEffects(own(), count),
+                TriggerEvent::AfterWrites(count) => sim::Trigger::AfterWrites(this_node(), count),
+                TriggerEvent::AfterEffects(count) => sim::Trigger::AfterEffects(this_node(), count),
                 TriggerEvent::Mark { name, count } => sim::Trigger::OnMark { node, name, count },
             },
         }
     }
 
     fn action(&self, node: NodeId, kind: &FaultKind) -> Action {
-        let disk = |flaw| Action::Disk { node, kind: flaw };
+        let disk = |disk_fault| Action::Disk {
+            node,
+            kind: disk_fault,
+        };
         let sample_within = |width: u64| {
             let draws = self.draws(Purpose::Clock, u64::from(node.0));
             let sampled = draws.below(0, 2 * width + 1);
@@ -286,9 +295,11 @@ impl<'a> FaultPlanner<'a> {
                 node,
                 processing: sampler(processing),
             },
-            FaultKind::BrownOut { permille, .. } => Action::BrownOut {
+            FaultKind::BrownOut {
+                factor_permille, ..
+            } => Action::BrownOut {
                 node,
-                permille: *permille,
+                permille: *factor_permille,
             },
             FaultKind::Omission { send, receive, .. } => Action::Omit {
                 node,
@@ -304,7 +315,7 @@ impl<'a> FaultPlanner<'a> {
             FaultKind::FailingDisk { p, .. } => disk(DiskFault::Fails(*p)),
             FaultKind::Skew { offset, .. } => Action::ClockSkew {
                 node,
-                by: match offset {
+                offset: match offset {
                     Skew::By(offset) => offset.as_nanos(),
                     Skew::Within(width) => sample_within(width.as_nanos().min(1 << 61)),
                 },
@@ -318,7 +329,7 @@ impl<'a> FaultPlanner<'a> {
             },
             FaultKind::Step { by, .. } => Action::ClockStep {
                 node,
-                by: by.as_nanos(),
+                step: by.as_nanos(),
             },
             FaultKind::Byzantine { .. }
             | FaultKind::Chaos(_)
@@ -334,13 +345,13 @@ impl<'a> FaultPlanner<'a> {
     /// Returns the action for one Byzantine behavior.
     ///
     /// The engine implements delays and forged senders. All other behaviors run inside the node, and are appended to
-    /// its list.
+    /// `this_node`.
     fn byzantine_action(
         &self,
         node: NodeId,
         index: u64,
         behavior: &BehaviorSpec,
-        own: &mut Vec<byzantine::ByzantineBehavior>,
+        node_behaviors: &mut Vec<byzantine::ByzantineBehavior>,
     ) -> Action {
         // An empty target list means all nodes.
         let targets = |set: &NodeSet| match set {
@@ -348,7 +359,7 @@ impl<'a> FaultPlanner<'a> {
             set => self.resolve(set, index),
         };
         let node_behavior = match behavior {
-            BehaviorSpec::Delay { by } => return Action::DelaySends { node, by: *by },
+            BehaviorSpec::Delay { by } => return Action::DelaySends { node, delay: *by },
             BehaviorSpec::Forge { sender } => {
                 return Action::ForgeSender {
                     node,
@@ -377,28 +388,28 @@ impl<'a> FaultPlanner<'a> {
                 copies: u32::try_from(copies - 1).unwrap_or(u32::MAX),
             },
         };
-        own.push(node_behavior);
+        node_behaviors.push(node_behavior);
         Action::Byzantine {
             node,
-            behavior: u8::try_from(own.len() - 1)
+            behavior: u8::try_from(node_behaviors.len() - 1)
                 .expect("the parser should allow at most 64 behaviors"),
         }
     }
 
     /// Returns the links to cut and the flapping pattern, if the fault is a partition.
-    fn cut(&self, kind: &FaultKind) -> Option<(NetworkPartition, Option<Flap>)> {
+    fn partition(&self, kind: &FaultKind) -> Option<(NetworkPartition, Option<Flap>)> {
         let nodes = self.scenario.nodes;
         let set =
             |set: &NodeSet, index| -> NodeBitSet { self.resolve(set, index).into_iter().collect() };
-        let cut = match kind {
+        let partition = match kind {
             FaultKind::Partition { groups, .. } => {
-                let mut of = vec![u32::MAX; nodes as usize];
+                let mut group_by_node = vec![u32::MAX; nodes as usize];
                 for (group, members) in (0_u32..).zip(groups) {
                     for node in self.resolve(members, u64::from(group)) {
-                        of[node.index()] = group;
+                        group_by_node[node.index()] = group;
                     }
                 }
-                NetworkPartition::Groups(of)
+                NetworkPartition::Groups(group_by_node)
             }
             FaultKind::OneWay { from, to, .. } => {
                 NetworkPartition::OneWay(set(from, 0), set(to, 1))
@@ -416,7 +427,7 @@ impl<'a> FaultPlanner<'a> {
             FaultKind::Isolate { node, .. } => NetworkPartition::Isolated(set(node, 0)),
             _ => return None,
         };
-        Some((cut, kind.flap()))
+        Some((partition, kind.flap()))
     }
 }
 
@@ -428,7 +439,10 @@ fn sampler(distribution: &Delay) -> Sampler {
 
 /// Describes the action and timing of a fault: `crash after 2 sends`.
 pub(super) fn describe(fault: &FaultSpec) -> String {
-    let mut text = fault.kind.display_name();
+    let mut text = match fault.kind {
+        FaultKind::OneWay { .. } => "one-way partition".to_owned(),
+        _ => fault.kind.display_name(),
+    };
     match &fault.kind {
         FaultKind::Byzantine {
             behaviors: behavior,
@@ -458,7 +472,7 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
         _ => (),
     }
     if let Some(mark) = fault.kind.target_mark() {
-        text.push_str(&format!(" of the node that last recorded the mark {mark}"));
+        text.push_str(&format!(" of the node that last emitted the mark `{mark}`"));
     }
     match &fault.trigger {
         None => (),
@@ -474,23 +488,23 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
     match fault.end {
         FaultDuration::Forever => (),
         FaultDuration::Until(at) => {
-            let ends = match &fault.kind {
-                FaultKind::Crash { .. } => "restart at",
+            let end_phrase = match &fault.kind {
+                FaultKind::Crash { .. } => "restarted at",
                 FaultKind::Partition { .. }
                 | FaultKind::OneWay { .. }
                 | FaultKind::Bridge { .. }
                 | FaultKind::MajorityRing { .. }
-                | FaultKind::Isolate { .. } => "heal at",
+                | FaultKind::Isolate { .. } => "healed at",
                 _ => "until",
             };
-            text.push_str(&format!(", {ends} {at}"));
+            text.push_str(&format!(", {end_phrase} {at}"));
         }
-        FaultDuration::For(span) | FaultDuration::Recurring(span) => {
-            text.push_str(&format!(", for {span}"))
+        FaultDuration::For(duration) | FaultDuration::Recurring(duration) => {
+            text.push_str(&format!(", for {duration}"))
         }
     }
-    if let Some(every) = fault.every {
-        text.push_str(&format!(", every {every}"));
+    if let Some(interval) = fault.every {
+        text.push_str(&format!(", every {interval}"));
         if let Some(last) = fault.repeat_until {
             text.push_str(&format!(" until {last}"));
         }
@@ -499,18 +513,18 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
 }
 
 fn describe_trigger_event(event: &TriggerEvent) -> String {
-    let times = |n: u64, noun: &str| {
+    let after_count = |n: u64, noun: &str| {
         let s = if n == 1 { "" } else { "s" };
         format!("after {n} {noun}{s}")
     };
     match event {
-        TriggerEvent::AfterSends(n) => times(*n, "send"),
-        TriggerEvent::AfterReceipts(n) => times(*n, "received message"),
+        TriggerEvent::AfterSends(n) => after_count(*n, "send"),
+        TriggerEvent::AfterReceipts(n) => after_count(*n, "received message"),
         TriggerEvent::AfterRecv { kind, count } => {
-            times(*count, &format!("received {kind} message"))
+            after_count(*count, &format!("received {kind} message"))
         }
-        TriggerEvent::AfterWrites(n) => times(*n, "write"),
-        TriggerEvent::AfterEffects(n) => times(*n, "effect"),
-        TriggerEvent::Mark { name, count } => times(*count, &format!("{name} mark")),
+        TriggerEvent::AfterWrites(n) => after_count(*n, "write"),
+        TriggerEvent::AfterEffects(n) => after_count(*n, "effect"),
+        TriggerEvent::Mark { name, count } => after_count(*count, &format!("{name} mark")),
     }
 }

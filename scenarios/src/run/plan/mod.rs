@@ -10,16 +10,16 @@ use sim_core::kernel::canonical::StableHasher;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::random::{DrawKey, Purpose};
 use sim_core::kernel::time::SimDuration;
-use sim_core::sim::{self, Action, Limits, Repeat, ScriptedExpiries, Setup, SimOutcome};
+use sim_core::sim::{self, Action, Limits, Repeat, ScriptedTimers, Setup, SimOutcome};
 
 use super::FaultReport;
 use super::cluster::LatencyMode;
+use crate::engine_builder::ScheduledJob;
 use crate::format::{
     RequestInterval, RequestSchedule, Scenario, ScriptedTimer, SourceSpan, StopWhen, Timing,
 };
-use crate::stage::ScheduledJob;
 
-pub(super) use faults::{PlannedFaults, faults};
+pub(super) use faults::{PlannedFaults, plan_faults};
 pub(super) use network::has_uniform_latency;
 pub use partitions::PartitionLayout;
 pub(super) use partitions::partition_layouts;
@@ -32,23 +32,23 @@ pub(super) fn setup(scenario: &Scenario, faults: Vec<sim::Fault>, latency: Laten
         seed: scenario.seed,
         network: network::network(scenario, latency),
         faults,
-        counted_faults: to_u32(scenario.faults.len()) + network::fault_count(scenario),
+        fault_count: to_u32(scenario.faults.len()) + network::fault_count(scenario),
         limits: Limits {
             max_time: stop.at,
             stop_when_quiescent: stop.when == StopWhen::Quiescent,
             max_events: stop.events,
             max_memory: stop.memory,
         },
-        timers_first: faults::timers_first(scenario),
+        timers_first: faults::timers_first_nodes(scenario),
         expiries: match &scenario.timing {
-            Timing::Written { timers } => Some(expiries(timers)),
+            Timing::Scripted { timers } => Some(expiries(timers)),
             _ => None,
         },
     }
 }
 
-fn expiries(timers: &[ScriptedTimer]) -> ScriptedExpiries {
-    let mut all = ScriptedExpiries::default();
+fn expiries(timers: &[ScriptedTimer]) -> ScriptedTimers {
+    let mut all = ScriptedTimers::default();
     for ScriptedTimer { node, kind, at } in timers {
         all.add(NodeId(*node), kind.clone(), *at);
     }
@@ -72,7 +72,7 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
             count,
         } => {
             let repeat = Repeat {
-                every: interarrival_times(every, key),
+                interarrival: interarrival_times(every, key),
                 ramp: *ramp,
                 until: until.unwrap_or(SimDuration::MAX),
                 count: count.unwrap_or(u64::MAX),
@@ -83,10 +83,11 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
     let draws = DrawKey::new(scenario.seed, Purpose::Selection).at(1, key);
     let mut nodes = job.node.resolve(scenario.nodes, draws);
     nodes.retain(|node| scenario.protocol.accepts_requests(*node));
-    // A repeated job reuses the same operation. The code that issues the requests numbers them.
+    // Every request of a repeated job uses the same operation. Request numbers are added later, when the requests are
+    // issued.
     let nth_request = |operation: &usize, _| *operation;
     ScheduledJob {
-        numbered: job.numbered,
+        numbered: job.is_numbered,
         job: sim::Job {
             at,
             repeat,
@@ -110,12 +111,12 @@ fn interarrival_times(every: &RequestInterval, key: u64) -> sim::Interarrival {
     }
 }
 
-/// Hashes the text of a list item and the number of identical items before it into a key for its draws.
+/// Returns the key for a list item's draws: a hash of the item's text and the number of identical items before it.
 fn draw_key(text: &str, duplicates: usize) -> u64 {
-    let mut fold = StableHasher::default();
-    fold.write_bytes(text.as_bytes());
-    fold.write_word(duplicates as u64);
-    fold.finish()
+    let mut hasher = StableHasher::default();
+    hasher.write_bytes(text.as_bytes());
+    hasher.write_word(duplicates as u64);
+    hasher.finish()
 }
 
 /// Counts the items of `texts` that are equal to `text`.
@@ -134,7 +135,9 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
             span: Some(fault.span),
         })
     });
-    scenario_faults.chain(network::faults(scenario)).collect()
+    scenario_faults
+        .chain(network::fault_reports(scenario))
+        .collect()
 }
 
 /// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.
@@ -154,14 +157,14 @@ pub(super) fn fault_spans(scenario: &Scenario) -> Vec<Option<SourceSpan>> {
 
 /// Returns all faults with the number of times each one fired, network faults first.
 pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> Vec<FaultReport> {
-    let counted = |(fault, count): (Option<FaultReport>, &sim::FaultCount)| {
+    let with_count = |(fault, count): (Option<FaultReport>, &sim::FaultCount)| {
         let fired = count.fired;
         fault.map(|fault| FaultReport { fired, ..fault })
     };
     let mut all: Vec<Option<FaultReport>> = all_faults(scenario)
         .into_iter()
         .zip(counts)
-        .map(counted)
+        .map(with_count)
         .collect();
     all.rotate_left(scenario.faults.len());
     all.into_iter().flatten().collect()
@@ -175,7 +178,11 @@ pub(super) fn faulty_nodes(scenario: &Scenario, outcome: &SimOutcome) -> BTreeSe
         let count = outcome.faults.get(fault.number as usize);
         count.is_some_and(|count| count.fired > 0)
     };
-    let fired_faults: Vec<sim::Fault> = faults(scenario).list.into_iter().filter(fired).collect();
+    let fired_faults: Vec<sim::Fault> = plan_faults(scenario)
+        .list
+        .into_iter()
+        .filter(fired)
+        .collect();
     // A node with a scheduled restart is not faulty, even if the run ends before the restart.
     let restarts = |node: &NodeId| {
         let crashes = |fault: &&sim::Fault| matches!(fault.action, Action::Crash { node: it, .. } if it == *node);
@@ -183,16 +190,16 @@ pub(super) fn faulty_nodes(scenario: &Scenario, outcome: &SimOutcome) -> BTreeSe
         crashes.peek().is_some()
             && crashes.all(|fault| fault.duration != sim::FaultDuration::Forever)
     };
-    let down = outcome.crashed.keys().copied();
+    let down = outcome.crashed_nodes.keys().copied();
     let down = down.filter(|node| !restarts(node));
-    let failed = fired_faults.iter().filter_map(|fault| match fault.action {
+    let misbehaving = fired_faults.iter().filter_map(|fault| match fault.action {
         Action::Byzantine { node, .. }
         | Action::DelaySends { node, .. }
         | Action::ForgeSender { node, .. }
         | Action::Omit { node, .. } => Some(node),
         _ => None,
     });
-    failed.chain(down).collect()
+    misbehaving.chain(down).collect()
 }
 
 fn to_u32(n: usize) -> u32 {

@@ -18,13 +18,13 @@ use crate::format::{
     AssumedGuarantee, ChannelSpec, LinkSpec, Loss, MessageSelector, Regions, Scenario,
     ScriptedDelivery, SourceSpan, Timing,
 };
-use crate::overlay::Shape;
+use crate::overlay::TopologySpec;
 
 /// Builds the network model. Network faults are numbered after the scenario's faults.
 pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::NetworkModel {
     let mut network = sim::NetworkModel::new(scenario.nodes);
     network.overlay = scenario.overlay.clone();
-    network.shared_medium = scenario.topology == Shape::Bus;
+    network.shared_medium = scenario.topology == TopologySpec::Bus;
     network.checksum = scenario.network.checksum;
     if let Timing::PartiallySynchronous { gst, bound } = scenario.timing
         && latency == LatencyMode::Configured
@@ -34,14 +34,19 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
     if latency == LatencyMode::Configured {
         network.distances = distances(scenario);
     }
-    network.deliveries = scenario.network.deliver.as_deref().map(deliveries);
-    network.delayed = late(scenario).filter(|_| latency == LatencyMode::Configured);
-    // The network itself implements the guarantees of an assumed link.
+    network.deliveries = scenario
+        .network
+        .delivery_script
+        .as_deref()
+        .map(delivery_script);
+    network.delayed_messages =
+        delayed_messages(scenario).filter(|_| latency == LatencyMode::Configured);
+    // An assumed link has no link layer, so the simulated network must provide its guarantees.
     network.buffer_during_partition = scenario.links.is_assumed();
     network.authenticated = scenario.links == LinkSpec::Assumed(AssumedGuarantee::Authenticated);
     let in_order = scenario.links == LinkSpec::Assumed(AssumedGuarantee::Fifo);
-    let model = |channel: &ChannelSpec, first: u32| {
-        let model = channel_model(channel, latency, first);
+    let model = |channel: &ChannelSpec, first_fault_number: u32| {
+        let model = channel_model(channel, latency, first_fault_number);
         // An assumed link never loses messages, so its queue is unbounded.
         let bandwidth = model.bandwidth.map(|bandwidth| Bandwidth {
             queue: if scenario.links.is_assumed() {
@@ -66,11 +71,11 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
             ..model
         }
     };
-    let mut first = to_u32(scenario.faults.len());
-    network.default_channel = model(&scenario.network.default_channel, first);
-    for (index, between) in scenario.network.between.iter().enumerate() {
-        first += 4;
-        let texts = scenario.network.between[..index].iter();
+    let mut first_fault_number = to_u32(scenario.faults.len());
+    network.default_channel = model(&scenario.network.default_channel, first_fault_number);
+    for (index, between) in scenario.network.overrides.iter().enumerate() {
+        first_fault_number += 4;
+        let texts = scenario.network.overrides[..index].iter();
         let duplicates = count_equal(texts.map(|other| other.text.as_str()), &between.text);
         let draws = |end| {
             let key = DrawKey::new(scenario.seed, Purpose::Selection);
@@ -82,8 +87,8 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
         };
         // Streams 0 and 1 are used by faults and jobs.
         let (from, to) = (set(&between.from, 2), set(&between.to, 3));
-        let model = model(&channel(scenario, index), first);
-        if between.both {
+        let model = model(&channel(scenario, index), first_fault_number);
+        if between.is_bidirectional {
             network.overrides.push(sim::ChannelOverride {
                 from: to.clone(),
                 to: from.clone(),
@@ -97,23 +102,26 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
     network
 }
 
-fn deliveries(listed: &[ScriptedDelivery]) -> MessageScript {
-    copies(listed.iter().map(|one| (&one.message, one.at)))
+fn delivery_script(entries: &[ScriptedDelivery]) -> MessageScript {
+    message_script(entries.iter().map(|entry| (&entry.message, entry.at)))
 }
 
-fn late(scenario: &Scenario) -> Option<sim::DelayedMessages> {
-    let late = &scenario.network.late;
+fn delayed_messages(scenario: &Scenario) -> Option<sim::DelayedMessages> {
+    let late = &scenario.network.delayed_messages;
     (!late.is_empty()).then(|| sim::DelayedMessages {
-        copies: copies(late.iter().map(|one| (&one.message, Some(one.by)))),
+        copies: message_script(
+            late.iter()
+                .map(|entry| (&entry.message, Some(entry.extra_delay))),
+        ),
         number: to_u32(scenario.faults.len()) + channel_fault_count(scenario),
     })
 }
 
-fn copies<'m>(
-    listed: impl Iterator<Item = (&'m MessageSelector, Option<SimDuration>)>,
+fn message_script<'m>(
+    entries: impl Iterator<Item = (&'m MessageSelector, Option<SimDuration>)>,
 ) -> MessageScript {
     let mut all = MessageScript::default();
-    for (message, time) in listed {
+    for (message, time) in entries {
         let key = (
             NodeId(message.from),
             NodeId(message.to),
@@ -143,23 +151,27 @@ fn distances(scenario: &Scenario) -> Distances {
 
 /// Returns the channel model of one entry of `network.between`, applied on top of the default model.
 fn channel(scenario: &Scenario, index: usize) -> ChannelSpec {
-    scenario.network.between[index]
+    scenario.network.overrides[index]
         .changes
         .apply_to(&scenario.network.default_channel)
 }
 
-fn channel_model(channel: &ChannelSpec, latency: LatencyMode, first: u32) -> sim::ChannelModel {
+fn channel_model(
+    channel: &ChannelSpec,
+    latency: LatencyMode,
+    first_fault_number: u32,
+) -> sim::ChannelModel {
     let delay = match latency {
         LatencyMode::Configured => channel.latency.clone(),
         LatencyMode::Unit => Delay::Fixed(SimDuration::from_millis(1)),
     };
     let bandwidth = channel.bandwidth.map(|rate| Bandwidth {
         bits_per_second: rate.bits_per_second(),
-        queue: channel.queue,
+        queue: channel.queue_bytes,
     });
-    let recorded = channel.recorded.as_ref().map(|recording| RecordedChannel {
+    let recorded = channel.recording.as_ref().map(|recording| RecordedChannel {
         trace: Arc::clone(&recording.conditions),
-        queue: channel.queue,
+        queue: channel.queue_bytes,
     });
     sim::ChannelModel {
         latency: delay
@@ -172,10 +184,10 @@ fn channel_model(channel: &ChannelSpec, latency: LatencyMode, first: u32) -> sim
         bandwidth: bandwidth.filter(|_| latency == LatencyMode::Configured),
         recorded: recorded.filter(|_| latency == LatencyMode::Configured),
         fault_numbers: ChannelFaultNumbers {
-            loss: first,
-            duplicate: first + 1,
-            corrupt: first + 2,
-            overflow: first + 3,
+            loss: first_fault_number,
+            duplicate: first_fault_number + 1,
+            corrupt: first_fault_number + 2,
+            overflow: first_fault_number + 3,
         },
     }
 }
@@ -183,15 +195,15 @@ fn channel_model(channel: &ChannelSpec, latency: LatencyMode, first: u32) -> sim
 /// Returns whether all messages have the same latency. If so, counting communication steps needs no second run.
 pub(in crate::run) fn has_uniform_latency(scenario: &Scenario) -> bool {
     let network = &scenario.network;
-    let channels = (0..network.between.len()).map(|index| channel(scenario, index));
+    let channels = (0..network.overrides.len()).map(|index| channel(scenario, index));
     let is_same = |channel: &ChannelSpec| {
         channel.latency == network.latency
             && channel.bandwidth.is_none()
-            && channel.recorded.is_none()
+            && channel.recording.is_none()
     };
     matches!(network.latency, Delay::Fixed(_))
-        && network.deliver.is_none()
-        && network.late.is_empty()
+        && network.delivery_script.is_none()
+        && network.delayed_messages.is_empty()
         && matches!(distances(scenario), Distances::None)
         && is_same(&network.default_channel)
         && channels.into_iter().all(|channel| is_same(&channel))
@@ -199,16 +211,16 @@ pub(in crate::run) fn has_uniform_latency(scenario: &Scenario) -> bool {
 
 /// Returns how many fault numbers the network uses.
 pub(super) fn fault_count(scenario: &Scenario) -> u32 {
-    channel_fault_count(scenario) + u32::from(!scenario.network.late.is_empty())
+    channel_fault_count(scenario) + u32::from(!scenario.network.delayed_messages.is_empty())
 }
 
 /// Returns how many fault numbers the channel models use.
 fn channel_fault_count(scenario: &Scenario) -> u32 {
-    4 * to_u32(1 + scenario.network.between.len())
+    4 * to_u32(1 + scenario.network.overrides.len())
 }
 
 /// Returns a report for each network fault, ordered by fault number. The entry is `None` for a fault that cannot fire.
-pub(super) fn faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
+pub(super) fn fault_reports(scenario: &Scenario) -> Vec<Option<FaultReport>> {
     let network = &scenario.network;
     let mut all = channel_faults("network", &network.default_channel, |field| match field {
         "loss" => scenario.spans.loss,
@@ -216,7 +228,7 @@ pub(super) fn faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
         "corrupt" => scenario.spans.corrupt,
         _ => None,
     });
-    if network.deliver.is_some() {
+    if network.delivery_script.is_some() {
         all = vec![None; all.len()];
         all[0] = Some(FaultReport {
             id: "network.deliver".to_owned(),
@@ -226,25 +238,27 @@ pub(super) fn faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
             span: None,
         });
     }
-    for (index, between) in network.between.iter().enumerate() {
+    for (index, between) in network.overrides.iter().enumerate() {
         let id = format!("network.between[{index}]");
-        let mut own = channel_faults(&id, &channel(scenario, index), |_| Some(between.span));
-        // A fault that the entry inherits from the default model is not required to fire on these channels.
+        let mut entry_faults =
+            channel_faults(&id, &channel(scenario, index), |_| Some(between.span));
+        // If this `network.between` entry only inherits a fault from the default model, the fault does not have to
+        // fire on the entry's channels.
         let overrides = &between.changes;
         let is_overridden = [
             overrides.loss.is_some(),
             overrides.duplicate.is_some(),
             overrides.corrupt.is_some(),
-            overrides.is_limited() || overrides.queue.is_some(),
+            overrides.is_limited() || overrides.queue_bytes.is_some(),
         ];
-        for (fault, is_overridden) in own.iter_mut().zip(is_overridden) {
+        for (fault, is_overridden) in entry_faults.iter_mut().zip(is_overridden) {
             if let Some(fault) = fault.as_mut().filter(|_| !is_overridden) {
                 fault.is_optional = true;
             }
         }
-        all.append(&mut own);
+        all.append(&mut entry_faults);
     }
-    if !network.late.is_empty() {
+    if !network.delayed_messages.is_empty() {
         all.push(Some(FaultReport {
             id: "network.late".to_owned(),
             description: "delays the listed messages".to_owned(),
@@ -268,29 +282,30 @@ fn channel_faults(
         is_optional: false,
         span: span_of(field),
     };
-    let with = |description: &str, p: &dyn Display| format!("{description} with probability {p}");
-    let lost = match channel.loss {
-        Loss::Bernoulli(p) => with("loses a message", &p),
+    let with_probability =
+        |description: &str, p: &dyn Display| format!("{description} with probability {p}");
+    let loss_description = match channel.loss {
+        Loss::Bernoulli(p) => with_probability("loses a message", &p),
         bursts @ Loss::GilbertElliott { .. } => format!("loses messages in {bursts}"),
     };
     vec![
-        match &channel.recorded {
+        match &channel.recording {
             Some(recording) if recording.conditions.is_lossy() => Some(fault(
                 "loss",
                 "loses messages as in the recorded network trace".to_owned(),
             )),
-            _ => (!channel.loss.is_never()).then(|| fault("loss", lost)),
+            _ => (!channel.loss.is_never()).then(|| fault("loss", loss_description)),
         },
         (!channel.duplicate.is_never()).then(|| {
             fault(
                 "duplicate",
-                with("duplicates a message", &channel.duplicate),
+                with_probability("duplicates a message", &channel.duplicate),
             )
         }),
         (!channel.corrupt.is_never()).then(|| {
             fault(
                 "corrupt",
-                with("flips a bit in a message", &channel.corrupt),
+                with_probability("flips a bit in a message", &channel.corrupt),
             )
         }),
         channel.is_limited().then(|| FaultReport {

@@ -3,7 +3,7 @@
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::{Action, NetworkPartition};
 
-use super::faults::faults;
+use super::faults::plan_faults;
 use crate::format::Scenario;
 
 /// The groups of a network partition. Nodes in different groups cannot communicate.
@@ -20,7 +20,7 @@ pub struct PartitionLayout {
 
 /// Returns all partitions of a scenario, ordered by fault number.
 pub(in crate::run) fn partition_layouts(scenario: &Scenario) -> Vec<PartitionLayout> {
-    let all = faults(scenario).list.into_iter();
+    let all = plan_faults(scenario).list.into_iter();
     all.filter_map(|fault| match fault.action {
         Action::Partition { partition, .. } => Some(PartitionLayout {
             fault: fault.number,
@@ -32,11 +32,11 @@ pub(in crate::run) fn partition_layouts(scenario: &Scenario) -> Vec<PartitionLay
     .collect()
 }
 
-fn groups(cut: &NetworkPartition, nodes: u32) -> Vec<Option<u32>> {
+fn groups(partition: &NetworkPartition, nodes: u32) -> Vec<Option<u32>> {
     let all = (0..nodes).map(NodeId);
-    match cut {
-        NetworkPartition::Groups(of) => all
-            .map(|node| Some(of[node.index()]).filter(|group| *group != u32::MAX))
+    match partition {
+        NetworkPartition::Groups(group_by_node) => all
+            .map(|node| Some(group_by_node[node.index()]).filter(|group| *group != u32::MAX))
             .collect(),
         NetworkPartition::OneWay(from, to) => all
             .map(|node| match (from.contains(node), to.contains(node)) {

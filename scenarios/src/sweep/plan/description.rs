@@ -20,13 +20,13 @@ pub struct SweepDescription {
     pub model_version: u32,
     /// Scenario name.
     pub scenario: String,
-    /// Hash of the run IDs in order, the assertions, the measured metrics and the predictions. It names the sweep
-    /// directory.
+    /// Hash of the ordered run IDs, the assertions, the measured metrics and the predictions. The name of the sweep
+    /// directory contains a prefix of this hash.
     pub scenario_hash: String,
     /// Protocol name.
     pub protocol: String,
     /// Description of the scenario.
-    pub about: String,
+    pub description: String,
     /// Swept parameters and fields.
     pub axes: Vec<Axis>,
     /// Number of runs per point and variant.
@@ -60,12 +60,12 @@ pub struct Axis {
     pub values: Vec<Box<RawValue>>,
     /// The values in base units (`ns`, `bytes` or `bit/s`), if they are durations, sizes or rates.
     #[serde(skip_serializing_if = "Option::is_none", default)]
-    pub amounts: Option<Amounts>,
+    pub numeric_values: Option<NumericValues>,
 }
 
 /// Axis values converted to a base unit.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Amounts {
+pub struct NumericValues {
     /// Base unit: `ns`, `bytes` or `bit/s`.
     pub unit: String,
     /// One number per axis value.
@@ -89,11 +89,11 @@ pub(super) fn describe(
 ) -> SweepDescription {
     let sweep = &scenario.sweep;
     let axes = sweep.axes.iter().map(|axis| {
-        let values = axis.values.iter().map(json).collect();
+        let values = axis.values.iter().map(to_json).collect();
         Axis {
             name: axis.name.clone(),
             values,
-            amounts: amounts(&axis.values),
+            numeric_values: numeric_values(&axis.values),
         }
     });
     let seeds = sweep.seeds.count();
@@ -105,19 +105,23 @@ pub(super) fn describe(
         scenario: scenario.name.clone(),
         scenario_hash: String::new(),
         protocol: name.to_owned(),
-        about: scenario.about.clone(),
+        description: scenario.description.clone(),
         axes: axes.collect(),
         seeds,
         points,
         runs: points * variants.len() * seeds as usize,
         variants,
         theory: BTreeMap::new(),
-        expect: sweep.expect.iter().map(|ask| ask.text.clone()).collect(),
+        expect: sweep
+            .expect
+            .iter()
+            .map(|assertion| assertion.text.clone())
+            .collect(),
     }
 }
 
 /// Converts the values to their base unit. Returns `None` unless all are quantities of the same dimension.
-fn amounts(values: &[Value]) -> Option<Amounts> {
+fn numeric_values(values: &[Value]) -> Option<NumericValues> {
     let amount = |value: &Value| match value {
         Value::Amount(amount) => Some(*amount),
         _ => None,
@@ -129,14 +133,14 @@ fn amounts(values: &[Value]) -> Option<Amounts> {
         Dimension::Size => "bytes",
         Dimension::Rate => "bit/s",
     };
-    let same = amounts.iter().all(|amount| amount.dimension == first);
-    same.then(|| Amounts {
+    let have_same_dimension = amounts.iter().all(|amount| amount.dimension == first);
+    have_same_dimension.then(|| NumericValues {
         unit: unit.to_owned(),
         numbers: amounts.iter().map(|amount| amount.value).collect(),
     })
 }
 
-fn json(value: &Value) -> Box<RawValue> {
+fn to_json(value: &Value) -> Box<RawValue> {
     let json = match value {
         Value::Text(_) | Value::Amount(_) => serde_json::Value::from(value.to_string()).to_string(),
         Value::Number(_) | Value::Bool(_) => value.to_string(),

@@ -13,8 +13,10 @@ impl<'a, P: Port> Observation<'a, P> {
     ) -> Option<Observation<'a, Q>> {
         Some(match *self {
             Observation::Requested(node, value) => Observation::Requested(node, request(value)?),
-            Observation::Indicated(node, said) => Observation::Indicated(node, indication(said)?),
-            Observation::Away(node) => Observation::Away(node),
+            Observation::Indicated(node, payload) => {
+                Observation::Indicated(node, indication(payload)?)
+            }
+            Observation::Absent(node) => Observation::Absent(node),
             Observation::Crashed(node) => Observation::Crashed(node),
             Observation::Recovered(node) => Observation::Recovered(node),
             Observation::Byzantine(node) => Observation::Byzantine(node),

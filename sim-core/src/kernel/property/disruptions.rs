@@ -2,7 +2,8 @@
 
 use crate::kernel::time::{SimDuration, SimTime};
 
-/// The periods in which a temporary fault was in effect, each from its first effect to its end.
+/// The periods in which a temporary fault was in effect. A period starts when the fault first fires and ends when the
+/// fault ends.
 ///
 /// `eventually ... within T` is violated when an obligation stays pending for longer than `T` without
 /// interruption by such a period. A fault therefore extends a deadline only if it fires before that
@@ -48,17 +49,17 @@ impl Disruptions {
             .partition_point(|period| period.0 <= end.max(start));
         let merged = self.periods[first..last]
             .iter()
-            .fold((start, end.max(start)), |all, one| {
-                (all.0.min(one.0), all.1.max(one.1))
+            .fold((start, end.max(start)), |merged_period, period| {
+                (merged_period.0.min(period.0), merged_period.1.max(period.1))
             });
         self.periods.splice(first..last, [merged]);
     }
 
-    /// Returns the deadline of an obligation that arose at `since` and may be pending for `within`.
+    /// Returns the deadline of an obligation that arose at `since` and has the time limit `within`.
     #[must_use]
     pub fn deadline(&self, since: SimTime, within: SimDuration) -> SimTime {
         let mut deadline = since.after(within);
-        for (start, end) in self.ending_from(since) {
+        for (start, end) in self.periods_ending_from(since) {
             if *start > deadline {
                 break;
             }
@@ -67,12 +68,12 @@ impl Disruptions {
         deadline
     }
 
-    /// Returns the longest undisrupted time between `since` and `until`. This is the smallest `within`
-    /// for which `until` meets the [deadline](Self::deadline).
+    /// Returns the length of the longest interval between `since` and `until` that no period interrupts. This is the
+    /// smallest `within` for which `until` meets the [deadline](Self::deadline).
     #[must_use]
     pub fn longest_wait(&self, since: SimTime, until: SimTime) -> SimDuration {
         let (mut longest, mut from) = (SimDuration::ZERO, since);
-        for (start, end) in self.ending_from(since) {
+        for (start, end) in self.periods_ending_from(since) {
             if *start >= until {
                 break;
             }
@@ -82,7 +83,8 @@ impl Disruptions {
         longest.max(until.max(from).since(from))
     }
 
-    /// Returns the end of the latest period that started by `at`, or zero if there is none.
+    /// Returns the end of the latest period that started at or before `at`. Returns time zero if there is no such
+    /// period.
     #[must_use]
     pub fn stable_since(&self, at: SimTime) -> SimTime {
         let started = self.periods.partition_point(|period| period.0 <= at);
@@ -100,7 +102,7 @@ impl Disruptions {
         self
     }
 
-    fn ending_from(&self, at: SimTime) -> &[(SimTime, SimTime)] {
+    fn periods_ending_from(&self, at: SimTime) -> &[(SimTime, SimTime)] {
         &self.periods[self.periods.partition_point(|period| period.1 < at)..]
     }
 }
@@ -109,19 +111,22 @@ impl Disruptions {
 mod tests {
     use super::*;
 
-    /// Compares both queries with a countdown that ticks once per nanosecond, for all timelines of
-    /// two periods within ten nanoseconds.
+    /// Compares `deadline` and `longest_wait` with a countdown that ticks once per nanosecond. Covers every pair of
+    /// periods within the first ten nanoseconds.
     #[test]
     fn deadlines_match_a_naive_countdown() {
         let at = SimTime::from_nanos;
         let periods = || (0..10).flat_map(|start| (start..10).map(move |end| (start, end)));
-        for both in periods().flat_map(|one| periods().map(move |other| [one, other])) {
+        for period_pair in
+            periods().flat_map(|period_a| periods().map(move |period_b| [period_a, period_b]))
+        {
             let mut disruptions = Disruptions::new();
-            for (start, end) in both {
+            for (start, end) in period_pair {
                 disruptions.add(at(start), at(end));
             }
             let is_disrupted = |now| {
-                both.iter()
+                period_pair
+                    .iter()
                     .any(|(start, end)| (start..=end).contains(&&now))
             };
             for (since, within) in (0..10).flat_map(|since| (1..4).map(move |it| (since, it))) {
@@ -134,7 +139,7 @@ mod tests {
                 assert_eq!(
                     disruptions.deadline(at(since), within),
                     at(now),
-                    "{both:?} {since}"
+                    "{period_pair:?} {since}"
                 );
                 assert!(disruptions.longest_wait(at(since), at(now)) <= within);
                 assert!(disruptions.longest_wait(at(since), at(now + 1)) > within);

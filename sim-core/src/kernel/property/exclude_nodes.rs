@@ -11,7 +11,8 @@ use crate::kernel::port::Port;
 #[derive(Hash)]
 pub struct ExcludeNodes<P: Port> {
     property: Box<dyn Property<P>>,
-    /// The nodes to exclude. The list is drained into the checker before the first observation.
+    /// The nodes to exclude. Before the first observation, each one is removed from this list and reported to
+    /// `property` as [`Observation::Excluded`].
     excluded: Vec<NodeId>,
 }
 

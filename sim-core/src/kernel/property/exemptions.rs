@@ -4,17 +4,18 @@ use super::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Port;
 
-/// A wrapper that adds a note to a result if it depends on an exemption.
+/// A wrapper that adds a note to a check result if the property held only because of an exemption.
 ///
-/// A property about *correct* processes requires nothing of a node that has omitted a message. From
-/// the first omission on, this wrapper also runs a copy of the checker that treats all such nodes as
-/// correct, and compares the two results.
+/// A property about *correct* processes requires nothing of a node that has omitted a message. At the first omission,
+/// this wrapper starts a second copy of the checker, which treats such nodes as correct. At the end of the run, the
+/// wrapper compares the two results.
 #[derive(Hash)]
 pub struct ReportExemptions<P: Port> {
     property: Box<dyn Property<P>>,
-    omitting: Vec<NodeId>,
-    /// The copy without exemptions. `None` before the first omission and after its first violation.
-    strict: Option<Box<dyn Property<P>>>,
+    omitting_nodes: Vec<NodeId>,
+    /// The copy of the checker that grants no exemptions. It is `None` before the first omission, and again once the
+    /// copy has reported a violation.
+    strict_checker: Option<Box<dyn Property<P>>>,
 }
 
 impl<P: Port> ReportExemptions<P> {
@@ -23,8 +24,8 @@ impl<P: Port> ReportExemptions<P> {
     pub const fn new(property: Box<dyn Property<P>>) -> Self {
         ReportExemptions {
             property,
-            omitting: Vec::new(),
-            strict: None,
+            omitting_nodes: Vec::new(),
+            strict_checker: None,
         }
     }
 }
@@ -33,8 +34,8 @@ impl<P: Port> Clone for ReportExemptions<P> {
     fn clone(&self) -> Self {
         ReportExemptions {
             property: self.property.clone(),
-            omitting: self.omitting.clone(),
-            strict: self.strict.clone(),
+            omitting_nodes: self.omitting_nodes.clone(),
+            strict_checker: self.strict_checker.clone(),
         }
     }
 }
@@ -46,12 +47,12 @@ impl<P: Port> Property<P> for ReportExemptions<P> {
         observation: &Observation<'_, P>,
     ) -> Result<(), Violation> {
         if let Observation::Omitted(node) = *observation {
-            if self.omitting.is_empty() {
-                self.strict = Some(self.property.fork());
+            if self.omitting_nodes.is_empty() {
+                self.strict_checker = Some(self.property.fork());
             }
-            self.omitting.push(node);
+            self.omitting_nodes.push(node);
         } else {
-            self.strict
+            self.strict_checker
                 .take_if(|strict| strict.observe(moment, observation).is_err());
         }
         self.property.observe(moment, observation)
@@ -60,16 +61,19 @@ impl<P: Port> Property<P> for ReportExemptions<P> {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let mut result = self.property.finish(end);
         if let CheckResult::Held(summary) = &mut result
-            && !self.omitting.is_empty()
+            && !self.omitting_nodes.is_empty()
         {
-            let strict = self.strict.as_mut().map(|strict| strict.finish(end));
+            let strict = self
+                .strict_checker
+                .as_mut()
+                .map(|strict| strict.finish(end));
             if !matches!(
                 strict,
                 Some(CheckResult::Held(_) | CheckResult::NotExercised)
             ) {
-                self.omitting.sort();
+                self.omitting_nodes.sort();
                 let nodes: Vec<_> = self
-                    .omitting
+                    .omitting_nodes
                     .iter()
                     .map(|node| node.0.to_string())
                     .collect();

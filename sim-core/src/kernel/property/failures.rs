@@ -19,28 +19,28 @@ use crate::kernel::port::Port;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct FailurePattern {
     /// The history of each node that has had a fault, a membership change or an exclusion.
-    faults: BTreeMap<NodeId, FailureHistory>,
+    histories: BTreeMap<NodeId, FailureHistory>,
 }
 
 /// The faults and membership changes of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct FailureHistory {
     /// The moment the node went down, if it is currently down.
-    down: Option<Moment>,
+    down_since: Option<Moment>,
     /// Whether the node is currently not a member.
-    away: bool,
+    is_absent: bool,
     /// Whether the node has ever crashed.
-    crashed: bool,
+    has_crashed: bool,
     /// The most recent recovery or join.
-    recovered: Option<Moment>,
+    last_recovery: Option<Moment>,
     /// The most recent join.
-    joined: Option<Moment>,
+    last_join: Option<Moment>,
     /// The first deviation from the algorithm.
-    deviated: Option<Moment>,
+    first_deviation: Option<Moment>,
     /// The first omitted message.
-    omitted: Option<Moment>,
+    first_omission: Option<Moment>,
     /// The moment the node was excluded from the property.
-    excluded: Option<Moment>,
+    excluded_since: Option<Moment>,
 }
 
 impl FailurePattern {
@@ -48,7 +48,7 @@ impl FailurePattern {
     #[must_use]
     pub const fn new() -> Self {
         FailurePattern {
-            faults: BTreeMap::new(),
+            histories: BTreeMap::new(),
         }
     }
 
@@ -61,40 +61,40 @@ impl FailurePattern {
             | Observation::Healed => {
                 return false;
             }
-            Observation::Away(node) => {
-                self.faults.entry(node).or_default().away = true;
+            Observation::Absent(node) => {
+                self.histories.entry(node).or_default().is_absent = true;
                 return false; // The `Crashed` observation that follows changes the set.
             }
             Observation::Crashed(node) => {
-                let faults = self.faults.entry(node).or_default();
-                faults.down = Some(moment);
-                faults.crashed |= !faults.away;
+                let history = self.histories.entry(node).or_default();
+                history.down_since = Some(moment);
+                history.has_crashed |= !history.is_absent;
             }
             Observation::Recovered(node) => {
-                let faults = self.faults.entry(node).or_default();
-                (faults.down, faults.recovered) = (None, Some(moment));
-                match std::mem::take(&mut faults.away) {
-                    true => faults.joined = Some(moment),
-                    false => faults.crashed = true,
+                let history = self.histories.entry(node).or_default();
+                (history.down_since, history.last_recovery) = (None, Some(moment));
+                match std::mem::take(&mut history.is_absent) {
+                    true => history.last_join = Some(moment),
+                    false => history.has_crashed = true,
                 }
             }
             Observation::Byzantine(node) => {
-                let faults = self.faults.entry(node).or_default();
-                faults.deviated.get_or_insert(moment);
+                let history = self.histories.entry(node).or_default();
+                history.first_deviation.get_or_insert(moment);
             }
             Observation::Omitted(node) => {
-                let faults = self.faults.entry(node).or_default();
-                faults.omitted.get_or_insert(moment);
+                let history = self.histories.entry(node).or_default();
+                history.first_omission.get_or_insert(moment);
             }
             Observation::Excluded(node) => {
-                self.faults.entry(node).or_default().excluded = Some(moment);
+                self.histories.entry(node).or_default().excluded_since = Some(moment);
             }
         }
         true
     }
 
     fn history(&self, node: NodeId) -> FailureHistory {
-        self.faults.get(&node).copied().unwrap_or_default()
+        self.histories.get(&node).copied().unwrap_or_default()
     }
 
     /// Returns whether the node is up, is not excluded, and has never omitted a message or deviated from its algorithm.
@@ -112,13 +112,13 @@ impl FailurePattern {
     #[must_use]
     pub fn faulty_since(&self, node: NodeId) -> Option<Moment> {
         let FailureHistory {
-            down,
-            deviated,
-            omitted,
-            excluded,
+            down_since,
+            first_deviation,
+            first_omission,
+            excluded_since,
             ..
         } = self.history(node);
-        [down, deviated, omitted, excluded]
+        [down_since, first_deviation, first_omission, excluded_since]
             .into_iter()
             .flatten()
             .min()
@@ -128,52 +128,61 @@ impl FailurePattern {
     /// guarantee nothing to it.
     #[must_use]
     pub fn is_untrusted(&self, node: NodeId) -> bool {
-        let faults = self.history(node);
-        faults.deviated.or(faults.excluded).is_some()
+        let history = self.history(node);
+        history.first_deviation.or(history.excluded_since).is_some()
     }
 
     /// Returns whether the node is up and not Byzantine. Omissions and exclusion do not matter.
     #[must_use]
     pub fn is_up_and_honest(&self, node: NodeId) -> bool {
-        let FailureHistory { down, deviated, .. } = self.history(node);
-        down.or(deviated).is_none()
+        let FailureHistory {
+            down_since,
+            first_deviation,
+            ..
+        } = self.history(node);
+        down_since.or(first_deviation).is_none()
     }
 
     /// Returns whether the node has omitted a message.
     #[must_use]
     pub fn has_omitted(&self, node: NodeId) -> bool {
-        self.history(node).omitted.is_some()
+        self.history(node).first_omission.is_some()
     }
 
     /// Returns when the node last recovered or joined.
     #[must_use]
     pub fn last_recovery(&self, node: NodeId) -> Option<Moment> {
-        self.history(node).recovered
+        self.history(node).last_recovery
     }
 
     /// Returns whether the node has ever crashed.
     #[must_use]
     pub fn has_crashed(&self, node: NodeId) -> bool {
-        self.history(node).crashed
+        self.history(node).has_crashed
     }
 
     /// Returns whether the node has left the group or has not joined yet.
     #[must_use]
-    pub fn is_away(&self, node: NodeId) -> bool {
-        self.history(node).away
+    pub fn is_absent(&self, node: NodeId) -> bool {
+        self.history(node).is_absent
     }
 
-    /// Returns when the node last joined, or `None` if it has never joined after the start of the run.
+    /// Returns when the node last joined. Returns `None` if it has not joined during the run, as is the case for an
+    /// initial member that never left.
     #[must_use]
     pub fn last_join(&self, node: NodeId) -> Option<Moment> {
-        self.history(node).joined
+        self.history(node).last_join
     }
 
     /// Returns whether the node has been a member continuously since `moment`.
     #[must_use]
     pub fn is_member_since(&self, node: NodeId, moment: Moment) -> bool {
-        let FailureHistory { away, joined, .. } = self.history(node);
-        !away && joined.is_none_or(|joined| joined <= moment)
+        let FailureHistory {
+            is_absent,
+            last_join,
+            ..
+        } = self.history(node);
+        !is_absent && last_join.is_none_or(|last_join| last_join <= moment)
     }
 
     /// Returns whether the node is correct and has been a member continuously since `moment`. Obligations that arose at
@@ -197,28 +206,31 @@ impl FailurePattern {
     /// Returns whether the node has ever recovered or joined.
     #[must_use]
     pub fn has_recovered(&self, node: NodeId) -> bool {
-        self.history(node).recovered.is_some()
+        self.history(node).last_recovery.is_some()
     }
 
     /// Returns whether the node has had no fault, membership change or exclusion so far. This is the definition of
     /// correct in the crash-stop model.
     #[must_use]
     pub fn is_fault_free(&self, node: NodeId) -> bool {
-        !self.faults.contains_key(&node)
+        !self.histories.contains_key(&node)
     }
 
-    /// Returns the node's recovery if it occurred at the same virtual time as `now`. Indications at that instant are
-    /// replayed from the node's log and are not new.
+    /// Returns the moment of the node's last recovery if that recovery occurred at the same virtual time as `now`. The
+    /// node's indications at that instant are replayed from its log and are not new.
     #[must_use]
     pub fn recovery_at(&self, node: NodeId, now: Moment) -> Option<Moment> {
-        let recovered = self.history(node).recovered;
+        let recovered = self.history(node).last_recovery;
         recovered.filter(|recovered| recovered.at == now.at)
     }
 
     /// Returns the nodes that are down because of a crash, each with the moment it crashed.
     pub fn down(&self) -> impl Iterator<Item = (NodeId, Moment)> + '_ {
-        let crashed = self.faults.iter().filter(|(_, faults)| !faults.away);
-        crashed.filter_map(|(node, faults)| Some((*node, faults.down?)))
+        let crashed = self
+            .histories
+            .iter()
+            .filter(|(_, history)| !history.is_absent);
+        crashed.filter_map(|(node, history)| Some((*node, history.down_since?)))
     }
 }
 
@@ -268,37 +280,37 @@ mod tests {
         let mut observe = |event, observation: Observation<'_, Silent>| {
             failures.observe(moment(event), &observation)
         };
-        let [new, departed, restarted] = [0, 1, 2].map(NodeId);
-        for (event, node) in [(1, new), (3, departed), (5, restarted)] {
+        let [joiner, departed, restarted] = [0, 1, 2].map(NodeId);
+        for (event, node) in [(1, joiner), (3, departed), (5, restarted)] {
             assert!(
-                !observe(event, Observation::Away(node))
+                !observe(event, Observation::Absent(node))
                     && observe(event + 1, Observation::Crashed(node))
             );
         }
         assert!(
-            observe(7, Observation::Recovered(new))
+            observe(7, Observation::Recovered(joiner))
                 && observe(8, Observation::Recovered(restarted))
         );
         assert!(
             observe(9, Observation::Crashed(restarted)),
-            "a node that has joined can crash"
+            "a crash after joining should be recorded"
         );
-        assert!(failures.is_correct(new) && !failures.is_correct(departed));
-        assert!(failures.is_away(departed) && !failures.is_away(restarted));
+        assert!(failures.is_correct(joiner) && !failures.is_correct(departed));
+        assert!(failures.is_absent(departed) && !failures.is_absent(restarted));
         assert_eq!(
             failures.down().collect::<Vec<_>>(),
             [(restarted, moment(9))]
         );
         assert_eq!(
-            [new, departed, restarted].map(|node| failures.has_crashed(node)),
+            [joiner, departed, restarted].map(|node| failures.has_crashed(node)),
             [false, false, true]
         );
-        assert!(!failures.is_member_since(new, moment(6)));
-        assert!(failures.is_member_since(new, moment(7)));
+        assert!(!failures.is_member_since(joiner, moment(6)));
+        assert!(failures.is_member_since(joiner, moment(7)));
         assert!(!failures.is_member_since(departed, moment(9)));
         assert!(
             failures.is_member_since(NodeId(9), moment(0)),
-            "an initial member"
+            "an initial member should count as a member from the start"
         );
         let members = |event| {
             failures
@@ -308,8 +320,8 @@ mod tests {
         assert_eq!(
             members(6),
             [NodeId(3)],
-            "nodes that are down or joined later are not included"
+            "nodes that are down or joined later should be left out"
         );
-        assert_eq!(members(7), [new, NodeId(3)]);
+        assert_eq!(members(7), [joiner, NodeId(3)]);
     }
 }

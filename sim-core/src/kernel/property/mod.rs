@@ -58,7 +58,7 @@
 //!             Observation::Crashed(node) | Observation::Byzantine(node) | Observation::Excluded(node) => self.requests.cancel_for_node(node),
 //!             Observation::Omitted(node) => self.requests.exempt(node),
 //!             Observation::Disrupted(until) => self.requests.suspend(moment, until),
-//!             Observation::Away(_) | Observation::Recovered(_) | Observation::Healed => (),
+//!             Observation::Absent(_) | Observation::Recovered(_) | Observation::Healed => (),
 //!         }
 //!         Ok(())
 //!     }
@@ -126,17 +126,18 @@ pub enum Observation<'a, P: Port> {
     Requested(NodeId, &'a Req<P>),
     /// The node emitted an indication through the port.
     Indicated(NodeId, &'a Ind<P>),
-    /// The node left the group or has not joined yet. A `Crashed` observation always follows, and does not count as a
-    /// crash.
-    Away(NodeId),
-    /// The node is down because it crashed or is [away](Observation::Away). It is not correct unless it recovers.
+    /// The node left the group or has not joined yet. A `Crashed` observation for the node always follows, but that
+    /// observation does not count as a crash.
+    Absent(NodeId),
+    /// The node is down because it crashed or is [absent](Observation::Absent). It is not correct unless it recovers.
     Crashed(NodeId),
     /// The node recovered or joined. Its indications at this same instant are replayed from its log.
     Recovered(NodeId),
     /// The node deviated from its algorithm for the first time. Its indications can no longer be trusted.
     Byzantine(NodeId),
-    /// The node omitted to send or receive a message for the first time (Cachin, Guerraoui and Rodrigues, §2.2.3). It
-    /// is no longer correct, but it still follows its algorithm, so properties about all processes still apply to it.
+    /// For the first time, the node failed to send or receive a message because of an omission fault (Cachin, Guerraoui
+    /// and Rodrigues, §2.2.3). The node is no longer correct. It still follows its algorithm, so properties about all
+    /// processes continue to apply to it.
     Omitted(NodeId),
     /// The assertion does not cover this node. The node is not faulty, but the checker requires nothing of it and
     /// ignores its indications.
@@ -212,8 +213,8 @@ pub struct Violation {
     pub since: Moment,
     /// An earlier event that conflicts with this one, such as the first of two executions of the same call.
     pub conflicts_with: Option<Moment>,
-    /// The event that introduced the affected item, such as the publication of a record. Explanations need it when the
-    /// causal chain leads elsewhere, for example because records are batched.
+    /// The event that introduced the affected item, such as the publication of a record. Explanations use this event
+    /// when the causal chain of the violation does not include it, for example because records are batched.
     pub origin: Option<Moment>,
     /// A short description, such as `node 1 delivered {"hello"}`.
     pub message: String,
@@ -293,10 +294,10 @@ impl CheckResult {
     /// Returns `Held` with a count such as `2 deliveries`, or `NotExercised` if `count` is 0. `noun` is the singular
     /// form.
     #[must_use]
-    pub fn held(count: u64, kind: &str) -> CheckResult {
+    pub fn held(count: u64, noun: &str) -> CheckResult {
         match count {
             0 => CheckResult::NotExercised,
-            count => CheckResult::Held(pluralize(count, kind)),
+            count => CheckResult::Held(pluralize(count, noun)),
         }
     }
 }
@@ -398,8 +399,8 @@ pub enum MeasuredValue {
     },
     /// A ratio over the nodes that are currently correct, such as the fraction of expected deliveries that occurred.
     ///
-    /// A crash removes a node's earlier contributions, so the value for a time window cannot be derived from two such
-    /// ratios. Windows use the cumulative counts instead.
+    /// When a node crashes, its earlier contributions are removed from both counts. The value for a time window
+    /// therefore cannot be computed from the ratios at the window's start and end. Windows use `cumulative` instead.
     RatioOverCorrect {
         /// The numerator.
         numerator: u64,
@@ -446,7 +447,8 @@ pub trait Property<P: Port>: Fork<P> {
     fn finish(&mut self, end: &RunEnd) -> CheckResult;
 }
 
-/// `Clone` and `Hash` for a boxed property. It is implemented for every property that derives both.
+/// Object-safe versions of `Clone` and `Hash` for a boxed property. This trait is implemented for every property that
+/// derives both.
 #[diagnostic::on_unimplemented(note = "add `#[derive(Clone, Hash)]` to `{Self}`")]
 pub trait Fork<P: Port> {
     /// Returns a copy with the same state.
@@ -515,14 +517,14 @@ impl<P: Port> Property<P> for Quiescence {
         });
         let violated = |message| CheckResult::Violated(Violation::new(since, &[], message));
         let deadline = end.deadline(since.at);
-        let ended = end.at.rounded();
+        let end_time = end.at.rounded();
         match end.idle_since {
             Some(idle) if idle <= deadline => {
                 CheckResult::Held(format!("idle at {}", idle.rounded()))
             }
             Some(idle) => violated(format!("went idle too late (at {})", idle.rounded())),
-            None if end.has_passed(deadline) => violated(format!("still active at {ended}")),
-            None => CheckResult::Pending(format!("still active when the run ended at {ended}")),
+            None if end.has_passed(deadline) => violated(format!("still active at {end_time}")),
+            None => CheckResult::Pending(format!("still active when the run ended at {end_time}")),
         }
     }
 }

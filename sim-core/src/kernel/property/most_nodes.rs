@@ -7,8 +7,8 @@ use crate::kernel::id::NodeId;
 use crate::kernel::port::Port;
 use crate::kernel::summary::node_list;
 
-/// A wrapper that allows a limited number of nodes to violate a property. The nodes named in a violation are excluded
-/// from then on, until the limit is exceeded.
+/// A wrapper that allows a limited number of nodes to violate a property. After a violation, the nodes that it names
+/// are excluded from the property. The violation is reported if that would exclude more than `max_excluded` nodes.
 #[derive(Hash)]
 pub struct MostNodes<P: Port> {
     property: Box<dyn Property<P>>,
@@ -28,13 +28,13 @@ impl<P: Port> MostNodes<P> {
         }
     }
 
-    /// Excludes the nodes named in `violation`. Returns the violation if that exceeds the limit, or if it names no node
-    /// that is not already excluded.
+    /// Excludes the nodes named in `violation`. Returns the violation as an error if the limit is exceeded, or if all
+    /// of its nodes were already excluded.
     fn exclude(&mut self, moment: Moment, violation: Violation) -> Result<(), Violation> {
-        let before = self.excluded.len();
+        let previous_count = self.excluded.len();
         self.excluded.extend(&violation.nodes);
         let count = self.excluded.len();
-        if count == before || count > self.max_excluded {
+        if count == previous_count || count > self.max_excluded {
             return Err(violation);
         }
         for node in violation.nodes {

@@ -35,7 +35,7 @@ impl ObligationStatus {
 
 impl RunEnd {
     /// Returns the status of an obligation that arose at `since`. `discharged` is the time at which it was discharged,
-    /// if it was.
+    /// or `None` if it is still pending.
     #[must_use]
     pub fn obligation_status(
         &self,
@@ -65,8 +65,8 @@ pub struct ObligationSummary {
 }
 
 impl ObligationSummary {
-    /// Adds an obligation of `nodes` that arose at `since`. The closure describes the obligation and is called only if
-    /// needed.
+    /// Adds an obligation of `nodes` that arose at `since`. `message` describes the obligation and is called only if
+    /// the description is needed.
     pub fn add(
         &mut self,
         since: Moment,
@@ -108,8 +108,8 @@ impl ObligationSummary {
                 let more = self.violations - 1;
                 if more > 0 && !noun.is_empty() {
                     let s = if more == 1 { "" } else { "s" };
-                    let rest = format!(" (and {more} more {noun}{s})");
-                    violation.message.push_str(&rest);
+                    let suffix = format!(" (and {more} more {noun}{s})");
+                    violation.message.push_str(&suffix);
                 }
                 CheckResult::Violated(violation)
             }
@@ -134,8 +134,8 @@ pub struct Obligation<N = ()> {
 /// The pending obligations of a run, indexed by key.
 ///
 /// This type implements *bounded response* properties (Manna and Pnueli 1992; Alur and Henzinger 1993): every trigger
-/// must be followed by a response within a time limit. It stores the pending obligations and only the slowest
-/// discharged one. If the slowest met its deadline, all discharged obligations did.
+/// must be followed by a response within a time limit. It stores all pending obligations, but only the slowest of the
+/// discharged ones. If that one met its deadline, then so did all other discharged obligations.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Obligations<K, N = ()> {
     pending: BTreeMap<K, Obligation<N>>,
@@ -182,8 +182,8 @@ impl<K: Ord, N> Obligations<K, N> {
     /// Adds an obligation. Does nothing if one with the same key is already pending or if `node` is exempt.
     pub fn add(&mut self, key: K, since: Moment, node: NodeId, data: N) {
         if !self.exempt.contains(&node) {
-            let new = Obligation { since, node, data };
-            self.pending.entry(key).or_insert(new);
+            let obligation = Obligation { since, node, data };
+            self.pending.entry(key).or_insert(obligation);
         }
     }
 
@@ -211,7 +211,8 @@ impl<K: Ord, N> Obligations<K, N> {
         self.retain(|_, obligation| obligation.node != node);
     }
 
-    /// Drops the pending and all future obligations of a node that is no longer correct.
+    /// Cancels the pending obligations of a node that is no longer correct, and ignores any that are added for it
+    /// later.
     pub fn exempt(&mut self, node: NodeId) {
         self.exempt.insert(node);
         self.cancel_for_node(node);
@@ -239,7 +240,8 @@ impl<K: Ord, N> Obligations<K, N> {
     /// 3. The oldest pending obligation.
     /// 4. `held`.
     ///
-    /// `describe` formats an obligation and its status. `noun` names the items in the count of further violations.
+    /// `describe` formats an obligation and its status. `noun` is the word used to count further violations, as in
+    /// `(and 1 more request)`.
     pub fn finish(
         &self,
         end: &RunEnd,
@@ -272,12 +274,12 @@ impl<K: Ord, N> Obligations<K, N> {
 mod tests {
     use super::*;
 
-    fn at(ms: u64) -> SimTime {
+    fn at_ms(ms: u64) -> SimTime {
         SimTime::ZERO.after(SimDuration::from_millis(ms))
     }
 
     /// Returns the end of a run that was stopped at 30 ms, with a time limit of 10 ms per obligation.
-    fn end(disruptions: Disruptions) -> RunEnd {
+    fn run_end(disruptions: Disruptions) -> RunEnd {
         RunEnd {
             at: SimTime::ZERO.after(SimDuration::from_millis(30)),
             complete: true,
@@ -289,11 +291,12 @@ mod tests {
 
     #[test]
     fn deadline_starts_at_the_obligation_or_the_end_of_a_fault() {
-        let status = |repair, since, done: Option<u64>| {
-            end(Disruptions::between(at(0), at(repair))).obligation_status(at(since), done.map(at))
+        let status = |fault_end, since, done: Option<u64>| {
+            run_end(Disruptions::between(at_ms(0), at_ms(fault_end)))
+                .obligation_status(at_ms(since), done.map(at_ms))
         };
         assert_eq!(status(0, 5, Some(15)), ObligationStatus::Discharged);
-        assert_eq!(status(0, 5, Some(16)), ObligationStatus::Late(at(16)));
+        assert_eq!(status(0, 5, Some(16)), ObligationStatus::Late(at_ms(16)));
         assert_eq!(status(6, 5, Some(16)), ObligationStatus::Discharged);
         assert_eq!(status(0, 20, None), ObligationStatus::Violated);
         assert_eq!(status(0, 21, None), ObligationStatus::Pending);
@@ -302,29 +305,29 @@ mod tests {
     #[test]
     fn only_a_fault_that_fires_before_the_deadline_extends_it() {
         // The deadline of "b" is at 12 ms. The fault ends at 18 ms.
-        for fires in [12, 13] {
+        for fault_start in [12, 13] {
             let mut obligations = Obligations::new();
             let moment = |event| Moment {
-                at: at(event),
+                at: at_ms(event),
                 event,
             };
-            obligations.suspend(moment(fires), at(18));
+            obligations.suspend(moment(fault_start), at_ms(18));
             // "c" takes longer than "b", but mostly during the fault.
             for (key, since, done) in [("a", 1, 5), ("b", 2, 14), ("c", 11, 24)] {
                 obligations.add(key, moment(since), NodeId(0), ());
                 assert!(obligations.discharge(&key, moment(done)));
                 assert!(
                     !obligations.discharge(&key, moment(done)),
-                    "the obligation is already discharged"
+                    "an obligation should be discharged only once"
                 );
             }
             let held = CheckResult::Held(String::new());
-            let end = end(Disruptions::between(at(fires), at(18)));
+            let end = run_end(Disruptions::between(at_ms(fault_start), at_ms(18)));
             let result = obligations.finish(&end, "", held.clone(), |key, _, status| {
                 status.describe(key, "nothing")
             });
             let late = Violation::new(moment(2), &[NodeId(0)], "b too late (at 14ms)".into());
-            let expected = if fires == 13 {
+            let expected = if fault_start == 13 {
                 CheckResult::Violated(late)
             } else {
                 held

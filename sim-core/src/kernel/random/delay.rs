@@ -59,8 +59,8 @@ pub enum Delay {
     Pareto {
         /// The minimum delay. Must be positive.
         scale: SimDuration,
-        /// The shape parameter times 10⁶. Must be positive. The mean is infinite for a shape up to 1, and the variance
-        /// for a shape up to 2.
+        /// The shape parameter times 10⁶. Must be positive. The mean is infinite if the shape is at most 1, and the
+        /// variance is infinite if the shape is at most 2.
         shape_ppm: u32,
         /// The maximum delay. Must be at least `scale`.
         max: Option<SimDuration>,
@@ -118,7 +118,7 @@ impl Hash for Sampler {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.min_ns, self.max_ns).hash(state);
         core::mem::discriminant(&self.kind).hash(state);
-        let (one, two) = match &self.kind {
+        let (first, second) = match &self.kind {
             SamplerKind::Fixed | SamplerKind::Uniform => return,
             SamplerKind::Empirical(delays) => return delays.hash(state),
             SamplerKind::Exponential { mean } => (*mean, 0.0),
@@ -126,7 +126,7 @@ impl Hash for Sampler {
             SamplerKind::LogNormal { median, sigma } => (*median, *sigma),
             SamplerKind::Pareto { scale, shape } => (*scale, *shape),
         };
-        (one.to_bits(), two.to_bits()).hash(state);
+        (first.to_bits(), second.to_bits()).hash(state);
     }
 }
 
@@ -141,7 +141,7 @@ impl Delay {
             Self::Fixed(delay) => (SamplerKind::Fixed, delay, Some(delay)),
             Self::Uniform { min, max } => (SamplerKind::Uniform, min, Some(max)),
             Self::Exponential { mean, min, max } => {
-                let mean = positive(mean, "mean")?;
+                let mean = require_positive(mean, "mean")?;
                 (SamplerKind::Exponential { mean }, min, max)
             }
             Self::Normal { mean, sd, min, max } => {
@@ -154,8 +154,8 @@ impl Delay {
                 min,
                 max,
             } => {
-                in_order(("p99", p99), ("median", median))?;
-                let median = positive(median, "median")?;
+                require_at_least(("p99", p99), ("median", median))?;
+                let median = require_positive(median, "median")?;
                 let sigma = ln(float_ns(p99) / median) / Z_99;
                 (SamplerKind::LogNormal { median, sigma }, min, max)
             }
@@ -168,11 +168,11 @@ impl Delay {
                     return Err(DelayError::Zero { field: "shape_ppm" });
                 }
                 if let Some(max) = max {
-                    in_order(("max", max), ("scale", scale))?;
+                    require_at_least(("max", max), ("scale", scale))?;
                 }
                 let shape = f64::from(shape_ppm) / 1e6;
                 let distribution = SamplerKind::Pareto {
-                    scale: positive(scale, "scale")?,
+                    scale: require_positive(scale, "scale")?,
                     shape,
                 };
                 (distribution, scale, max)
@@ -186,7 +186,7 @@ impl Delay {
             }
         };
         let max = max.unwrap_or(SimDuration::from_nanos(u64::MAX));
-        in_order(("max", max), ("min", min))?;
+        require_at_least(("max", max), ("min", min))?;
         Ok(Sampler {
             kind: distribution,
             min_ns: min.as_nanos(),
@@ -237,7 +237,7 @@ impl Sampler {
                 let item = draws.below(lane, delays.len() as u64) as usize;
                 return delays[item];
             }
-            _ => self.at_quantile(draws.unit(lane)),
+            _ => self.inverse_cdf(draws.unit(lane)),
         };
         SimDuration::from_nanos(ns)
     }
@@ -247,10 +247,10 @@ impl Sampler {
         SimDuration::from_nanos(match self.kind {
             SamplerKind::Fixed | SamplerKind::Uniform | SamplerKind::Empirical(_) => self.min_ns,
             SamplerKind::Exponential { .. } | SamplerKind::Pareto { .. } => {
-                self.at_quantile(UNIT_MAX)
+                self.inverse_cdf(UNIT_MAX)
             }
             SamplerKind::Normal { .. } | SamplerKind::LogNormal { .. } => {
-                self.at_quantile(UNIT_MIN)
+                self.inverse_cdf(UNIT_MIN)
             }
         })
     }
@@ -260,20 +260,20 @@ impl Sampler {
         SimDuration::from_nanos(match self.kind {
             SamplerKind::Fixed | SamplerKind::Uniform | SamplerKind::Empirical(_) => self.max_ns,
             SamplerKind::Exponential { .. } | SamplerKind::Pareto { .. } => {
-                self.at_quantile(UNIT_MIN)
+                self.inverse_cdf(UNIT_MIN)
             }
             SamplerKind::Normal { .. } | SamplerKind::LogNormal { .. } => {
-                self.at_quantile(UNIT_MAX)
+                self.inverse_cdf(UNIT_MAX)
             }
         })
     }
 
     /// Evaluates the inverse CDF of a continuous distribution. For the exponential and Pareto distributions, `u` is the
     /// upper tail probability, so the result decreases with `u`.
-    fn at_quantile(&self, u: f64) -> u64 {
+    fn inverse_cdf(&self, u: f64) -> u64 {
         let ns = match self.kind {
             SamplerKind::Fixed | SamplerKind::Uniform | SamplerKind::Empirical(_) => {
-                unreachable!("discrete distributions are sampled with integers")
+                unreachable!("discrete distributions should be sampled without the inverse CDF")
             }
             SamplerKind::Exponential { mean } => mean * -ln(u),
             SamplerKind::Normal { mean, sd } => mean + sd * normal_quantile(u),
@@ -305,14 +305,14 @@ fn float_ns(duration: SimDuration) -> f64 {
     duration.as_nanos() as f64
 }
 
-fn positive(duration: SimDuration, field: &'static str) -> Result<f64, DelayError> {
+fn require_positive(duration: SimDuration, field: &'static str) -> Result<f64, DelayError> {
     if duration.as_nanos() == 0 {
         return Err(DelayError::Zero { field });
     }
     Ok(float_ns(duration))
 }
 
-fn in_order(
+fn require_at_least(
     (field, large): (&'static str, SimDuration),
     (lower_bound, small): (&'static str, SimDuration),
 ) -> Result<(), DelayError> {
@@ -392,9 +392,9 @@ mod tests {
             ],
         ];
         for (distribution, expected) in all_distributions().into_iter().zip(expected) {
-            let sampled = [0, 1, 2, 3, 4, 5, 6, 7]
+            let values = [0, 1, 2, 3, 4, 5, 6, 7]
                 .map(|lane| sampler(distribution.clone()).sample(draws, lane).as_nanos());
-            assert_eq!(sampled, expected, "{distribution:?}");
+            assert_eq!(values, expected, "{distribution:?}");
         }
         assert_eq!(sampler(Delay::Fixed(ms(3))).sample(draws, 0), ms(3));
     }
@@ -462,7 +462,7 @@ mod tests {
         let [min, max] = [10, 15].map(SimDuration::from_nanos);
         let mut counts = [0; 6];
         for ns in samples(Delay::Uniform { min, max }) {
-            let index = (10..16).position(|ns_wanted| f64::from(ns_wanted) == ns);
+            let index = (10..16).position(|candidate| f64::from(candidate) == ns);
             counts[index.unwrap()] += 1;
         }
         assert!(chi_square_deviation(&counts) < 4.0, "{counts:?}");
@@ -480,15 +480,15 @@ mod tests {
             min: ms(0),
             max: None,
         };
-        let sampled = samples(delay);
-        let under = |limit: u64| {
-            sampled
+        let values = samples(delay);
+        let count_up_to = |limit: u64| {
+            values
                 .iter()
                 .filter(|&&ns| ns <= (limit * MS) as f64)
                 .count()
         };
-        assert!(under(20).abs_diff(10_000) < 300);
-        assert!(under(100).abs_diff(19_800) < 60);
+        assert!(count_up_to(20).abs_diff(10_000) < 300);
+        assert!(count_up_to(100).abs_diff(19_800) < 60);
     }
 
     #[test]
@@ -520,15 +520,15 @@ mod tests {
         ] {
             let sampler = sampler(delay.clone());
             assert_eq!((sampler.min(), sampler.max()), (ms(15), ms(30)));
-            let sampled = samples(delay);
-            assert!(sampled.iter().all(|ns| (15e6..=30e6).contains(ns)));
-            assert!(sampled.contains(&30e6));
+            let values = samples(delay);
+            assert!(values.iter().all(|ns| (15e6..=30e6).contains(ns)));
+            assert!(values.contains(&30e6));
         }
     }
 
     #[test]
     fn extremes_without_bounds() {
-        let ends = all_distributions().map(|distribution| {
+        let bounds = all_distributions().map(|distribution| {
             let sampler = sampler(distribution);
             (sampler.min().as_nanos(), sampler.max().as_nanos())
         });
@@ -539,8 +539,8 @@ mod tests {
             (68298, 5856679057),
             (1_000_000, 43_290_557_638_723_648),
         ];
-        assert_eq!(ends, expected);
-        for (distribution, (min, max)) in all_distributions().into_iter().zip(ends) {
+        assert_eq!(bounds, expected);
+        for (distribution, (min, max)) in all_distributions().into_iter().zip(bounds) {
             assert!(
                 samples(distribution)
                     .iter()
@@ -548,21 +548,21 @@ mod tests {
             );
         }
         // A sample that overflows saturates at the upper bound.
-        let heavy = Delay::Pareto {
+        let heavy_tailed = Delay::Pareto {
             scale: ms(1),
             shape_ppm: 1,
             max: None,
         };
-        assert_eq!(sampler(heavy).max().as_nanos(), u64::MAX);
+        assert_eq!(sampler(heavy_tailed).max().as_nanos(), u64::MAX);
     }
 
     #[test]
     fn empirical_samples_are_uniform() {
         let delays = [ms(3), ms(1), ms(3), ms(40)];
         let distribution = Delay::Empirical(delays.into());
-        let sampled = samples(distribution.clone());
+        let values = samples(distribution.clone());
         let counts =
-            [1.0, 3.0, 40.0].map(|delay| sampled.iter().filter(|ns| **ns == delay * 1e6).count());
+            [1.0, 3.0, 40.0].map(|delay| values.iter().filter(|ns| **ns == delay * 1e6).count());
         // In 20,000 samples, a value with probability 1/4 has a standard deviation of 61.
         for (count, expected) in counts.into_iter().zip([5_000, 10_000, 5_000]) {
             assert!(count.abs_diff(expected) < 300, "{counts:?}");

@@ -7,7 +7,7 @@ use super::delay::{Sampler, SamplerKind};
 use super::keyed::{Draws, wide_product};
 use crate::kernel::time::SimDuration;
 
-/// A filter that selects the lanes of some draws whose delay lies in a range.
+/// A filter that selects the lanes of a [`Draws`] for which the sampled delay is in a given range.
 #[derive(Clone, Debug)]
 pub struct DelayFilter<'a> {
     sampler: &'a Sampler,
@@ -15,32 +15,33 @@ pub struct DelayFilter<'a> {
     /// The range of delays, in nanoseconds.
     range: RangeInclusive<u64>,
     /// Whether the range overlaps the bounds of the distribution.
-    possible: bool,
-    words: Option<WordRange>,
+    can_match: bool,
+    word_range: Option<WordRange>,
 }
 
 /// The range of random words that map to a range of uniform samples.
 ///
-/// [`Draws::below`] returns the high half of `word · n`, which is monotonic in `word`. Only the words that it might
-/// reject need the slow path.
+/// [`Draws::below`] returns the high half of `word · sample_bound`, which is monotonic in `word`. However, `below`
+/// rejects and redraws some words, so the filter falls back to [`Sampler::sample`] for any word that might be rejected.
 #[derive(Clone, Copy, Debug)]
 struct WordRange {
     first: u64,
     /// The last word minus the first.
     width: u64,
-    n: u64,
+    sample_bound: u64,
 }
 
 impl WordRange {
-    /// Returns the words that map to `least..=most` when sampling from `0..n`.
-    fn new(least: u64, most: u64, n: u64) -> WordRange {
-        let begin = |number: u64| (u128::from(number) << 64).div_ceil(u128::from(n));
-        let fits = |word| u64::try_from(word).unwrap_or(u64::MAX);
-        let first = fits(begin(least));
+    /// Returns the words that map to `low..=high` when sampling from `0..sample_bound`.
+    fn new(low: u64, high: u64, sample_bound: u64) -> WordRange {
+        let first_word_for =
+            |number: u64| (u128::from(number) << 64).div_ceil(u128::from(sample_bound));
+        let saturate = |word| u64::try_from(word).unwrap_or(u64::MAX);
+        let first = saturate(first_word_for(low));
         WordRange {
             first,
-            width: fits(begin(most + 1) - 1) - first,
-            n,
+            width: saturate(first_word_for(high + 1) - 1) - first,
+            sample_bound,
         }
     }
 }
@@ -50,12 +51,12 @@ impl Sampler {
     #[must_use]
     pub fn filter(&self, draws: Draws, range: RangeInclusive<u64>) -> DelayFilter<'_> {
         let (min, max) = (self.min_ns, self.max_ns);
-        let least = min.max(*range.start());
-        let most = max.min(*range.end());
-        let possible = least <= most;
-        let words = match (&self.kind, (max - min).checked_add(1)) {
-            (SamplerKind::Uniform, Some(n)) if possible => {
-                Some(WordRange::new(least - min, most - min, n))
+        let low = min.max(*range.start());
+        let high = max.min(*range.end());
+        let can_match = low <= high;
+        let word_range = match (&self.kind, (max - min).checked_add(1)) {
+            (SamplerKind::Uniform, Some(n)) if can_match => {
+                Some(WordRange::new(low - min, high - min, n))
             }
             _ => None,
         };
@@ -63,8 +64,8 @@ impl Sampler {
             sampler: self,
             draws,
             range,
-            possible,
-            words,
+            can_match,
+            word_range,
         }
     }
 }
@@ -102,11 +103,16 @@ impl DelayFilter<'_> {
     #[must_use]
     #[inline]
     pub fn delay(&self, lane: u32) -> Option<u64> {
-        if let Some(WordRange { first, width, n }) = self.words {
+        if let Some(WordRange {
+            first,
+            width,
+            sample_bound,
+        }) = self.word_range
+        {
             let word = self.draws.word(lane);
             let in_range = word.wrapping_sub(first) <= width;
-            if word.wrapping_mul(n) >= n {
-                return in_range.then(|| self.sampler.min_ns + wide_product(word, n).0);
+            if word.wrapping_mul(sample_bound) >= sample_bound {
+                return in_range.then(|| self.sampler.min_ns + wide_product(word, sample_bound).0);
             }
         }
         let delay = self.sampler.sample(self.draws, lane).as_nanos();
@@ -125,17 +131,17 @@ impl DelayFilter<'_> {
             (1..=64).contains(&count),
             "the lane count must be between 1 and 64"
         );
-        if !self.possible {
+        if !self.can_match {
             return 0;
         }
         let lanes = first..first + count;
-        if let Some(words) = self.words {
+        if let Some(words) = self.word_range {
             let (mut bits, mut may_reject) = (0, false);
             for lane in lanes.clone() {
                 let word = self.draws.word(lane);
                 let in_range = word.wrapping_sub(words.first) <= words.width;
                 bits = bits >> 1 | u64::from(in_range) << 63;
-                may_reject |= word.wrapping_mul(words.n) < words.n;
+                may_reject |= word.wrapping_mul(words.sample_bound) < words.sample_bound;
             }
             if !may_reject {
                 return bits >> (64 - count);
@@ -155,14 +161,14 @@ mod tests {
 
     #[test]
     fn filter_agrees_with_sampling_each_lane() {
-        let span = SimDuration::from_nanos;
+        let ns = SimDuration::from_nanos;
         let uniform = |min, max| Delay::Uniform {
-            min: span(min),
-            max: span(max),
+            min: ns(min),
+            max: ns(max),
         };
         let exponential = Delay::Exponential {
-            mean: span(500),
-            min: span(0),
+            mean: ns(500),
+            min: ns(0),
             max: None,
         };
         let huge = u64::MAX / 3 * 2;
@@ -170,10 +176,10 @@ mod tests {
             uniform(100, 1_100),
             uniform(7, 7),
             uniform(0, 1),
-            // This range often rejects the first word.
+            // For this range, rejection sampling often discards the first word.
             uniform(3, huge),
             uniform(0, u64::MAX),
-            Delay::Fixed(span(400)),
+            Delay::Fixed(ns(400)),
             exponential,
         ] {
             let sampler = distribution

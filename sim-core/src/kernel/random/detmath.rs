@@ -11,7 +11,7 @@
 ///
 /// The result is -∞ for zero, NaN for a negative number or NaN, +∞ for +∞, and exactly 0 for 1.
 pub fn ln(x: f64) -> f64 {
-    let Some((k, m)) = split(x) else {
+    let Some((k, m)) = decompose(x) else {
         return ln_of_special(x);
     };
     // ln(1 + f) = f - (f²/2 - s·(f²/2 + tail)): the large terms are added last.
@@ -29,7 +29,7 @@ pub fn ln(x: f64) -> f64 {
 ///
 /// The result is -∞ for zero, NaN for a negative number or NaN, and +∞ for +∞.
 pub fn log2(x: f64) -> f64 {
-    let Some((k, m)) = split(x) else {
+    let Some((k, m)) = decompose(x) else {
         return ln_of_special(x);
     };
     let f = m - 1.0;
@@ -40,8 +40,8 @@ pub fn log2(x: f64) -> f64 {
     let low = ((f - high) - half_square) + s * (half_square + tail);
     let main = high * LOG2_E_HIGH;
     let rest = (low + high) * LOG2_E_LOW + low * LOG2_E_HIGH;
-    // Compensated summation: |k| ≥ 1 > |main| or k is zero, so the second sum recovers the rounding error of the
-    // first.
+    // Compensated summation. Either |k| ≥ 1 > |main| or k is zero, so `(k - sum) + main` recovers the rounding error
+    // of `sum`.
     let sum = k + main;
     sum + (((k - sum) + main) + rest)
 }
@@ -68,8 +68,8 @@ pub fn exp(x: f64) -> f64 {
     let series = polynomial(r, &EXP_SERIES);
     // Keep the rounding error of 1 + high, so that only the final addition has a significant error.
     let sum = 1.0 + high;
-    let lost = high - (sum - 1.0);
-    scale(sum + (lost + (r * r * series - low)), k)
+    let rounding_error = high - (sum - 1.0);
+    scale(sum + (rounding_error + (r * r * series - low)), k)
 }
 
 /// Rounds half up to an integer, saturating on overflow. Returns 0 for negative numbers and NaN.
@@ -78,18 +78,19 @@ pub(super) fn round_to_u64(x: f64) -> u64 {
         clippy::cast_possible_truncation,
         reason = "the cast truncates and saturates on purpose; the fraction is rounded below"
     )]
-    let whole = x as u64;
+    let integer = x as u64;
     // Floats of 2⁵² and above are integers. Below that, the subtraction is exact.
     if x < TWO_52 {
-        let rest = x - whole as f64;
-        return whole + u64::from(rest >= 0.5);
+        let rest = x - integer as f64;
+        return integer + u64::from(rest >= 0.5);
     }
-    whole
+    integer
 }
 
-/// Returns `(k, m)` such that `x = 2^k · m` with `m` in [√½, √2), or `None` unless `x` is positive and finite.
+/// Returns `(k, m)` such that `x = 2^k · m` with `m` in [√½, √2). Returns `None` if `x` is not a positive finite
+/// number.
 #[inline]
-fn split(x: f64) -> Option<(f64, f64)> {
+fn decompose(x: f64) -> Option<(f64, f64)> {
     if !(x > 0.0 && x < f64::INFINITY) {
         return None;
     }
@@ -143,8 +144,8 @@ fn nearest_integer(x: f64) -> i64 {
         clippy::cast_possible_truncation,
         reason = "rounds by truncating after adding one half"
     )]
-    let whole = shifted as i64;
-    whole
+    let integer = shifted as i64;
+    integer
 }
 
 /// Returns `2^k · x` for `x` in (0.5, 2) and `-1080 < k ≤ 1024`, rounding at most once.
@@ -175,7 +176,7 @@ const SQRT_HALF_BITS: i64 = 0x3FE6_A09E_667F_3BCC;
 /// ln 2, split into a 32-bit high part, whose product with an exponent is exact, and the remainder.
 const LN2_HIGH: f64 = f64::from_bits(0x3FE6_2E42_FEE0_0000);
 const LN2_LOW: f64 = f64::from_bits(0x3DEA_39EF_3579_3C76);
-/// 1/ln 2, followed by its 32-bit high part and the remainder.
+/// 1/ln 2. The next two constants split it into a 32-bit high part and the remainder.
 const LOG2_E: f64 = std::f64::consts::LOG2_E;
 const LOG2_E_HIGH: f64 = f64::from_bits(0x3FF7_1547_6520_0000);
 const LOG2_E_LOW: f64 = f64::from_bits(0x3DE7_05FC_2EEF_A200);
@@ -249,8 +250,8 @@ mod tests {
     /// Returns the largest error in ULP over `n` positive finite floats of all magnitudes.
     fn max_ulp_error_over_all_floats(n: u64, f: fn(f64) -> f64, reference: fn(f64) -> f64) -> u64 {
         let key = DrawKey::new(1, Purpose::Workload);
-        let all = f64::INFINITY.to_bits();
-        let floats = (0..n).map(|i| f64::from_bits(key.at(1, i).below(0, all)));
+        let infinity_bits = f64::INFINITY.to_bits();
+        let floats = (0..n).map(|i| f64::from_bits(key.at(1, i).below(0, infinity_bits)));
         floats.map(|x| ulps(f(x), reference(x))).max().unwrap()
     }
 

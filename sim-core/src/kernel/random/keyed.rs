@@ -116,7 +116,7 @@ impl Draws {
     /// This is `mix(a + G·c)` with `b` mixed in as a second key between the two multiplications.
     #[inline]
     pub fn word(self, lane: u32) -> u64 {
-        self.at_counter(u64::from(lane))
+        self.word_at_counter(u64::from(lane))
     }
 
     /// Returns an unbiased uniform integer in `0..n`. This usually costs one draw and one multiplication.
@@ -131,12 +131,12 @@ impl Draws {
     pub fn below(self, lane: u32, n: u64) -> u64 {
         assert!(n >= 1, "below(0): cannot sample from an empty range");
         let mut counter = u64::from(lane);
-        let (mut high, mut low) = wide_product(self.at_counter(counter), n);
+        let (mut high, mut low) = wide_product(self.word_at_counter(counter), n);
         if low < n {
-            let rejected = n.wrapping_neg() % n;
-            while low < rejected {
+            let rejection_threshold = n.wrapping_neg() % n;
+            while low < rejection_threshold {
                 counter += 1 << 32;
-                (high, low) = wide_product(self.at_counter(counter), n);
+                (high, low) = wide_product(self.word_at_counter(counter), n);
             }
         }
         high
@@ -157,7 +157,7 @@ impl Draws {
     }
 
     #[inline]
-    fn at_counter(self, counter: u64) -> u64 {
+    fn word_at_counter(self, counter: u64) -> u64 {
         let x = self.a.wrapping_add(GOLDEN.wrapping_mul(counter));
         let x = (x ^ (x >> 30)).wrapping_mul(MIX_1);
         let x = x ^ self.b;
@@ -286,7 +286,7 @@ mod tests {
     fn rejected_word_is_redrawn_in_the_same_lane() {
         let draws = DrawKey::new(42, Purpose::Delay).at(7, 1000);
         let n = 3 << 62;
-        let retried = wide_product(draws.at_counter(1 << 32 | 1), n).0;
+        let retried = wide_product(draws.word_at_counter(1 << 32 | 1), n).0;
         assert_eq!(draws.below(1, n), retried);
         assert_ne!(draws.below(1, n), wide_product(draws.word(1), n).0);
     }
@@ -297,8 +297,8 @@ mod tests {
         for n in [2_u32, 3, 6, 7, 10, 100, 997] {
             let mut counts = vec![0; usize::try_from(n).unwrap()];
             for i in 0..50 * n.max(400) {
-                let drawn = key.at(u64::from(n), u64::from(i)).below(0, u64::from(n));
-                counts[usize::try_from(drawn).unwrap()] += 1;
+                let sample = key.at(u64::from(n), u64::from(i)).below(0, u64::from(n));
+                counts[usize::try_from(sample).unwrap()] += 1;
             }
             let deviation = chi_square_deviation(&counts);
             assert!(deviation < 4.0, "{n}: {deviation}");
@@ -306,8 +306,8 @@ mod tests {
         // Without rejection, one residue modulo 3 would occur twice as often as the others.
         let mut counts = [0; 3];
         for i in 0..30_000 {
-            let drawn = key.at(8, i).below(0, 3 << 62);
-            counts[usize::try_from(drawn % 3).unwrap()] += 1;
+            let sample = key.at(8, i).below(0, 3 << 62);
+            counts[usize::try_from(sample % 3).unwrap()] += 1;
         }
         assert!(chi_square_deviation(&counts) < 4.0, "{counts:?}");
     }

@@ -44,8 +44,8 @@ impl Probability {
     /// are significant.
     ///
     /// # Errors
-    /// Returns [`ProbabilityError::Syntax`] for a malformed number, or [`ProbabilityError::Range`] for one outside 0 to
-    /// 1.
+    /// Returns [`ProbabilityError::Syntax`] if the number is malformed, or [`ProbabilityError::Range`] if it is not
+    /// between 0 and 1.
     pub fn parse(text: &str) -> Result<Self, ProbabilityError> {
         let bytes = text.as_bytes();
         let negative = bytes.first() == Some(&b'-');
@@ -65,7 +65,7 @@ impl Probability {
             return Err(ProbabilityError::ZeroDenominator);
         }
         if num >= den {
-            return Self::one_or_range(num == den);
+            return Self::one_or_range_error(num == den);
         }
         let quotient = ((u128::from(num) << 64) + u128::from(den / 2)) / u128::from(den);
         Ok(Self::from_rounded(quotient, num == 0))
@@ -73,8 +73,8 @@ impl Probability {
 
     /// Converts a float, such as the result of an expression, rounding as described for [`Probability`].
     ///
-    /// Most decimals have no exact float: `from_f64(0.1)` is 102 steps above `parse("0.1")`. Use [`parse`](Self::parse)
-    /// for literals in a scenario.
+    /// Most decimals have no exact float: the threshold of `from_f64(0.1)` exceeds that of `parse("0.1")` by 102. Use
+    /// [`parse`](Self::parse) for literals in a scenario.
     ///
     /// # Errors
     /// Returns [`ProbabilityError::NotANumber`] for NaN, or [`ProbabilityError::Range`] for a value outside 0 to 1.
@@ -83,7 +83,7 @@ impl Probability {
             return Err(ProbabilityError::NotANumber);
         }
         if !(0.0..1.0).contains(&p) {
-            return Self::one_or_range(p == 1.0);
+            return Self::one_or_range_error(p == 1.0);
         }
         if p < TWO_MINUS_65 {
             return Ok(Self::from_rounded(0, p == 0.0));
@@ -93,12 +93,12 @@ impl Probability {
         let exponent = (bits >> 52) & 0x7FF;
         let m = u128::from((bits & ((1 << 52) - 1)) | (1 << 52));
         // Keep one extra bit for rounding.
-        let doubled = if exponent >= 1010 {
+        let half_steps = if exponent >= 1010 {
             m << (exponent - 1010)
         } else {
             m >> (1010 - exponent)
         };
-        Ok(Self::from_rounded((doubled + 1) >> 1, false))
+        Ok(Self::from_rounded((half_steps + 1) >> 1, false))
     }
 
     /// Creates a probability from its raw threshold. Every `u64` is valid.
@@ -127,18 +127,18 @@ impl Probability {
         word < self.threshold || self.is_always()
     }
 
-    fn one_or_range(one: bool) -> Result<Self, ProbabilityError> {
-        if one {
+    fn one_or_range_error(is_one: bool) -> Result<Self, ProbabilityError> {
+        if is_one {
             Ok(Self::ALWAYS)
         } else {
             Err(ProbabilityError::Range)
         }
     }
 
-    /// Creates a probability from a value below 1 that was rounded to `steps`. `zero` indicates that the exact value
-    /// was 0.
-    fn from_rounded(steps: u128, zero: bool) -> Self {
-        if zero {
+    /// Creates a probability from a value below 1. `steps` is the value rounded to units of 2⁻⁶⁴, and `is_zero`
+    /// indicates that the value was 0 before rounding.
+    fn from_rounded(steps: u128, is_zero: bool) -> Self {
+        if is_zero {
             return Self::NEVER;
         }
         let threshold = u64::try_from(steps).unwrap_or(u64::MAX);
@@ -156,8 +156,8 @@ impl FromStr for Probability {
     }
 }
 
-/// Formats the shortest decimal that parses back to the same threshold, with at most 20 decimals. If there are several,
-/// uses the nearest.
+/// Formats the shortest decimal that parses back to the same threshold, with at most 20 decimal places. Among equally
+/// short decimals, uses the one nearest to the exact value.
 impl fmt::Display for Probability {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_never() {
@@ -166,8 +166,8 @@ impl fmt::Display for Probability {
         if self.is_always() {
             return f.write_str("1");
         }
-        // After n decimals, `digits` holds them as an integer below 10²⁰, and `rest` is the remainder in steps of 2⁻⁶⁴
-        // · 10⁻ⁿ.
+        // After n decimal places, `digits` holds the digits as an integer below 10²⁰. `rest` is the remainder, in
+        // units of 2⁻⁶⁴ · 10⁻ⁿ.
         let mut digits: u128 = 0;
         let mut rest = u128::from(self.threshold);
         let mut power: u128 = 1;
@@ -180,12 +180,12 @@ impl fmt::Display for Probability {
             if rest * 2 <= STEPS && rest * 2 <= power {
                 return write!(f, "0.{digits:0n$}");
             }
-            let above = (STEPS - rest) * 2;
-            if above < STEPS && above < power {
+            let distance_above = (STEPS - rest) * 2;
+            if distance_above < STEPS && distance_above < power {
                 return write!(f, "0.{:0n$}", digits + 1);
             }
         }
-        unreachable!("10⁻²⁰ is less than half of 2⁻⁶⁴")
+        unreachable!("20 decimal places should round-trip, because 10⁻²⁰ is less than half of 2⁻⁶⁴")
     }
 }
 
@@ -205,7 +205,7 @@ impl fmt::Display for ProbabilityError {
 impl core::error::Error for ProbabilityError {}
 
 const STEPS: u128 = 1 << 64;
-/// Half a step.
+/// Half of the smallest probability step, 2⁻⁶⁴.
 const TWO_MINUS_65: f64 = 1.0 / 36_893_488_147_419_103_232.0;
 
 /// A decimal number `0.d₁d₂… · 10^exponent` whose first and last digits are nonzero. Zero has no digits.
@@ -218,16 +218,16 @@ impl Decimal {
     fn parse(bytes: &[u8], start: usize) -> Result<Self, ProbabilityError> {
         let mut digits = Vec::new();
         let mut point = 0_i64;
-        let mut at = start;
-        at = take_digits(bytes, at, |digit| {
+        let mut offset = start;
+        offset = take_digits(bytes, offset, |digit| {
             // Skip leading zeros.
             if digit > 0 || !digits.is_empty() {
                 digits.push(digit);
                 point += 1;
             }
         })?;
-        if bytes.get(at) == Some(&b'.') {
-            at = take_digits(bytes, at + 1, |digit| {
+        if bytes.get(offset) == Some(&b'.') {
+            offset = take_digits(bytes, offset + 1, |digit| {
                 if digit > 0 || !digits.is_empty() {
                     digits.push(digit);
                 } else {
@@ -236,20 +236,23 @@ impl Decimal {
             })?;
         }
         let mut exponent = 0_i64;
-        if matches!(bytes.get(at), Some(b'e' | b'E')) {
-            at += 1;
-            let negative = bytes.get(at) == Some(&b'-');
-            at += usize::from(matches!(bytes.get(at), Some(b'+' | b'-')));
-            at = take_digits(bytes, at, |digit| {
-                // The cap exceeds any string length and keeps the sum below from overflowing.
+        if matches!(bytes.get(offset), Some(b'e' | b'E')) {
+            offset += 1;
+            let negative = bytes.get(offset) == Some(&b'-');
+            offset += usize::from(matches!(bytes.get(offset), Some(b'+' | b'-')));
+            offset = take_digits(bytes, offset, |digit| {
+                // Cap the exponent so that `point + exponent` cannot overflow. The cap exceeds any string length, so
+                // it does not change the result.
                 exponent = (exponent * 10 + i64::from(digit)).min(1 << 59);
             })?;
             if negative {
                 exponent = -exponent;
             }
         }
-        if at < bytes.len() {
-            return Err(ProbabilityError::Syntax { offset_bytes: at });
+        if offset < bytes.len() {
+            return Err(ProbabilityError::Syntax {
+                offset_bytes: offset,
+            });
         }
         while digits.last() == Some(&0) {
             digits.pop();
@@ -265,41 +268,43 @@ impl Decimal {
             return Ok(Probability::NEVER);
         }
         if self.exponent > 0 {
-            return Probability::one_or_range(self.exponent == 1 && self.digits == [1]);
+            return Probability::one_or_range_error(self.exponent == 1 && self.digits == [1]);
         }
         // Multiply by 2⁶⁴ digit by digit, starting at the least significant. The final carry is the integer part of
-        // the product. The zeros directly after the decimal point are processed last, and more than 25 of them do not
-        // change the result.
+        // the product. The zeros directly after the decimal point are processed last. Only 25 of them are needed,
+        // because further zeros do not change the result.
         let zeros = self.exponent.unsigned_abs().min(25);
-        let mut first = 0;
+        let mut first_fraction_digit = 0;
         let mut carry: u128 = 0;
-        let leading = (0..zeros).map(|_| &0_u8);
-        for digit in self.digits.iter().rev().chain(leading) {
+        let leading_zeros = (0..zeros).map(|_| &0_u8);
+        for digit in self.digits.iter().rev().chain(leading_zeros) {
             let product = (u128::from(*digit) << 64) + carry;
-            first = product % 10;
+            first_fraction_digit = product % 10;
             carry = product / 10;
         }
-        let half = u128::from(first >= 5);
-        Ok(Probability::from_rounded(carry + half, false))
+        let round_up = u128::from(first_fraction_digit >= 5);
+        Ok(Probability::from_rounded(carry + round_up, false))
     }
 }
 
-/// Passes each digit from byte offset `at` onward to `each`, and returns the offset after the last digit. Fails if
+/// Passes each digit from byte `offset` onward to `on_digit`, and returns the offset after the last digit. Fails if
 /// there is no digit.
 fn take_digits(
     bytes: &[u8],
-    mut at: usize,
-    mut each: impl FnMut(u8),
+    mut offset: usize,
+    mut on_digit: impl FnMut(u8),
 ) -> Result<usize, ProbabilityError> {
-    let start = at;
-    while let Some(byte @ b'0'..=b'9') = bytes.get(at) {
-        each(byte - b'0');
-        at += 1;
+    let start = offset;
+    while let Some(byte @ b'0'..=b'9') = bytes.get(offset) {
+        on_digit(byte - b'0');
+        offset += 1;
     }
-    if at == start {
-        return Err(ProbabilityError::Syntax { offset_bytes: at });
+    if offset == start {
+        return Err(ProbabilityError::Syntax {
+            offset_bytes: offset,
+        });
     }
-    Ok(at)
+    Ok(offset)
 }
 
 #[cfg(test)]
@@ -314,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn exact_thresholds() {
+    fn parse_gives_exact_thresholds() {
         for (text, expected) in [
             ("0", 0),
             ("0.000", 0),
@@ -397,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn ratios() {
+    fn ratio_rounds_to_nearest_threshold() {
         let ratio = |num, den| Probability::ratio(num, den).map(Probability::threshold);
         assert_eq!(ratio(1, 2), Ok(1 << 63));
         assert_eq!(ratio(1, 10), Ok(threshold("0.1")));
@@ -412,7 +417,7 @@ mod tests {
     }
 
     #[test]
-    fn floats() {
+    fn from_f64_rounds_to_nearest_threshold() {
         let float = |p| Probability::from_f64(p).map(Probability::threshold);
         assert_eq!(float(0.0), Ok(0));
         assert_eq!(float(-0.0), Ok(0));
@@ -464,8 +469,8 @@ mod tests {
             return false;
         };
         let places = digits.len() - 1;
-        let cut: u128 = digits[..places].parse().unwrap_or(0);
-        [cut, cut + 1].iter().any(|candidate| {
+        let truncated: u128 = digits[..places].parse().unwrap_or(0);
+        [truncated, truncated + 1].iter().any(|candidate| {
             let text = format!("{candidate}e-{places}");
             Probability::parse(&text).is_ok_and(|p| p.threshold == threshold)
         })

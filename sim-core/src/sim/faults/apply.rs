@@ -1,7 +1,7 @@
 //! Applies faults when they begin and reverts them when they end.
 
 use super::fault::{Action, DiskFault, Fault, FaultDuration, Trigger, late_joiners};
-use super::{Dormant, Phase};
+use super::{DormantFault, Phase};
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
 use crate::sim::cluster::ErasedObservation;
@@ -24,13 +24,13 @@ impl AnyEngine<'_> {
     }
 
     pub(crate) fn begin_initial_faults(&mut self) {
-        for (node, number) in late_joiners(&self.faults.list) {
+        for (node, number) in late_joiners(&self.faults.definitions) {
             if self.is_local(node) && self.start_time() == SimTime::ZERO {
                 self.start_absent(node, number);
             }
         }
-        for index in self.faults.indexes() {
-            let fault = &self.faults.list[index as usize];
+        for index in self.faults.indices() {
+            let fault = &self.faults.definitions[index as usize];
             if fault.trigger == Trigger::Start && self.affects_instance(fault) {
                 self.begin_fault(index, 0);
             }
@@ -38,48 +38,54 @@ impl AnyEngine<'_> {
     }
 
     /// Begins the given faults, which were triggered by the event `cause`.
-    pub(crate) fn begin_faults(&mut self, due: Vec<u32>, cause: u64) {
-        due.into_iter()
+    pub(crate) fn begin_faults(&mut self, triggered: Vec<u32>, cause: u64) {
+        triggered
+            .into_iter()
             .for_each(|fault| self.begin_fault(fault, cause));
     }
 
-    /// Handles a scheduled phase of a fault. `last` is the time of the previous event.
-    pub(crate) fn on_fault_due(&mut self, index: u32, last: SimTime) {
-        let before = self.event_log.last_event();
+    /// Handles a scheduled phase of a fault. `previous_time` is the time of the previous event.
+    pub(crate) fn on_fault_due(&mut self, index: u32, previous_time: SimTime) {
+        let previous_event = self.event_log.last_event();
         match Phase::decode(index) {
             Phase::Begin(fault) => {
                 self.begin_fault(fault, 0);
-                let action = &self.faults.list[fault as usize].action;
-                let stops_or_starts = matches!(
+                let action = &self.faults.definitions[fault as usize].action;
+                let changes_node_status = matches!(
                     action,
                     Action::Crash { .. } | Action::Leave(_) | Action::Join(_)
                 );
-                if !stops_or_starts || self.event_log.last_event() == before {
-                    self.idle_period
-                        .extend(last, before, self.event_log.last_event());
+                if !changes_node_status || self.event_log.last_event() == previous_event {
+                    self.idle_period.extend(
+                        previous_time,
+                        previous_event,
+                        self.event_log.last_event(),
+                    );
                 }
             }
             Phase::End(fault) => {
                 self.end_fault(fault);
                 if !matches!(
-                    self.faults.list[fault as usize].action,
+                    self.faults.definitions[fault as usize].action,
                     Action::Crash { .. }
                 ) {
-                    self.extend_idle_period(last, before);
+                    self.extend_idle_period(previous_time, previous_event);
                 }
             }
             Phase::Flap(fault) => {
                 self.flap(fault);
-                self.extend_idle_period(last, before);
+                self.extend_idle_period(previous_time, previous_event);
             }
         }
     }
 
-    /// Keeps the system idle if the only event since event number `before` is a fault's own announcement.
-    fn extend_idle_period(&mut self, last: SimTime, before: u64) {
-        let after = self.event_log.last_event();
-        if after <= before + 1 {
-            self.idle_period.extend(last, before, after);
+    /// Extends the idle period if the fault caused no node activity, that is, if at most one event (the fault's own
+    /// start or end) follows `previous_event`.
+    fn extend_idle_period(&mut self, previous_time: SimTime, previous_event: u64) {
+        let latest_event = self.event_log.last_event();
+        if latest_event <= previous_event + 1 {
+            self.idle_period
+                .extend(previous_time, previous_event, latest_event);
         }
     }
 
@@ -89,9 +95,9 @@ impl AnyEngine<'_> {
             action,
             duration: fault_duration,
             trigger,
-        } = self.faults.list[index as usize].clone();
+        } = self.faults.definitions[index as usize].clone();
         let Some(action) = self.faults.resolve_target(index, action) else {
-            return; // No node has emitted the mark yet.
+            return; // The fault selects its target by a mark that no node has emitted yet.
         };
         // In real-time mode a fault can begin late, but it still ends at its scheduled time.
         let start = match trigger {
@@ -106,22 +112,26 @@ impl AnyEngine<'_> {
             }
         };
         let until = match (&action, fault_duration) {
-            // A fault that recurs forever is given no end time. Otherwise it would keep every deadline from expiring.
+            // A fault that recurs forever does not suspend deadlines, because no deadline would ever expire if it did.
             (Action::Leave(_), _) | (_, FaultDuration::Recurring(_)) => None,
             (Action::Join(_), _) => Some(self.scheduler.now()),
             _ => end,
         };
         if let Some(until) = until {
-            let blocks = matches!(action, Action::Crash { .. } | Action::Partition { .. });
-            self.faults
-                .dormant
-                .insert(number, Dormant { until, blocks });
+            let can_wake_system = matches!(action, Action::Crash { .. } | Action::Partition { .. });
+            self.faults.dormant_faults.insert(
+                number,
+                DormantFault {
+                    until,
+                    can_wake_system,
+                },
+            );
         }
         let has_begun = match action {
             Action::Crash { node, disk_lost } => {
                 let has_begun = self.crash(node, number, cause);
                 if let Some(at) = end.filter(|_| has_begun) {
-                    self.emit_output(|| Output::Returns {
+                    self.emit_output(|| Output::RestartScheduled {
                         node,
                         at,
                         disk_lost,
@@ -135,7 +145,7 @@ impl AnyEngine<'_> {
                 false
             }
             Action::Join(node) => {
-                self.faults.recurs = matches!(fault_duration, FaultDuration::Recurring(_));
+                self.faults.is_recurring = matches!(fault_duration, FaultDuration::Recurring(_));
                 self.join(node, number, cause);
                 false
             }
@@ -145,7 +155,7 @@ impl AnyEngine<'_> {
             }
         };
         if !has_begun {
-            self.faults.dormant.remove(&number);
+            self.faults.dormant_faults.remove(&number);
         } else if let Some(end) = end {
             self.schedule_fault_phase(Phase::End(index), end);
         }
@@ -156,13 +166,15 @@ impl AnyEngine<'_> {
         let now = self.scheduler.now();
         match action {
             Action::Crash { .. } | Action::Leave(_) | Action::Join(_) | Action::Pause(_) => {
-                unreachable!("begin_fault handles actions that require a particular node status")
+                unreachable!(
+                    "actions that depend on the node's status should be handled by begin_fault"
+                )
             }
-            Action::Targeted { .. } => unreachable!("the target has already been resolved"),
+            Action::Targeted { .. } => unreachable!("the target should already be resolved"),
             Action::Slow { node, processing } => {
                 self.processes
                     .fault_state(node)
-                    .slow
+                    .slowdowns
                     .add((processing, 0), number);
                 self.record_fault_start(node, NodeFlags::SLOW, number, cause);
             }
@@ -189,8 +201,14 @@ impl AnyEngine<'_> {
                 self.processes.fault_state(node).active_behaviors |= 1 << behavior;
                 self.record_fault_start(node, NodeFlags::BYZANTINE, number, cause);
             }
-            Action::DelaySends { node, by } => {
-                self.processes.fault_state(node).send_delays.add(by, number);
+            Action::DelaySends {
+                node,
+                delay: amount,
+            } => {
+                self.processes
+                    .fault_state(node)
+                    .send_delays
+                    .add(amount, number);
                 self.record_fault_start(node, NodeFlags::BYZANTINE_SENDS, number, cause);
             }
             Action::ForgeSender { node, sender } => {
@@ -206,18 +224,21 @@ impl AnyEngine<'_> {
                     DiskFault::Slow(latency) => disk.latency.add(latency, number),
                     DiskFault::LosesWrites(count) => disk.lost_writes.add(count, number),
                     DiskFault::TornWrite => disk.torn_writes.add((), number),
-                    DiskFault::Full(capacity) => {
-                        disk.full.add(disk.used.saturating_add(capacity), number)
-                    }
+                    DiskFault::Full(capacity) => disk
+                        .capacity_limits
+                        .add(disk.bytes_written.saturating_add(capacity), number),
                     DiskFault::Fails(p) => disk.write_failures.add(p, number),
                 }
                 self.record_fault_start(node, NodeFlags::DISK, number, cause);
             }
-            Action::ClockSkew { node, by } => {
+            Action::ClockSkew {
+                node,
+                offset: amount,
+            } => {
                 let clock = &mut self.processes.fault_state(node).clock;
-                clock.offset = clock.offset.saturating_add(by);
+                clock.offset = clock.offset.saturating_add(amount);
                 // A randomly sampled skew can be zero, which has no effect.
-                if by != 0 {
+                if amount != 0 {
                     clock.skews.push(number);
                 }
                 self.record_fault_start(node, NodeFlags::CLOCK, number, cause);
@@ -230,11 +251,11 @@ impl AnyEngine<'_> {
                 clock.update_drift_rate(now);
                 self.record_fault_start(node, NodeFlags::CLOCK, number, cause);
             }
-            Action::ClockStep { node, by } => {
+            Action::ClockStep { node, step: amount } => {
                 let clock = &mut self.processes.fault_state(node).clock;
-                clock.offset = clock.offset.saturating_add(by);
+                clock.offset = clock.offset.saturating_add(amount);
                 self.record_fault_start(node, NodeFlags::CLOCK, number, cause);
-                self.fire_fault(number, self.event_log.last_event());
+                self.record_fault_effect(number, self.event_log.last_event());
             }
             Action::Partition { flap, .. } => {
                 self.faults.partitions.push((index, true));
@@ -255,8 +276,8 @@ impl AnyEngine<'_> {
             action,
             duration: fault_duration,
             ..
-        } = self.faults.list[index as usize].clone();
-        self.faults.recurs = matches!(fault_duration, FaultDuration::Recurring(_));
+        } = self.faults.definitions[index as usize].clone();
+        self.faults.is_recurring = matches!(fault_duration, FaultDuration::Recurring(_));
         match action {
             Action::Crash { node, disk_lost } => self.recover(node, number, disk_lost),
             Action::Pause(node) => {
@@ -270,7 +291,9 @@ impl AnyEngine<'_> {
             }
             Action::Partition { .. } => {
                 let is_blocking = self.faults.partitions.contains(&(index, true));
-                self.faults.partitions.retain(|(cut, _)| *cut != index);
+                self.faults
+                    .partitions
+                    .retain(|(partition_index, _)| *partition_index != index);
                 // A flapping partition may currently be healed.
                 if is_blocking {
                     self.register_fault_event(EventKind::FaultEnd, NodeId::ALL, number, 0);
@@ -279,15 +302,15 @@ impl AnyEngine<'_> {
                 self.record_repair(self.event_log.last_event(), number);
             }
             Action::Slow { node, .. } => {
-                let slow = &mut self.processes.fault_state(node).slow;
+                let slow = &mut self.processes.fault_state(node).slowdowns;
                 slow.remove(number);
                 let is_last = slow.is_empty();
                 self.record_fault_end(node, is_last.then_some(NodeFlags::SLOW), number);
             }
             Action::BrownOut { node, .. } => {
-                let pace = &mut self.processes.fault_state(node).brownouts;
-                pace.remove(number);
-                let is_last = pace.is_empty();
+                let brownouts = &mut self.processes.fault_state(node).brownouts;
+                brownouts.remove(number);
+                let is_last = brownouts.is_empty();
                 self.record_fault_end(node, is_last.then_some(NodeFlags::BROWNOUT), number);
             }
             Action::Omit { node, .. } => {
@@ -317,7 +340,7 @@ impl AnyEngine<'_> {
                     DiskFault::Slow(_) => disk.latency.remove(number),
                     DiskFault::LosesWrites(_) => disk.lost_writes.remove(number),
                     DiskFault::TornWrite => disk.torn_writes.remove(number),
-                    DiskFault::Full(_) => disk.full.remove(number),
+                    DiskFault::Full(_) => disk.capacity_limits.remove(number),
                     DiskFault::Fails(_) => disk.write_failures.remove(number),
                 }
                 self.sync_disk(node);
@@ -330,25 +353,25 @@ impl AnyEngine<'_> {
                 clock.update_drift_rate(now);
                 self.record_fault_end(node, None, number);
             }
-            // A clock offset persists until the clock is stepped, and a node that left stays away until it joins.
+            // A clock offset persists until the clock is stepped, and a node that left is absent until it joins again.
             Action::ClockSkew { .. }
             | Action::ClockStep { .. }
             | Action::Leave(_)
             | Action::Join(_) => (),
-            Action::Targeted { .. } => unreachable!("the target has already been resolved"),
+            Action::Targeted { .. } => unreachable!("the target should already be resolved"),
         }
     }
 
     /// Sets a node flag and records the start of the fault.
     fn record_fault_start(&mut self, node: NodeId, kind: NodeFlags, fault: u32, cause: u64) {
-        self.processes.set(node, kind, true);
+        self.processes.set_flag(node, kind, true);
         self.register_fault_event(EventKind::Fault, node, fault, cause);
     }
 
     /// Records the end of a fault at a node, and clears the flag `kind` if one is given.
     fn record_fault_end(&mut self, node: NodeId, kind: Option<NodeFlags>, fault: u32) {
         if let Some(kind) = kind {
-            self.processes.set(node, kind, false);
+            self.processes.set_flag(node, kind, false);
         }
         let event = self.register_fault_event(EventKind::FaultEnd, node, fault, 0);
         self.record_repair(event, fault);
@@ -364,52 +387,54 @@ impl AnyEngine<'_> {
     ) -> u64 {
         let event = self.event(kind, node, u64::from(fault));
         self.trace_event(event, cause, node, |_| match kind {
-            EventKind::FaultEnd => TraceEventKind::Over(fault),
+            EventKind::FaultEnd => TraceEventKind::FaultEnd(fault),
             _ => TraceEventKind::Fault(fault),
         });
         event
     }
 
-    /// Suspends deadlines if a temporary fault has just fired for the first time since it began.
-    pub(crate) fn activate(&mut self, fault: u32, event: u64) {
-        let dormant = self.faults.dormant.remove(&fault);
-        if let Some(Dormant { until, blocks }) =
-            dormant.filter(|it| it.until >= self.scheduler.now())
+    /// Suspends liveness deadlines if `fault` is temporary and has just had its first effect since it began.
+    pub(crate) fn suspend_deadlines_on_first_effect(&mut self, fault: u32, event: u64) {
+        let dormant = self.faults.dormant_faults.remove(&fault);
+        if let Some(DormantFault {
+            until,
+            can_wake_system,
+        }) = dormant.filter(|it| it.until >= self.scheduler.now())
         {
             self.faults.outlasts_run |=
-                blocks && until.as_nanos() > self.limits.max_time.as_nanos();
-            self.disrupt(event, until);
+                can_wake_system && until.as_nanos() > self.limits.max_time.as_nanos();
+            self.suspend_deadlines(event, until);
         }
     }
 
     /// Suspends deadlines from now to `until`.
-    pub(crate) fn disrupt(&mut self, event: u64, until: SimTime) {
+    pub(crate) fn suspend_deadlines(&mut self, event: u64, until: SimTime) {
         self.faults.disruptions.add(self.scheduler.now(), until);
         self.observe(event, ErasedObservation::Disrupted(until));
     }
 
     /// Reports a node's first Byzantine deviation to the properties.
     pub(crate) fn report_byzantine(&mut self, node: NodeId, event: u64) {
-        if self.faults.byzantine.insert(node) {
-            self.observe(event, ErasedObservation::Failed(node));
+        if self.faults.byzantine_nodes.insert(node) {
+            self.observe(event, ErasedObservation::Byzantine(node));
         }
     }
 
     /// Reports a node's first omission to the properties.
     pub(crate) fn report_omission(&mut self, node: NodeId, event: u64) {
-        if self.faults.omitting.insert(node) {
+        if self.faults.omitting_nodes.insert(node) {
             self.observe(event, ErasedObservation::Omitted(node));
         }
     }
 
-    /// Records the repair of a temporary fault, if it ever fired. A fault that recurs forever never counts as repaired,
-    /// because that would keep every deadline from expiring.
+    /// Records that a temporary fault has ended. Does nothing if the fault never had an effect. A fault that recurs
+    /// forever never counts as repaired, because each repair would extend the deadlines and none would ever expire.
     pub(crate) fn record_repair(&mut self, event: u64, fault: u32) {
         if self.event_log.faults()[fault as usize].fired == 0 {
             return;
         }
         self.faults.set_last_repair(self.scheduler.now(), fault);
-        if !self.faults.recurs {
+        if !self.faults.is_recurring {
             self.observe(event, ErasedObservation::Healed);
         }
     }

@@ -54,7 +54,8 @@ pub enum Trigger {
         /// Number of messages.
         count: u64,
     },
-    /// Fires as soon as the given number of the node's writes are durable, before its next effect.
+    /// Fires as soon as the node has completed the given number of durable writes, before the node executes its next
+    /// effect.
     AfterWrites(NodeId, u64),
     /// Fires as soon as the node has executed the given number of effects of any kind, before the next one.
     AfterEffects(NodeId, u64),
@@ -73,18 +74,18 @@ pub enum Trigger {
 #[derive(Clone, Debug)]
 pub enum Action {
     /// Crashes the node (crash-stop, CGR 2.2.2). If the fault ends, the node restarts with a new program and boots from
-    /// its disk (crash-recovery, CGR 2.2.4) or from an empty one.
+    /// its disk (crash-recovery, CGR 2.2.4). If `disk_lost` is set, that disk is empty.
     Crash {
         /// The target node.
         node: NodeId,
         /// Whether the node also loses its stable storage.
         disk_lost: bool,
     },
-    /// Removes the node from the group gracefully. Unlike in a crash, its leave handler runs and can notify other
-    /// nodes.
+    /// Removes the node from the group gracefully. Unlike a crash, this runs the node's leave handler, which can notify
+    /// other nodes.
     Leave(NodeId),
-    /// Adds the node to the group. If it has not left before, it is not a member until then and boots for the first
-    /// time. Otherwise it restarts with a new program and boots from its disk.
+    /// Adds the node to the group. If the node has not left before, it is absent from the start of the run and boots
+    /// for the first time when it joins. A node that rejoins gets a new program and boots from its disk.
     Join(NodeId),
     /// Pauses the node and queues its incoming events. A step that is in progress still completes. A crash ends the
     /// pause, so the node is not paused after a restart.
@@ -111,8 +112,8 @@ pub enum Action {
         node: NodeId,
         /// Probability that an outgoing message is dropped.
         send: Probability,
-        /// Probability that an incoming message is dropped. A network duplicate is dropped if and only if the original
-        /// is.
+        /// Probability that an incoming message is dropped. A message and its network duplicate are either both dropped
+        /// or both received.
         receive: Probability,
     },
     /// Makes the node Byzantine by activating one of its behaviors.
@@ -127,13 +128,13 @@ pub enum Action {
         /// The target node.
         node: NodeId,
         /// Additional delay per message.
-        by: SimDuration,
+        delay: SimDuration,
     },
     /// Makes the node Byzantine by forging the sender of its messages.
     ForgeSender {
         /// The target node.
         node: NodeId,
-        /// The node that it impersonates.
+        /// The node that the target impersonates.
         sender: NodeId,
     },
     /// Injects a disk fault.
@@ -148,7 +149,7 @@ pub enum Action {
         /// The target node.
         node: NodeId,
         /// Offset in nanoseconds. A positive value puts the clock ahead of true time.
-        by: i64,
+        offset: i64,
     },
     /// Makes the node's wall clock and monotonic clock run fast or slow. Pending timers keep their deadlines.
     ClockDrift {
@@ -162,22 +163,23 @@ pub enum Action {
         /// The target node.
         node: NodeId,
         /// Step in nanoseconds. A positive value moves the clock forward.
-        by: i64,
+        step: i64,
     },
     /// Partitions the network.
     Partition {
         /// The links that are blocked.
         partition: NetworkPartition,
-        /// If set, the partition flaps. It alternates between blocking for the first duration and being healed for the
-        /// second.
+        /// If set, the partition flaps: it blocks messages for the first duration, heals for the second duration, and
+        /// repeats.
         flap: Option<(SimDuration, SimDuration)>,
     },
-    /// Applies an action to the node that most recently emitted a mark when the fault begins. Does nothing if no node
-    /// has emitted it.
+    /// Applies an action to the node that most recently emitted a mark. The node is selected when the fault begins.
+    /// Does nothing if no node has emitted the mark.
     Targeted {
         /// Name of the mark.
         mark: String,
-        /// The action to apply. The selected node replaces its target, or fills the empty side of a partition.
+        /// The action to apply. The selected node replaces the action's target. For a partition, the node fills the
+        /// empty side.
         action: Box<Action>,
     },
 }
@@ -217,7 +219,7 @@ impl Action {
                 }
                 NetworkPartition::Groups(_) | NetworkPartition::MajorityRing(_) => (),
             },
-            Action::Targeted { .. } => unreachable!("targeted actions cannot be nested"),
+            Action::Targeted { .. } => unreachable!("targeted actions should not be nested"),
         }
         self
     }
@@ -245,30 +247,31 @@ impl Action {
     }
 }
 
-/// Returns the nodes that join without having left before, each with the number of its join fault. These nodes are not
-/// initial members.
+/// Returns the nodes that join without having left before, each with the number of the fault that adds it. These nodes
+/// are not initial members.
 pub(crate) fn late_joiners(faults: &[Fault]) -> BTreeMap<NodeId, u32> {
-    let mut first: BTreeMap<NodeId, (SimDuration, Option<u32>)> = BTreeMap::new();
+    let mut first_change: BTreeMap<NodeId, (SimDuration, Option<u32>)> = BTreeMap::new();
     for fault in faults {
-        let (node, joins) = match fault.action {
+        let (node, join_fault) = match fault.action {
             Action::Join(node) => (node, Some(fault.number)),
             Action::Leave(node) => (node, None),
             _ => continue,
         };
-        // Order event-triggered faults after timed ones, because a node cannot leave before it has joined.
+        // The time of an event-triggered fault is unknown, so sort it after all timed faults. For a leave this is
+        // safe, because a node cannot leave before it has joined.
         let at = match fault.trigger {
             Trigger::Start => SimDuration::ZERO,
             Trigger::At(at) => at,
             _ => SimDuration::MAX,
         };
-        let earliest = first.entry(node).or_insert((at, joins));
+        let earliest = first_change.entry(node).or_insert((at, join_fault));
         if at < earliest.0 {
-            *earliest = (at, joins);
+            *earliest = (at, join_fault);
         }
     }
-    let newcomers = first.into_iter();
-    newcomers
-        .filter_map(|(node, (_, joins))| Some((node, joins?)))
+    let changes = first_change.into_iter();
+    changes
+        .filter_map(|(node, (_, join_fault))| Some((node, join_fault?)))
         .collect()
 }
 
@@ -296,7 +299,8 @@ pub enum FaultDuration {
     Until(SimDuration),
     /// The fault ends the given duration after it began.
     For(SimDuration),
-    /// For this duration, as part of a series that never ends. Its end is not a repair and extends no deadline.
+    /// The fault lasts for the given duration and belongs to a series that repeats forever. Its end does not count as a
+    /// repair and extends no deadline.
     Recurring(SimDuration),
 }
 
@@ -310,8 +314,8 @@ pub enum NetworkPartition {
     OneWay(NodeBitSet, NodeBitSet),
     /// Isolates each of these nodes from all other nodes.
     Isolated(NodeBitSet),
-    /// Arranges the nodes in a ring on which each reaches only its nearest neighbors, so that every node sees a
-    /// different majority (Jepsen's majorities ring). The vector holds the ring position of each node.
+    /// Arranges the nodes in a ring. Each node reaches only its nearest neighbors, so every node sees a different
+    /// majority (Jepsen's majorities ring). The vector holds the ring position of each node.
     MajorityRing(Vec<u32>),
 }
 
@@ -334,7 +338,8 @@ impl NetworkPartition {
                 let nodes = u32::try_from(positions.len())
                     .expect("the number of nodes should fit in a u32");
                 let distance = positions[from.index()].abs_diff(positions[to.index()]);
-                // A majority includes nodes / 2 other members, half of them on each side.
+                // A node needs `nodes / 2` other nodes for a majority. Half of them are on each side of it in the
+                // ring.
                 distance.min(nodes - distance) > (nodes / 2).div_ceil(2)
             }
         }
@@ -420,7 +425,7 @@ mod tests {
             action,
             duration: FaultDuration::Forever,
         };
-        let [new, rejoining, short_lived] = [NodeId(1), NodeId(2), NodeId(3)];
+        let [joiner, rejoining, short_lived] = [NodeId(1), NodeId(2), NodeId(3)];
         let triggered_leave = Fault {
             trigger: Trigger::AfterSends(short_lived, 5),
             ..fault(5, 0, Action::Leave(short_lived))
@@ -428,14 +433,14 @@ mod tests {
         let faults = [
             fault(0, 9, Action::Join(rejoining)),
             fault(1, 5, Action::Leave(rejoining)),
-            fault(2, 7, Action::Join(new)),
-            fault(3, 8, Action::Leave(new)),
+            fault(2, 7, Action::Join(joiner)),
+            fault(3, 8, Action::Leave(joiner)),
             fault(4, 9, Action::Join(short_lived)),
             triggered_leave,
         ];
         assert_eq!(
             late_joiners(&faults),
-            BTreeMap::from([(new, 2), (short_lived, 4)])
+            BTreeMap::from([(joiner, 2), (short_lived, 4)])
         );
     }
 
@@ -444,17 +449,20 @@ mod tests {
     fn majority_ring_gives_each_node_a_distinct_majority() {
         for nodes in 4..12_u32 {
             let partition = NetworkPartition::MajorityRing((0..nodes).collect());
-            let seen = |node: u32| -> Vec<u32> {
-                let sees = |other: &u32| !partition.blocks(NodeId(node), NodeId(*other));
-                (0..nodes).filter(sees).collect()
+            let reachable = |node: u32| -> Vec<u32> {
+                let can_reach = |other: &u32| !partition.blocks(NodeId(node), NodeId(*other));
+                (0..nodes).filter(can_reach).collect()
             };
             for node in 0..nodes {
-                let majority = seen(node);
+                let majority = reachable(node);
                 assert!(
                     majority.len() > nodes as usize / 2 && majority.len() < nodes as usize,
                     "{nodes}: {majority:?}"
                 );
-                assert!((0..node).all(|other| seen(other) != majority), "{nodes}");
+                assert!(
+                    (0..node).all(|other| reachable(other) != majority),
+                    "{nodes}"
+                );
             }
         }
     }

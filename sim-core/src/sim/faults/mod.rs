@@ -45,19 +45,19 @@ impl Phase {
     }
 }
 
-/// A temporary fault that has begun but has not fired yet.
+/// A temporary fault that has begun but has not had an effect yet.
 #[derive(Clone, Copy, Debug)]
-struct Dormant {
+struct DormantFault {
     until: SimTime,
-    /// Whether it is a crash or a partition, whose end can wake an idle system.
-    blocks: bool,
+    /// Whether the fault is a crash or a partition. The end of such a fault can wake an idle system.
+    can_wake_system: bool,
 }
 
 /// The faults of a run and their runtime state.
 #[derive(Clone, Debug)]
 pub(crate) struct Faults {
-    list: Vec<Fault>,
-    /// Pending triggers of the faults that start on an event and not at a fixed time.
+    definitions: Vec<Fault>,
+    /// Pending triggers of the faults that start on an event rather than at a fixed time.
     triggers: Triggers,
     /// Indexes of the active partitions, each with whether it is currently blocking messages.
     partitions: Vec<(u32, bool)>,
@@ -65,59 +65,61 @@ pub(crate) struct Faults {
     scheduled_flaps: usize,
     /// The end of the last fault or unstable period.
     last_repair: Option<FaultRepair>,
-    /// Temporary faults that suspend deadlines once they fire, by number.
-    dormant: BTreeMap<u32, Dormant>,
+    /// Temporary faults that have begun but have not had an effect yet, by fault number. Each one suspends deadlines at
+    /// its first effect.
+    dormant_faults: BTreeMap<u32, DormantFault>,
     disruptions: Disruptions,
-    /// The global stabilization time. Cleared once the checkers have observed the disruption that precedes it.
+    /// The global stabilization time (GST). Cleared once the checkers have been notified that the network is unstable
+    /// until GST.
     unstable_until: Option<SimTime>,
     /// Nodes that have already been reported to the checkers as omission-faulty or Byzantine.
-    omitting: BTreeSet<NodeId>,
-    byzantine: BTreeSet<NodeId>,
+    omitting_nodes: BTreeSet<NodeId>,
+    byzantine_nodes: BTreeSet<NodeId>,
     /// Whether a node restarts or a partition heals after the time limit, which could wake up an idle system.
     outlasts_run: bool,
-    /// The global stabilization time. Cleared once the checkers have observed that it has passed.
+    /// The global stabilization time (GST). Cleared once the checkers have been notified that GST has passed.
     pending_gst: Option<SimTime>,
     /// Whether the fault that is currently ending will recur.
-    recurs: bool,
+    is_recurring: bool,
     /// Marks that select fault targets, each with the node that emitted it most recently.
     mark_targets: BTreeMap<String, Option<NodeId>>,
 }
 
 impl Faults {
-    /// Creates the state for a list of faults, whose numbers must all be less than `fault_count`. `gst` is the
+    /// Creates the state for a list of faults. Every fault number must be less than `fault_count`. `gst` is the
     /// network's global stabilization time, if any.
-    pub(crate) fn new(list: Vec<Fault>, counted: u32, stabilises: Option<SimTime>) -> Faults {
+    pub(crate) fn new(definitions: Vec<Fault>, fault_count: u32, gst: Option<SimTime>) -> Faults {
         assert!(
-            list.iter().all(|fault| fault.number < counted),
+            definitions.iter().all(|fault| fault.number < fault_count),
             "a fault number is out of range"
         );
-        let mark_targets = list.iter().filter_map(|fault| match &fault.action {
+        let mark_targets = definitions.iter().filter_map(|fault| match &fault.action {
             Action::Targeted { mark, .. } => Some((mark.clone(), None)),
             _ => None,
         });
         Faults {
             mark_targets: mark_targets.collect(),
-            list,
+            definitions,
             triggers: Triggers::default(),
             partitions: Vec::new(),
             scheduled_flaps: 0,
             last_repair: None,
-            dormant: BTreeMap::new(),
-            disruptions: stabilises
+            dormant_faults: BTreeMap::new(),
+            disruptions: gst
                 .map(|gst| Disruptions::between(SimTime::ZERO, gst))
                 .unwrap_or_default(),
-            unstable_until: stabilises,
-            omitting: BTreeSet::new(),
-            byzantine: BTreeSet::new(),
+            unstable_until: gst,
+            omitting_nodes: BTreeSet::new(),
+            byzantine_nodes: BTreeSet::new(),
             outlasts_run: false,
-            pending_gst: stabilises,
-            recurs: false,
+            pending_gst: gst,
+            is_recurring: false,
         }
     }
 
     /// Returns the range of fault indexes.
-    pub(crate) fn indexes(&self) -> std::ops::Range<u32> {
-        0..u32::try_from(self.list.len()).expect("there should be fewer than 2^27 faults")
+    pub(crate) fn indices(&self) -> std::ops::Range<u32> {
+        0..u32::try_from(self.definitions.len()).expect("there should be fewer than 2^27 faults")
     }
 
     /// Returns whether no partition is active.
@@ -142,8 +144,8 @@ impl Faults {
         &self.disruptions
     }
 
-    /// Returns the global stabilization time, on the first call only.
-    pub(crate) const fn take_unstable_until(&mut self) -> Option<SimTime> {
+    /// Returns the global stabilization time on the first call, and `None` afterward.
+    pub(crate) const fn take_unreported_gst(&mut self) -> Option<SimTime> {
         self.unstable_until.take()
     }
 
@@ -154,13 +156,14 @@ impl Faults {
 
     /// Records the repair of a fault, unless the fault recurs.
     pub(crate) const fn set_last_repair(&mut self, at: SimTime, fault: u32) {
-        if !self.recurs {
+        if !self.is_recurring {
             let fault = Some(fault);
             self.last_repair = Some(FaultRepair { at, fault });
         }
     }
 
-    /// Returns the global stabilization time on the first call at or after that time, and records it as a repair.
+    /// Returns the global stabilization time (GST) and records it as a repair, once `now` has reached GST. All other
+    /// calls return `None`.
     pub(crate) fn take_elapsed_gst(&mut self, now: SimTime) -> Option<SimTime> {
         let at = self.pending_gst.take_if(|at| *at <= now)?;
         if self.last_repair.is_none_or(|last| last.at < at) {
@@ -171,8 +174,8 @@ impl Faults {
 
     /// Returns the longest delay that any Byzantine node adds to its messages.
     pub(crate) fn max_send_delay(&self) -> SimDuration {
-        let delays = self.list.iter().map(|fault| match fault.action {
-            Action::DelaySends { by, .. } => by,
+        let delays = self.definitions.iter().map(|fault| match fault.action {
+            Action::DelaySends { delay, .. } => delay,
             _ => SimDuration::ZERO,
         });
         delays.max().unwrap_or(SimDuration::ZERO)
@@ -185,8 +188,8 @@ impl Faults {
         }
         hash.write_bytes(format!("{:?}", self.triggers).as_bytes());
         if !self.mark_targets.is_empty() {
-            // A targeted fault stores its resolved target in the list.
-            hash.write_bytes(format!("{:?}{:?}", self.mark_targets, self.list).as_bytes());
+            // Resolving a target modifies `definitions`, so the definitions are part of the state.
+            hash.write_bytes(format!("{:?}{:?}", self.mark_targets, self.definitions).as_bytes());
         }
     }
 
@@ -210,16 +213,16 @@ impl Faults {
         };
         let target = self.mark_targets.get(&mark).copied().flatten()?;
         let action = action.with_target(target);
-        // Store the target, so that the end of the fault applies to the same node even if another one emits the mark
+        // Store the target, so that the end of the fault applies to the same node even if another node emits the mark
         // later.
-        self.list[index as usize].action = action.clone();
+        self.definitions[index as usize].action = action.clone();
         Some(action)
     }
 
-    /// Returns the number of a partition that blocks messages from `from` to `to`, if any.
+    /// Returns the fault number of a partition that blocks messages from `from` to `to`, if any.
     pub(crate) fn partition_between(&self, from: NodeId, to: NodeId) -> Option<u32> {
         let blocking = self.partitions.iter().filter(|(_, blocking)| *blocking);
-        let mut faults = blocking.map(|(index, _)| &self.list[*index as usize]);
+        let mut faults = blocking.map(|(index, _)| &self.definitions[*index as usize]);
         let blocks = |partition: &NetworkPartition| partition.blocks(from, to);
         faults
             .find(|fault| matches!(&fault.action, Action::Partition { partition, .. } if blocks(partition)))

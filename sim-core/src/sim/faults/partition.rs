@@ -11,7 +11,7 @@ impl AnyEngine<'_> {
     /// Toggles a flapping partition between blocking and healed, and schedules the next flap.
     pub(crate) fn flap(&mut self, index: u32) {
         self.faults.scheduled_flaps -= 1;
-        let (number, flap) = match &self.faults.list[index as usize] {
+        let (number, flap) = match &self.faults.definitions[index as usize] {
             Fault {
                 number,
                 action:

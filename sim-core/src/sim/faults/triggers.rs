@@ -63,11 +63,11 @@ impl CountTriggers {
     fn count(&mut self, node: NodeId, is_match: impl Fn(&Option<String>) -> bool) -> Vec<u32> {
         let mut triggered = Vec::new();
         for key in [node, NodeId::ALL] {
-            let Some(all) = self.0.get_mut(&key) else {
+            let Some(countdowns) = self.0.get_mut(&key) else {
                 continue;
             };
-            // The faults of a series share a filter, so evaluate it once per series.
-            let series = all.chunk_by_mut(|one, next| one.filter == next.filter);
+            // Consecutive faults of a repeating series share a filter, so evaluate the filter only once per series.
+            let series = countdowns.chunk_by_mut(|previous, next| previous.filter == next.filter);
             for countdown in series
                 .filter(|series| is_match(&series[0].filter))
                 .flatten()
@@ -77,8 +77,8 @@ impl CountTriggers {
                     triggered.push(countdown.fault);
                 }
             }
-            all.retain(|countdown| countdown.remaining > 0);
-            if all.is_empty() {
+            countdowns.retain(|countdown| countdown.remaining > 0);
+            if countdowns.is_empty() {
                 self.0.remove(&key);
             }
         }
@@ -97,8 +97,8 @@ impl Faults {
 impl AnyEngine<'_> {
     /// Schedules the timed faults and registers the triggers of all others.
     pub(crate) fn schedule_faults(&mut self) {
-        for index in self.faults.indexes() {
-            let fault = self.faults.list[index as usize].clone();
+        for index in self.faults.indices() {
+            let fault = self.faults.definitions[index as usize].clone();
             if let Action::Byzantine { node, behavior } = fault.action {
                 let behaviors = &mut self.processes.fault_state(node).behaviors;
                 let position = usize::from(behavior);
@@ -108,12 +108,14 @@ impl AnyEngine<'_> {
             if !self.affects_instance(&fault) {
                 continue;
             }
-            let since = self.start_time();
+            let start_time = self.start_time();
             let triggers = &mut self.faults.triggers;
             match &fault.trigger {
                 Trigger::Start => (),
-                Trigger::At(at) => self
-                    .schedule_fault_phase(Phase::Begin(index), SimTime::ZERO.after(*at).max(since)),
+                Trigger::At(at) => self.schedule_fault_phase(
+                    Phase::Begin(index),
+                    SimTime::ZERO.after(*at).max(start_time),
+                ),
                 Trigger::AfterSends(node, copies) => {
                     let SendTriggers {
                         remaining,
@@ -122,7 +124,8 @@ impl AnyEngine<'_> {
                     let position = thresholds.partition_point(|(count, _)| count <= copies);
                     thresholds.insert(position, (*copies, index));
                     *remaining = thresholds[0].0;
-                    self.processes.set(*node, NodeFlags::SEND_TRIGGER, true);
+                    self.processes
+                        .set_flag(*node, NodeFlags::SEND_TRIGGER, true);
                 }
                 Trigger::AfterReceives { node, kind, count } => {
                     triggers.receives.add(*node, *count, kind.as_ref(), index);
@@ -184,10 +187,10 @@ impl AnyEngine<'_> {
         self.begin_faults(triggered, event);
     }
 
-    /// Counts a send to `others` other nodes. If a trigger fires during the send, returns the number of copies that go
-    /// out before it.
+    /// Counts a send to `others` receivers, not including the sender. If a trigger fires during the send, returns the
+    /// number of copies that are sent before the trigger fires.
     pub(crate) fn sends_before_fault(&mut self, node: NodeId, others: u64) -> Option<u64> {
-        if !self.processes.has(node, NodeFlags::SEND_TRIGGER) {
+        if !self.processes.has_any_flag(node, NodeFlags::SEND_TRIGGER) {
             return None;
         }
         let SendTriggers { remaining, .. } = self.faults.triggers.sends.get_mut(&node)?;
@@ -217,7 +220,8 @@ impl AnyEngine<'_> {
             *remaining = count - sent;
         } else {
             self.faults.triggers.sends.remove(&node);
-            self.processes.set(node, NodeFlags::SEND_TRIGGER, false);
+            self.processes
+                .set_flag(node, NodeFlags::SEND_TRIGGER, false);
         }
         self.begin_faults(triggered, cause);
     }

@@ -15,17 +15,21 @@ impl AnyEngine<'_> {
         let Some((&sender, fault)) = forgery else {
             return from;
         };
-        // On authenticated links, the fault fires once for each rejected copy instead.
+        // On authenticated links, the fault is not counted here. It is counted once for each copy that is rejected.
         if !self.net.model.authenticated {
-            self.fire_fault(fault, event);
+            self.record_fault_effect(fault, event);
         }
         self.report_byzantine(from, event);
         sender
     }
 
-    /// Returns the number of the forgery fault if authentication rejects the node's messages.
+    /// If authentication rejects the messages of `from` as forged, returns the fault number of the forgery.
     pub(crate) fn rejected_forgery(&self, network: &NetworkModel, from: NodeId) -> Option<u32> {
-        if !network.authenticated || !self.processes.has(from, NodeFlags::BYZANTINE_SENDS) {
+        if !network.authenticated
+            || !self
+                .processes
+                .has_any_flag(from, NodeFlags::BYZANTINE_SENDS)
+        {
             return None;
         }
         let (_, fault) = self
@@ -36,19 +40,22 @@ impl AnyEngine<'_> {
         Some(fault)
     }
 
-    /// Returns the delay that a Byzantine sender adds to this copy.
+    /// Returns the delay that a Byzantine sender adds to the copy of message `slot` that is addressed to `to`.
     pub(crate) fn byzantine_delay(&mut self, from: NodeId, slot: u32, to: NodeId) -> SimDuration {
-        if !self.processes.has(from, NodeFlags::BYZANTINE_SENDS) {
+        if !self
+            .processes
+            .has_any_flag(from, NodeFlags::BYZANTINE_SENDS)
+        {
             return SimDuration::ZERO;
         }
         let state = self.processes.get_fault_state(from);
-        let Some((&by, fault)) = state.and_then(|state| state.send_delays.last()) else {
+        let Some((&delay, fault)) = state.and_then(|state| state.send_delays.last()) else {
             return SimDuration::ZERO;
         };
         let message = self.net.in_flight.get(slot);
         let event = message.first_event + message.copy_index(to, &self.net.model.overlay);
-        self.fire_fault(fault, event);
+        self.record_fault_effect(fault, event);
         self.report_byzantine(from, event);
-        by
+        delay
     }
 }

@@ -14,8 +14,8 @@ use super::{NetworkKeys, SECOND_DRAW};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Channels {
     channels: BTreeMap<(NodeId, NodeId), Channel>,
-    /// On a shared medium, the departure time of the current multicast's frame and whether that frame has been counted.
-    /// A multicast is one frame even if a fault splits it.
+    /// On a shared medium, the departure time of the frame that carries the current multicast, and whether that frame
+    /// has been counted. A multicast uses one frame even if a fault begins between two of its copies.
     frame_departure: Option<SimTime>,
     frame_counted: bool,
 }
@@ -23,10 +23,10 @@ pub(crate) struct Channels {
 #[derive(Clone, Copy, Debug, Default)]
 struct Channel {
     /// Whether the Gilbert-Elliott model is in the bad state.
-    bad: bool,
+    in_bad_state: bool,
     /// Time at which the transmit queue becomes empty, in nanoseconds.
     busy_until: u64,
-    /// On a recorded channel, the cumulative capacity that has been consumed.
+    /// The cumulative capacity that has been consumed. Used only if the channel replays a link trace.
     consumed: u128,
     /// Arrival time of the latest message, in nanoseconds.
     last_arrival: u64,
@@ -44,7 +44,8 @@ impl Channels {
         (self.frame_departure, self.frame_counted) = (None, false);
     }
 
-    /// Returns `true` on the first call for a send. On a shared medium, all copies of a multicast travel in one frame.
+    /// Returns `true` on the first call after `begin_send`. On a shared medium, all copies of a multicast travel in one
+    /// frame.
     pub(crate) fn is_new_frame(&mut self) -> bool {
         !std::mem::replace(&mut self.frame_counted, true)
     }
@@ -76,9 +77,13 @@ impl Channels {
             } => {
                 let transitions = keys.burst.at(sender, copy.ordinal);
                 let channel = self.channels.entry((copy.from, copy.to)).or_default();
-                let p = if channel.bad { to_good } else { to_bad };
-                channel.bad ^= transitions.chance(lane, p);
-                let p = if channel.bad { bad } else { good };
+                let p = if channel.in_bad_state {
+                    to_good
+                } else {
+                    to_bad
+                };
+                channel.in_bad_state ^= transitions.chance(lane, p);
+                let p = if channel.in_bad_state { bad } else { good };
                 draws.chance(lane, p)
             }
         }
@@ -114,12 +119,12 @@ impl Channels {
             return Some(departure);
         }
         let (now, bandwidth) = (now.as_nanos(), model.bandwidth?);
-        let busy = channel.busy_until.saturating_sub(now);
-        if bandwidth.queued_bytes(busy).saturating_add(copy.size) > bandwidth.queue {
+        let busy_ns = channel.busy_until.saturating_sub(now);
+        if bandwidth.queued_bytes(busy_ns).saturating_add(copy.size) > bandwidth.queue {
             return None;
         }
         channel.busy_until = now
-            .saturating_add(busy)
+            .saturating_add(busy_ns)
             .saturating_add(bandwidth.transmission_time(copy.size));
         let departure = SimTime::from_nanos(channel.busy_until);
         self.frame_departure = Some(departure);
@@ -130,15 +135,15 @@ impl Channels {
     pub(super) fn hash(&self, now: SimTime, hash: &mut StableHasher) {
         for ((from, to), channel) in &self.channels {
             let remaining = |at: u64| at.saturating_sub(now.as_nanos());
-            let (busy, last) = (
+            let (busy_ns, last) = (
                 remaining(channel.busy_until),
                 remaining(channel.last_arrival),
             );
-            if busy > 0 || last > 0 || channel.bad {
+            if busy_ns > 0 || last > 0 || channel.in_bad_state {
                 hash.write_word(u64::from(from.0) << 32 | u64::from(to.0));
-                hash.write_word(busy);
+                hash.write_word(busy_ns);
                 hash.write_word(last);
-                hash.write_word(channel.bad.into());
+                hash.write_word(channel.in_bad_state.into());
             }
         }
     }

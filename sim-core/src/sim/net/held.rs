@@ -19,7 +19,7 @@ pub(crate) struct HeldMessage {
     pub(super) slot: u32,
     /// The network delay after release, and the additional delay from a Byzantine sender.
     delay: [SimDuration; 2],
-    /// Whether the copy has a scripted delay. That disruption lasts until the copy arrives.
+    /// Whether the copy has a scripted delay. Such a delay suspends deadlines until the copy arrives.
     is_delayed: bool,
 }
 
@@ -53,7 +53,7 @@ impl AnyEngine<'_> {
         });
     }
 
-    /// Releases the held copies that no partition blocks any longer, in the order in which they were sent.
+    /// Releases the held copies that are no longer blocked by a partition, in send order.
     pub(crate) fn release_held(&mut self) {
         let network = Rc::clone(&self.net.model);
         for held in std::mem::take(&mut self.net.held) {
@@ -79,7 +79,7 @@ impl AnyEngine<'_> {
             let model = network.channel_model(from, to);
             let at = self.arrival_time(&network, model, copy, self.scheduler.now(), delay);
             if is_delayed {
-                self.disrupt(self.event_log.last_event(), at);
+                self.suspend_deadlines(self.event_log.last_event(), at);
             }
             if self.schedule_arrival(to, at, slot) == 0 {
                 let remaining = self.net.in_flight.get(slot).remaining;

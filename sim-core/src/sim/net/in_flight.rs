@@ -20,30 +20,31 @@ pub(crate) struct Envelope {
     pub(crate) to: Group,
     /// Sequence number among the sender's sends, used as the ordinal for random draws.
     pub(crate) ordinal: u32,
-    /// Index of the first copy among the receivers. Nonzero if a fault has split the multicast.
-    pub(crate) start: u32,
+    /// Index of the first copy's receiver in the group `to`. Nonzero if a fault began in the middle of the multicast
+    /// and this envelope holds the remaining copies.
+    pub(crate) first_receiver_index: u32,
     /// Send time.
     pub(crate) sent_at: SimTime,
     /// Event number and message number of the first copy. The other copies are numbered consecutively in receiver
     /// order.
     pub(crate) first_event: u64,
     pub(crate) first_message: u64,
-    /// Length of the causal chain of network messages that led to this one, excluding itself.
+    /// Length of the causal chain of network messages that led to this message, not counting the message itself.
     pub(crate) depth: u32,
     /// Number of copies that have not arrived yet.
     pub(crate) remaining: u32,
-    /// Payload size in bytes of the canonical encoding.
+    /// Size of the payload's canonical encoding, in bytes.
     pub(crate) size: u32,
 }
 
-/// Accounted overhead per message in bytes, somewhat above the actual size on a 64-bit machine. Do not change it,
-/// because it determines when a run hits the memory limit.
+/// Fixed overhead in bytes that each message counts toward the memory limit. This is somewhat above the actual size on
+/// a 64-bit machine. Do not change the value, because it determines when a run hits the limit.
 const BYTES_PER_MESSAGE: u64 = 104;
 
 impl Envelope {
-    /// Returns the accounted size in bytes.
+    /// Returns the number of bytes that the message counts toward the memory limit.
     #[inline]
-    fn bytes(&self) -> u64 {
+    fn accounted_bytes(&self) -> u64 {
         BYTES_PER_MESSAGE + u64::from(self.size)
     }
 
@@ -51,12 +52,13 @@ impl Envelope {
     #[inline]
     pub(crate) fn copy_index(&self, receiver: NodeId, overlay: &Overlay) -> u64 {
         let index = self.to.receiver_index(self.sender, receiver, overlay);
-        u64::from(index - self.start)
+        u64::from(index - self.first_receiver_index)
     }
 }
 
-/// Compact metadata for a unicast that is only delayed and is not traced. It takes 16 bytes instead of 72, which halves
-/// the total memory with a million messages in flight (benchmark W2 at 10^6: 41 bytes per message instead of 81).
+/// Compact metadata for an untraced unicast on a network that only delays messages. It takes 16 bytes instead of 72.
+/// This halves the total memory with a million messages in flight (benchmark W2 at 10^6: 41 bytes per message instead
+/// of 81).
 #[derive(Clone, Copy, Debug)]
 struct CompactUnicast {
     from: NodeId,
@@ -65,16 +67,16 @@ struct CompactUnicast {
     size: u16,
     /// The 48-bit message number, split in two to avoid 8-byte alignment. At one message per microsecond, 48 bits last
     /// for nine years.
-    high: u16,
-    low: u32,
+    number_high: u16,
+    number_low: u32,
 }
 
 const EMPTY_UNICAST: CompactUnicast = CompactUnicast {
     from: NodeId(0),
     depth: 0,
     size: 0,
-    high: 0,
-    low: 0,
+    number_high: 0,
+    number_low: 0,
 };
 
 /// A message copy that is arriving at a node.
@@ -82,7 +84,7 @@ const EMPTY_UNICAST: CompactUnicast = CompactUnicast {
 pub(crate) struct ArrivingCopy {
     /// Slot of the payload, which is freed after the last copy.
     pub(crate) body: u32,
-    pub(crate) last: bool,
+    pub(crate) is_last_copy: bool,
     /// Claimed sender.
     pub(crate) from: NodeId,
     /// Actual sender and its send ordinal. The ordinal is needed only for receive omissions.
@@ -90,7 +92,7 @@ pub(crate) struct ArrivingCopy {
     pub(crate) ordinal: u32,
     /// Whether the node sent the message to itself.
     pub(crate) is_loopback: bool,
-    /// Message number and number of the send event. The latter is needed only for tracing.
+    /// The message number, and the number of the send event. The event number is needed only for tracing.
     pub(crate) number: u64,
     pub(crate) event: u64,
     /// Send time, needed only for tracing.
@@ -105,7 +107,7 @@ pub(crate) struct InFlight {
     messages: Slab<Envelope>,
     /// Compact unicasts, indexed by the slot of their payload.
     unicasts: Vec<CompactUnicast>,
-    /// Total accounted size in bytes.
+    /// Total bytes that the messages count toward the memory limit.
     bytes: u64,
     /// Number of copies that have not arrived yet.
     copies: u64,
@@ -126,7 +128,7 @@ impl InFlight {
         self.copies
     }
 
-    /// Returns the total accounted size in bytes.
+    /// Returns the total bytes that the messages count toward the memory limit.
     pub(crate) const fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -148,7 +150,7 @@ impl InFlight {
     /// Inserts a message and returns its slot.
     #[inline]
     pub(crate) fn insert(&mut self, message: Envelope) -> u32 {
-        self.bytes += message.bytes();
+        self.bytes += message.accounted_bytes();
         self.messages.insert(message)
     }
 
@@ -162,7 +164,7 @@ impl InFlight {
         [size, depth]: [u32; 2],
         number: u64,
     ) -> bool {
-        let (Ok(high), Ok(size)) = (u16::try_from(number >> 32), u16::try_from(size)) else {
+        let (Ok(number_high), Ok(size)) = (u16::try_from(number >> 32), u16::try_from(size)) else {
             return false;
         };
         self.bytes += BYTES_PER_MESSAGE + u64::from(size);
@@ -171,8 +173,8 @@ impl InFlight {
             from,
             depth: depth.saturating_add(1),
             size,
-            high,
-            low: low_half(number),
+            number_high,
+            number_low: low_half(number),
         };
         let slot = body as usize;
         if self.unicasts.len() <= slot {
@@ -182,7 +184,7 @@ impl InFlight {
         true
     }
 
-    /// Sets the number of copies that will arrive. If it is zero, removes the message and returns the slot of its
+    /// Sets the number of copies that will arrive. If `copies` is zero, removes the message and returns the slot of its
     /// payload, which the caller must free.
     #[must_use]
     pub(crate) fn set_remaining(&mut self, slot: u32, copies: u32) -> Option<u32> {
@@ -192,7 +194,7 @@ impl InFlight {
         if copies > 0 {
             return None;
         }
-        self.bytes -= message.bytes();
+        self.bytes -= message.accounted_bytes();
         Some(self.messages.remove(slot).body)
     }
 
@@ -203,8 +205,8 @@ impl InFlight {
     }
 
     /// Returns the claimed sender, the actual sender and the payload of a scheduled message.
-    pub(crate) fn message(&self, due: ScheduledEvent) -> (NodeId, NodeId, ValueRef) {
-        match due {
+    pub(crate) fn message(&self, scheduled: ScheduledEvent) -> (NodeId, NodeId, ValueRef) {
+        match scheduled {
             ScheduledEvent::Unicast(slot) => {
                 let from = self.unicasts[slot as usize].from;
                 (from, from, ValueRef::Message(slot))
@@ -217,15 +219,15 @@ impl InFlight {
                     ValueRef::Message(message.body),
                 )
             }
-            _ => unreachable!("only message events are in flight"),
+            _ => unreachable!("the scheduled event should be a message"),
         }
     }
 
     /// Loads the metadata for the given upcoming events into the CPU cache.
-    pub(crate) fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32 {
-        next.iter().fold(0, |checksum, (_, due)| {
+    pub(crate) fn prefetch(&self, upcoming: &[(NodeId, ScheduledEvent)]) -> u32 {
+        upcoming.iter().fold(0, |checksum, (_, scheduled)| {
             checksum
-                ^ match due {
+                ^ match scheduled {
                     ScheduledEvent::Unicast(slot) => self.unicasts[*slot as usize].depth,
                     ScheduledEvent::Message(slot) => self.messages.get(*slot).depth,
                     _ => 0,
@@ -233,18 +235,18 @@ impl InFlight {
         })
     }
 
-    /// Takes the copy that arrives at `node`. The last copy removes the message.
+    /// Takes the copy that arrives at `node`. If this is the last copy, also removes the message.
     #[inline(always)]
     pub(crate) fn arrive(&mut self, slot: u32, node: NodeId, overlay: &Overlay) -> ArrivingCopy {
         let message = self.messages.get_mut(slot);
         message.remaining -= 1;
         self.copies -= 1;
-        // A forged sender applies only to other receivers. A node recognizes its own messages.
+        // Only other nodes see a forged sender. A message that a node sends to itself keeps its actual sender.
         let is_loopback = message.sender == node;
         let index = message.copy_index(node, overlay);
-        let arriving = ArrivingCopy {
+        let copy = ArrivingCopy {
             body: message.body,
-            last: message.remaining == 0,
+            is_last_copy: message.remaining == 0,
             from: if is_loopback { node } else { message.from },
             sender: message.sender,
             ordinal: message.ordinal,
@@ -255,11 +257,11 @@ impl InFlight {
             // Saturate, because a datagram from a real network can contain any depth.
             depth: message.depth.saturating_add(u32::from(!is_loopback)),
         };
-        if arriving.last {
-            self.bytes -= message.bytes();
+        if copy.is_last_copy {
+            self.bytes -= message.accounted_bytes();
             self.messages.remove(slot);
         }
-        arriving
+        copy
     }
 
     /// Takes a unicast that was stored in compact form.
@@ -269,19 +271,19 @@ impl InFlight {
             from,
             depth,
             size,
-            high,
-            low,
+            number_high,
+            number_low,
         } = self.unicasts[slot as usize];
         self.bytes -= BYTES_PER_MESSAGE + u64::from(size);
         self.copies -= 1;
         ArrivingCopy {
             body: slot,
-            last: true,
+            is_last_copy: true,
             from,
             sender: from,
             ordinal: 0,
             is_loopback: false,
-            number: u64::from(high) << 32 | u64::from(low),
+            number: u64::from(number_high) << 32 | u64::from(number_low),
             event: 0,
             sent_at: SimTime::ZERO,
             depth,
@@ -309,7 +311,7 @@ mod tests {
             sender: NodeId(1),
             to,
             ordinal: 5,
-            start: 0,
+            first_receiver_index: 0,
             sent_at: SimTime::ZERO,
             first_event: 0,
             first_message: number,
@@ -369,10 +371,16 @@ mod tests {
         assert_eq!(in_flight.set_remaining(slot, 3), None);
         assert_eq!(in_flight.copies(), 3);
         let arrive = |node| in_flight.arrive(slot, NodeId(node), &overlay);
-        let arrived = [3, 0, 2].map(arrive).map(|copy| (copy.number, copy.last));
-        assert_eq!(arrived, [(12, false), (10, false), (11, true)]);
+        let arrivals = [3, 0, 2]
+            .map(arrive)
+            .map(|copy| (copy.number, copy.is_last_copy));
+        assert_eq!(arrivals, [(12, false), (10, false), (11, true)]);
         let slot = in_flight.insert(message(Group::Others, 10, 0));
-        assert_eq!(in_flight.set_remaining(slot, 0), Some(3), "no copy arrives");
+        assert_eq!(
+            in_flight.set_remaining(slot, 0),
+            Some(3),
+            "a message without remaining copies should be removed"
+        );
         assert_eq!(in_flight.bytes(), 0);
     }
 }

@@ -6,11 +6,11 @@ use crate::kernel::time::{SimDuration, SimTime};
 
 /// One bit in capacity units. Capacity is counted in billionths of a bit, so that a bit rate times nanoseconds is an
 /// integer.
-const BIT: u128 = 1_000_000_000;
+const UNITS_PER_BIT: u128 = 1_000_000_000;
 
 /// The capacity of one delivery opportunity in a packet-delivery trace (Winstein, Sivaraman, Balakrishnan 2013;
 /// Mahimahi, Netravali et al. 2015). Each opportunity carries 1504 bytes from one or more messages.
-const PACKET: u128 = 1504 * 8 * BIT;
+const PACKET_CAPACITY: u128 = 1504 * 8 * UNITS_PER_BIT;
 
 /// A recording of the capacity, delay and loss of a link.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub struct LinkTrace {
     length: u64,
     capacity: Capacity,
     /// Start time, delay and loss probability of each interval, sorted by time and starting at zero.
-    changes: Vec<(u64, SimDuration, Probability)>,
+    intervals: Vec<(u64, SimDuration, Probability)>,
 }
 
 /// The link conditions during one interval of a trace.
@@ -55,7 +55,7 @@ pub enum LinkTraceError {
     OutOfOrder(usize),
     /// The capacity is always zero.
     ZeroCapacity,
-    /// Only some samples specify a capacity. The sample at this index is the first that differs.
+    /// Only some samples specify a capacity. The index refers to the first sample that differs from sample 0.
     MixedCapacity(usize),
 }
 
@@ -63,8 +63,8 @@ impl LinkTrace {
     /// Creates a trace from samples that are sorted by time and start at zero. The trace ends at `end`.
     ///
     /// # Errors
-    /// Returns an error if the samples are empty or unsorted, if `end` is not after the last one, if only some specify
-    /// a capacity, or if the capacity is always zero.
+    /// Returns an error if the samples are empty or unsorted, if `end` is not after the last sample, if only some
+    /// samples specify a capacity, or if the capacity is always zero.
     pub fn from_samples(
         samples: &[LinkSample],
         end: SimDuration,
@@ -83,28 +83,33 @@ impl LinkTrace {
             return Err(LinkTraceError::Empty);
         }
         let is_limited = first.bits_per_second.is_some();
-        let differs = |entry: &LinkSample| entry.bits_per_second.is_some() != is_limited;
-        if let Some(index) = samples.iter().position(differs) {
+        let has_other_capacity_kind =
+            |entry: &LinkSample| entry.bits_per_second.is_some() != is_limited;
+        if let Some(index) = samples.iter().position(has_other_capacity_kind) {
             return Err(LinkTraceError::MixedCapacity(index));
         }
         let ends = samples[1..].iter().map(|next| next.from).chain([end]);
-        let mut before = 0;
+        let mut prior_capacity = 0;
         let rates = samples.iter().zip(ends).filter_map(|(entry, end)| {
-            let (from, rate, cumulative) = (entry.from.as_nanos(), entry.bits_per_second?, before);
-            before += u128::from(rate) * u128::from(end.as_nanos() - from);
+            let (from, rate, cumulative) = (
+                entry.from.as_nanos(),
+                entry.bits_per_second?,
+                prior_capacity,
+            );
+            prior_capacity += u128::from(rate) * u128::from(end.as_nanos() - from);
             Some((from, rate, cumulative))
         });
         let rates: Vec<_> = rates.collect();
-        if is_limited && before == 0 {
+        if is_limited && prior_capacity == 0 {
             return Err(LinkTraceError::ZeroCapacity);
         }
         Ok(LinkTrace {
             length: end.as_nanos(),
             capacity: match is_limited {
-                true => Capacity::Rates(rates, before),
+                true => Capacity::Rates(rates, prior_capacity),
                 false => Capacity::Unlimited,
             },
-            changes: samples
+            intervals: samples
                 .iter()
                 .map(|entry| (entry.from.as_nanos(), entry.delay, entry.loss))
                 .collect(),
@@ -126,7 +131,7 @@ impl LinkTrace {
         Ok(LinkTrace {
             length: last.as_nanos(),
             capacity: Capacity::Packets(times.iter().map(|time| time.as_nanos()).collect()),
-            changes: Vec::new(),
+            intervals: Vec::new(),
         })
     }
 
@@ -145,23 +150,23 @@ impl LinkTrace {
     /// Returns whether any interval has a nonzero loss probability.
     #[must_use]
     pub fn is_lossy(&self) -> bool {
-        self.changes.iter().any(|(.., loss)| !loss.is_never())
+        self.intervals.iter().any(|(.., loss)| !loss.is_never())
     }
 
     /// Returns the maximum delay in the trace.
     #[must_use]
     pub fn max_delay(&self) -> SimDuration {
-        let delays = self.changes.iter().map(|(_, delay, _)| *delay);
+        let delays = self.intervals.iter().map(|(_, delay, _)| *delay);
         delays.max().unwrap_or_default()
     }
 
     /// Returns the delay and the loss probability for a message sent at time `at`.
     pub(crate) fn delay_and_loss(&self, at: SimTime) -> (SimDuration, Probability) {
         let at = at.as_nanos() % self.length;
-        let index = self.changes.partition_point(|(from, ..)| *from <= at);
+        let index = self.intervals.partition_point(|(from, ..)| *from <= at);
         let interval = index
             .checked_sub(1)
-            .and_then(|index| self.changes.get(index));
+            .and_then(|index| self.intervals.get(index));
         interval.map_or(
             (SimDuration::ZERO, Probability::NEVER),
             |(_, delay, loss)| (*delay, *loss),
@@ -176,40 +181,43 @@ impl LinkTrace {
         match &self.capacity {
             Capacity::Unlimited => 0,
             Capacity::Rates(rates, total) => {
-                let (times, rest) = (at / self.length, at % self.length);
-                let index = rates.partition_point(|(from, ..)| *from <= rest) - 1;
-                let (from, rate, before) = rates[index];
-                u128::from(times) * total + before + u128::from(rate) * u128::from(rest - from)
+                let (cycles, remainder) = (at / self.length, at % self.length);
+                let index = rates.partition_point(|(from, ..)| *from <= remainder) - 1;
+                let (from, rate, prior_capacity) = rates[index];
+                u128::from(cycles) * total
+                    + prior_capacity
+                    + u128::from(rate) * u128::from(remainder - from)
             }
             // The last opportunity of a trace coincides with the start of its next repetition.
             Capacity::Packets(packets) => {
-                let (times, rest) = (last / self.length, last % self.length);
-                let now = packets.partition_point(|packet| *packet <= rest);
-                PACKET * (u128::from(times) * packets.len() as u128 + now as u128)
+                let (cycles, remainder) = (last / self.length, last % self.length);
+                let now = packets.partition_point(|packet| *packet <= remainder);
+                PACKET_CAPACITY * (u128::from(cycles) * packets.len() as u128 + now as u128)
             }
         }
     }
 
     /// Returns the time at which the cumulative capacity reaches `amount`, which must be greater than zero.
     fn time_to_reach(&self, amount: u128) -> u64 {
-        let absolute_time = |times: u128, rest: u64| {
-            let at = times.saturating_mul(self.length.into()) + u128::from(rest);
+        let absolute_time = |cycles: u128, remainder: u64| {
+            let at = cycles.saturating_mul(self.length.into()) + u128::from(remainder);
             u64::try_from(at).unwrap_or(u64::MAX)
         };
         match &self.capacity {
             Capacity::Unlimited => 0,
             Capacity::Rates(rates, total) => {
-                let (times, rest) = ((amount - 1) / total, (amount - 1) % total + 1);
-                let index = rates.partition_point(|(.., before)| *before < rest) - 1;
-                let (from, rate, before) = rates[index];
-                let duration = (rest - before).div_ceil(rate.into());
+                let (cycles, remainder) = ((amount - 1) / total, (amount - 1) % total + 1);
+                let index =
+                    rates.partition_point(|(.., prior_capacity)| *prior_capacity < remainder) - 1;
+                let (from, rate, prior_capacity) = rates[index];
+                let duration = (remainder - prior_capacity).div_ceil(rate.into());
                 absolute_time(
-                    times,
+                    cycles,
                     from + u64::try_from(duration).unwrap_or(u64::MAX - from),
                 )
             }
             Capacity::Packets(packets) => {
-                let number = (amount - 1) / PACKET;
+                let number = (amount - 1) / PACKET_CAPACITY;
                 let count = packets.len() as u128;
                 let index = usize::try_from(number % count).unwrap_or(0);
                 absolute_time(number / count, packets[index])
@@ -228,11 +236,11 @@ impl LinkTrace {
     ) -> Option<SimTime> {
         let elapsed_capacity = self.capacity_before(now.as_nanos());
         let backlog = consumed.saturating_sub(elapsed_capacity);
-        let size = u128::from(bytes) * 8 * BIT;
-        if backlog + size > u128::from(queue) * 8 * BIT {
+        let size = u128::from(bytes) * 8 * UNITS_PER_BIT;
+        if backlog + size > u128::from(queue) * 8 * UNITS_PER_BIT {
             return None;
         }
-        // Unused capacity in the past is lost.
+        // Capacity that went unused in the past cannot be used later.
         *consumed = elapsed_capacity + backlog + size;
         let at = match size + backlog {
             0 => now.as_nanos(),
@@ -250,7 +258,7 @@ mod tests {
         SimDuration::from_millis(ms)
     }
 
-    fn at(ms: u64) -> SimTime {
+    fn at_ms(ms: u64) -> SimTime {
         SimTime::ZERO.after(SimDuration::from_millis(ms))
     }
 
@@ -270,23 +278,35 @@ mod tests {
         let samples = rates.map(|(from, rate)| sample(from, Some(rate)));
         let link = LinkTrace::from_samples(&samples, ms(30)).unwrap();
         let mut consumed = 0;
-        let mut send = |now, bytes| link.departure(at(now), bytes, 1_000, &mut consumed);
-        assert_eq!(send(0, 4), Some(at(4)));
-        assert_eq!(send(1, 6), Some(at(10)), "queued behind the first message");
-        assert_eq!(send(8, 10), Some(at(25)), "the capacity is zero for 10 ms");
-        assert_eq!(send(25, 11), Some(at(31)), "the trace repeats");
-        assert_eq!(send(65, 1), Some(at(66)), "unused capacity is lost");
-        assert_eq!(link.delay_and_loss(at(45)), (ms(10), Probability::NEVER));
+        let mut send = |now, bytes| link.departure(at_ms(now), bytes, 1_000, &mut consumed);
+        assert_eq!(send(0, 4), Some(at_ms(4)));
+        assert_eq!(
+            send(1, 6),
+            Some(at_ms(10)),
+            "the message should queue behind the first one"
+        );
+        assert_eq!(
+            send(8, 10),
+            Some(at_ms(25)),
+            "the message should wait out 10 ms of zero capacity"
+        );
+        assert_eq!(send(25, 11), Some(at_ms(31)), "the trace should repeat");
+        assert_eq!(
+            send(65, 1),
+            Some(at_ms(66)),
+            "unused capacity should not carry over"
+        );
+        assert_eq!(link.delay_and_loss(at_ms(45)), (ms(10), Probability::NEVER));
     }
 
     #[test]
     fn full_queue_drops_message() {
         let link = LinkTrace::from_samples(&[sample(0, Some(8_000))], ms(1)).unwrap();
         let mut consumed = 0;
-        let mut send = |now, bytes| link.departure(at(now), bytes, 10, &mut consumed);
+        let mut send = |now, bytes| link.departure(at_ms(now), bytes, 10, &mut consumed);
         assert_eq!(
             [send(0, 8), send(0, 3), send(1, 3)],
-            [Some(at(8)), None, Some(at(11))]
+            [Some(at_ms(8)), None, Some(at_ms(11))]
         );
     }
 
@@ -296,32 +316,35 @@ mod tests {
     fn departures_follow_delivery_opportunities() {
         let link = LinkTrace::from_packet_times(&[ms(2), ms(2), ms(5)]).unwrap();
         let mut consumed = 0;
-        let mut send = |now, bytes| link.departure(at(now), bytes, 1 << 20, &mut consumed);
-        assert_eq!([send(0, 1_000), send(0, 504)], [Some(at(2)); 2]);
-        assert_eq!(send(0, 1_505), Some(at(5)));
-        assert_eq!(send(0, 1_503), Some(at(5)));
-        assert_eq!(send(0, 1), Some(at(7)), "the trace repeats");
+        let mut send = |now, bytes| link.departure(at_ms(now), bytes, 1 << 20, &mut consumed);
+        assert_eq!([send(0, 1_000), send(0, 504)], [Some(at_ms(2)); 2]);
+        assert_eq!(send(0, 1_505), Some(at_ms(5)));
+        assert_eq!(send(0, 1_503), Some(at_ms(5)));
+        assert_eq!(send(0, 1), Some(at_ms(7)), "the trace should repeat");
         assert_eq!(
             send(10, 1),
-            Some(at(10)),
-            "the last opportunity of the second repetition"
+            Some(at_ms(10)),
+            "the message should use the last opportunity of the second repetition"
         );
-        assert_eq!(send(11, 1), Some(at(12)));
+        assert_eq!(send(11, 1), Some(at_ms(12)));
     }
 
     #[test]
     fn invalid_traces_are_rejected() {
-        let measured =
+        let samples_error =
             |samples: &[LinkSample]| LinkTrace::from_samples(samples, ms(9)).unwrap_err();
-        assert_eq!(measured(&[]), LinkTraceError::Empty);
+        assert_eq!(samples_error(&[]), LinkTraceError::Empty);
         assert_eq!(
-            measured(&[sample(0, Some(0))]),
+            samples_error(&[sample(0, Some(0))]),
             LinkTraceError::ZeroCapacity
         );
-        let two = [sample(0, Some(1)), sample(0, Some(1))];
-        assert_eq!(measured(&two), LinkTraceError::OutOfOrder(1));
-        let some = [sample(0, Some(1)), sample(1, None)];
-        assert_eq!(measured(&some), LinkTraceError::MixedCapacity(1));
+        let same_start = [sample(0, Some(1)), sample(0, Some(1))];
+        assert_eq!(samples_error(&same_start), LinkTraceError::OutOfOrder(1));
+        let mixed_capacity = [sample(0, Some(1)), sample(1, None)];
+        assert_eq!(
+            samples_error(&mixed_capacity),
+            LinkTraceError::MixedCapacity(1)
+        );
         let packets = |times: &[SimDuration]| LinkTrace::from_packet_times(times).unwrap_err();
         assert_eq!(packets(&[SimDuration::ZERO]), LinkTraceError::Empty);
         assert_eq!(packets(&[ms(2), ms(1)]), LinkTraceError::OutOfOrder(1));

@@ -29,7 +29,7 @@ use in_flight::InFlight;
 use model::NetworkModel;
 use script::SendCounts;
 
-/// A tag bit that selects a second, independent random stream under the same key.
+/// A bit that is set in the entity of a draw to get a second, independent random stream under the same key.
 pub(crate) const SECOND_DRAW: u64 = 1 << 63;
 
 /// The network model of a run and its runtime state.
@@ -99,14 +99,14 @@ impl NetworkState {
         Rc::clone(&self.model)
     }
 
-    /// Returns the accounted size of the messages in flight, in bytes.
+    /// Returns the total bytes that the messages in flight count toward the memory limit.
     #[inline]
     pub(crate) const fn bytes(&self) -> u64 {
         self.in_flight.bytes()
     }
 
     /// Returns the number of copies that have not arrived yet.
-    pub(crate) const fn copies(&self) -> u64 {
+    pub(crate) const fn copies_in_flight(&self) -> u64 {
         self.in_flight.copies()
     }
 
@@ -129,13 +129,13 @@ impl NetworkState {
     }
 
     /// Loads the metadata for the given upcoming events into the CPU cache.
-    pub(crate) fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32 {
-        self.in_flight.prefetch(next)
+    pub(crate) fn prefetch(&self, upcoming: &[(NodeId, ScheduledEvent)]) -> u32 {
+        self.in_flight.prefetch(upcoming)
     }
 
     /// Returns the claimed sender, the actual sender and the payload of a scheduled message.
-    pub(crate) fn message(&self, due: ScheduledEvent) -> (NodeId, NodeId, ValueRef) {
-        self.in_flight.message(due)
+    pub(crate) fn message(&self, scheduled: ScheduledEvent) -> (NodeId, NodeId, ValueRef) {
+        self.in_flight.message(scheduled)
     }
 
     /// Iterates over the held messages, each with its receiver and its delay after release.

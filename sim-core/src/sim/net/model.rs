@@ -23,7 +23,7 @@ pub struct NetworkModel {
     /// Whether all nodes share one medium (a bus). A multicast is then a single frame, and only one node can transmit
     /// at a time.
     pub shared_medium: bool,
-    /// The model for all channels that no entry of [`NetworkModel::overrides`] matches.
+    /// The model for channels that are not listed in [`NetworkModel::overrides`].
     pub default_channel: ChannelModel,
     /// Models for specific channels. The last matching entry applies.
     pub overrides: Vec<ChannelOverride>,
@@ -31,18 +31,19 @@ pub struct NetworkModel {
     pub distances: Distances,
     /// Whether frames carry a checksum, so that corrupted ones are dropped.
     pub checksum: bool,
-    /// Whether messages across a partition are buffered until it heals, which models reliable links. Otherwise they are
-    /// dropped.
+    /// Whether messages that cross a partition are buffered until the partition heals, which models reliable links. If
+    /// `false`, these messages are dropped.
     pub buffer_during_partition: bool,
     /// Whether messages with a forged sender are rejected, which models authenticated links.
     pub authenticated: bool,
     /// Optional delay bound after a global stabilization time.
     pub partial_synchrony: Option<PartialSynchrony>,
-    /// If set, only these copies are delivered. A copy with a time arrives at that virtual time, or immediately if it
-    /// is sent later. A copy without a time has the latency of its channel.
+    /// If set, only the message copies listed in this script are delivered. A copy that is listed with a time arrives
+    /// at that virtual time. If that time has already passed when the copy is sent, it arrives immediately. A copy
+    /// without a time has the latency of its channel.
     pub deliveries: Option<MessageScript>,
     /// Individual copies with an additional delay.
-    pub delayed: Option<DelayedMessages>,
+    pub delayed_messages: Option<DelayedMessages>,
 }
 
 impl NetworkModel {
@@ -60,20 +61,20 @@ impl NetworkModel {
             authenticated: false,
             partial_synchrony: None,
             deliveries: None,
-            delayed: None,
+            delayed_messages: None,
         }
     }
 
-    /// Removes all modeled delay, loss, duplication and corruption, which leaves only the behavior of the real
-    /// transport. Keeps the topology and the assumed link guarantees.
+    /// Removes all modeled delay, loss, duplication and corruption, so that only the real transport affects messages.
+    /// Keeps the topology and the assumed link guarantees.
     #[must_use]
-    pub fn without_model(mut self) -> NetworkModel {
-        let in_order = self.default_channel.fifo && self.buffer_during_partition;
+    pub fn without_emulation(mut self) -> NetworkModel {
+        let is_fifo = self.default_channel.fifo && self.buffer_during_partition;
         self.default_channel = ChannelModel {
             latency: Delay::Fixed(SimDuration::ZERO)
                 .sampler()
-                .expect("a fixed delay is a valid distribution"),
-            fifo: in_order,
+                .expect("a fixed delay should be a valid distribution"),
+            fifo: is_fifo,
             fault_numbers: self.default_channel.fault_numbers,
             ..ChannelModel::default()
         };
@@ -81,7 +82,7 @@ impl NetworkModel {
         self.distances = Distances::None;
         self.partial_synchrony = None;
         self.deliveries = None;
-        self.delayed = None;
+        self.delayed_messages = None;
         self
     }
 
@@ -91,7 +92,8 @@ impl NetworkModel {
         Some(SimTime::ZERO.after(synchrony.gst))
     }
 
-    /// Returns the model of the channel from `from` to `to`, which is the last matching override or else the default.
+    /// Returns the model of the channel from `from` to `to`. This is the last matching override, or the default if no
+    /// override matches.
     pub(crate) fn channel_model(&self, from: NodeId, to: NodeId) -> &ChannelModel {
         let applies = |entry: &&ChannelOverride| entry.from.contains(from) && entry.to.contains(to);
         let matching = self.overrides.iter().rfind(applies);
@@ -114,14 +116,14 @@ impl NetworkModel {
             && matches!(self.distances, Distances::None)
             && self.partial_synchrony.is_none()
             && self.deliveries.is_none()
-            && self.delayed.is_none()
+            && self.delayed_messages.is_none()
             && self.default_channel.is_uniform()
     }
 
     /// Returns whether the network is uniform and only delays messages.
     pub(crate) fn only_delays(&self) -> bool {
-        let never = matches!(self.default_channel.loss, Loss::Bernoulli(p) if p.is_never());
-        self.is_uniform() && never && self.default_channel.duplicate.is_never()
+        let is_lossless = matches!(self.default_channel.loss, Loss::Bernoulli(p) if p.is_never());
+        self.is_uniform() && is_lossless && self.default_channel.duplicate.is_never()
     }
 }
 
@@ -130,7 +132,7 @@ impl NetworkModel {
 pub enum Distances {
     /// No additional delay.
     None,
-    /// Delays between regions, each of which contains some of the nodes.
+    /// Delays between regions. Each node belongs to one region.
     Regions {
         /// Region of each node. The list repeats if it is shorter than the number of nodes.
         node_regions: Vec<u32>,
@@ -162,7 +164,10 @@ impl Distances {
                     .copied()
                     .unwrap_or_default()
             }
-            Distances::Channels(all) => all.get(&(from, to)).copied().unwrap_or_default(),
+            Distances::Channels(delays_by_channel) => delays_by_channel
+                .get(&(from, to))
+                .copied()
+                .unwrap_or_default(),
         }
     }
 }
@@ -212,7 +217,7 @@ impl Default for ChannelModel {
     fn default() -> ChannelModel {
         let latency = Delay::Fixed(SimDuration::from_millis(1))
             .sampler()
-            .expect("a fixed delay is a valid distribution");
+            .expect("a fixed delay should be a valid distribution");
         ChannelModel {
             latency,
             loss: Loss::NEVER,

@@ -10,7 +10,7 @@ use crate::sim::engine::AnyEngine;
 use crate::sim::real_time::{InputError, Output, Packet};
 use crate::sim::schedule::ScheduledEvent;
 
-/// Maximum time for which a message is held if the network model has no delay bound.
+/// The delay bound that is assumed for a source of delay that has no bound in the network model, such as queueing.
 const MAX_HOLD_TIME: SimDuration = SimDuration::from_secs(60);
 
 impl AnyEngine<'_> {
@@ -19,24 +19,31 @@ impl AnyEngine<'_> {
         let model = self.net.model.channel_model(from, to);
         let recorded = model.recorded.as_ref().map(|recorded| &recorded.trace);
         let has_queue = model.bandwidth.is_some() || recorded.is_some_and(|it| it.is_limited());
-        let queued = if has_queue {
+        let queueing_delay = if has_queue {
             MAX_HOLD_TIME
         } else {
             SimDuration::ZERO
         };
         let recorded = recorded.map_or(SimDuration::ZERO, |it| it.max_delay());
-        let byzantine = self.faults.max_send_delay();
+        let byzantine_delay = self.faults.max_send_delay();
         let network = &self.net.model;
-        let is_scripted = network.deliveries.is_some() || network.delayed.is_some();
-        let scripted = if is_scripted {
+        let is_scripted = network.deliveries.is_some() || network.delayed_messages.is_some();
+        let scripted_delay = if is_scripted {
             MAX_HOLD_TIME
         } else {
             SimDuration::ZERO
         };
         let latency = model.latency.upper_bound().min(MAX_HOLD_TIME);
         let distance = self.net.model.distances.between(from, to);
-        let delays =
-            [latency, distance, recorded, queued, byzantine, scripted].map(SimDuration::as_nanos);
+        let delays = [
+            latency,
+            distance,
+            recorded,
+            queueing_delay,
+            byzantine_delay,
+            scripted_delay,
+        ]
+        .map(SimDuration::as_nanos);
         SimDuration::from_nanos(delays.into_iter().fold(0, u64::saturating_add))
     }
 
@@ -58,7 +65,7 @@ impl AnyEngine<'_> {
             number: message.first_message + offset,
             event: message.first_event + offset,
             depth: message.depth,
-            sent: message.sent_at,
+            sent_at: message.sent_at,
             delay: SimDuration::from_nanos(at.as_nanos().saturating_sub(now)),
             body,
         }));
@@ -74,24 +81,24 @@ impl AnyEngine<'_> {
         let Packet { from, to, .. } = *packet;
         self.ensure_local(to)?;
         if from.index() >= self.processes.len() {
-            return Err(InputError::Stranger);
+            return Err(InputError::UnknownSender);
         }
         // The delay is not authenticated, so limit it to values that an honest sender could use.
         if packet.delay > self.max_delay(from, to) {
-            return Err(InputError::TooLate);
+            return Err(InputError::DelayTooLong);
         }
         let body = self.cluster.decode_message(&packet.body);
-        let body = body.ok_or(InputError::Unreadable)?;
+        let body = body.ok_or(InputError::Malformed)?;
         self.scheduler.advance(now);
         let slot = self.net.in_flight.insert(Envelope {
             body,
             from,
-            // An external packet is never a loopback message, even if it claims to be.
+            // A packet from the network never counts as a node's message to itself, even if `from` equals `to`.
             sender: if from == to { NodeId::ALL } else { from },
             to: Group::One(to),
             ordinal: u32::try_from(packet.number & u64::from(u32::MAX)).unwrap_or_default(),
-            start: 0,
-            sent_at: packet.sent,
+            first_receiver_index: 0,
+            sent_at: packet.sent_at,
             first_event: packet.event,
             first_message: packet.number,
             depth: packet.depth,

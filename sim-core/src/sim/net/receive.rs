@@ -29,13 +29,13 @@ impl AnyEngine<'_> {
                 let copy = self.net.in_flight.arrive(slot, node, overlay);
                 self.deliver(node, copy);
             }
-            _ => unreachable!("only message events can arrive"),
+            _ => unreachable!("the arriving event should be a message"),
         }
     }
 
     #[inline(always)]
     fn deliver(&mut self, node: NodeId, copy: ArrivingCopy) {
-        if self.processes.has(node, AFFECTS_RECEIVING)
+        if self.processes.has_any_flag(node, AFFECTS_RECEIVING)
             && let Some(reason) = self.receive_drop_reason(node, &copy)
         {
             return self.drop_at_receiver(node, &copy, reason);
@@ -45,19 +45,23 @@ impl AnyEngine<'_> {
             from,
             is_loopback,
             depth,
-            last,
+            is_last_copy,
             ..
         } = copy;
         let event = self.event(EventKind::Recv, node, copy.number);
-        self.trace_event(event, copy.event, node, |text| TraceEventKind::Recv {
+        self.trace_event(event, copy.event, node, |summarize| TraceEventKind::Recv {
             msg: copy.number,
             from,
             sent: copy.sent_at,
-            text: text(ValueRef::Message(slot)),
+            text: summarize(ValueRef::Message(slot)),
         });
         self.event_log.counters_mut().received += u64::from(!is_loopback);
         let (input, cause) = (
-            ErasedEvent::Message { from, slot, last },
+            ErasedEvent::Message {
+                from,
+                slot,
+                is_last_copy,
+            },
             EventCause { event, depth },
         );
         if !is_loopback && self.faults.counts_receives() {
@@ -66,8 +70,8 @@ impl AnyEngine<'_> {
         self.handle(node, input, cause);
     }
 
-    /// Handles a message while a fault trigger counts receives. The summary is built first, because the handler
-    /// consumes the message.
+    /// Handles a message and counts it for the fault triggers. The summary is built first, because the handler consumes
+    /// the message.
     #[cold]
     fn handle_and_count_receive(
         &mut self,
@@ -102,22 +106,22 @@ impl AnyEngine<'_> {
             ..
         } = *copy;
         let event = if let DropReason::NotReceived(fault) = reason {
-            let event = self.event(EventKind::NotReceived, node, msg);
+            let event = self.event(EventKind::ReceiveOmitted, node, msg);
             self.event_log.counters_mut().omitted += 1;
-            self.fire_fault(fault, event);
+            self.record_fault_effect(fault, event);
             self.report_omission(node, event);
             event
         } else {
             self.event_log.counters_mut().to_crashed += u64::from(!copy.is_loopback);
             self.event(EventKind::Drop, node, msg)
         };
-        self.trace_event(event, copy.event, node, |text| TraceEventKind::Drop {
+        self.trace_event(event, copy.event, node, |summarize| TraceEventKind::Drop {
             msg,
             peer,
-            text: text(ValueRef::Message(copy.body)),
-            why: reason,
+            text: summarize(ValueRef::Message(copy.body)),
+            reason,
         });
-        if copy.last {
+        if copy.is_last_copy {
             self.cluster.free(ValueRef::Message(copy.body));
         }
     }

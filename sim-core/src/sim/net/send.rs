@@ -40,14 +40,14 @@ impl AnyEngine<'_> {
         self.activity.set(Activity::Engine);
     }
 
-    /// Returns whether a unicast can take the fast path, which requires that it is only delayed and that no trace is
-    /// being recorded.
+    /// Returns whether a unicast can take the fast path. This requires that tracing is off and that delay is the
+    /// network's only effect on the message.
     #[inline]
     fn can_use_fast_path(&self, from: NodeId, to: NodeId) -> bool {
         self.net.compact_unicasts
             && !self
                 .processes
-                .has(from, AFFECTS_SENDING.with(NodeFlags::SEND_TRIGGER))
+                .has_any_flag(from, AFFECTS_SENDING.with(NodeFlags::SEND_TRIGGER))
             && self.faults.has_no_partitions()
             && !self.event_log.is_recording()
             && to != from
@@ -55,8 +55,8 @@ impl AnyEngine<'_> {
     }
 
     /// Sends a unicast on the fast path, which covers nearly all unicasts. Equivalent to [`AnyEngine::send`] without
-    /// the checks for disabled features. Without this path, benchmark W2 takes 1.5 times as long, or 2.5 times with a
-    /// million messages in flight.
+    /// the checks for disabled features. Without this path, benchmark W2 takes 1.5 times as long, and 2.5 times as long
+    /// if a million messages are in flight.
     #[inline(always)]
     fn send_fast_path(
         &mut self,
@@ -72,11 +72,12 @@ impl AnyEngine<'_> {
         self.event_log.counters_mut().frames += 1;
         let size_and_depth = [transmission.digest.size, cause.depth];
         let in_flight = &mut self.net.in_flight;
-        let due =
+        let scheduled =
             if in_flight.insert_unicast(transmission.body, from, size_and_depth, first_message) {
                 ScheduledEvent::Unicast(transmission.body)
             } else {
-                let message = self.message(from, transmission, cause, [first_event, first_message]);
+                let message =
+                    self.build_envelope(from, transmission, cause, [first_event, first_message]);
                 let slot = self.net.in_flight.insert(message);
                 self.set_expected_copies(slot, 1);
                 ScheduledEvent::Message(slot)
@@ -85,19 +86,21 @@ impl AnyEngine<'_> {
         let draws = key.at(u64::from(from.0), u64::from(transmission.ordinal));
         let delay = self.net.model.default_channel.latency.sample(draws, to.0);
         self.activity.set(Activity::Queue);
-        self.scheduler.push(now.after(delay), to, due);
+        self.scheduler.push(now.after(delay), to, scheduled);
         self.update_pending_max();
     }
 
-    /// Sends a unicast or multicast, and splits it wherever a fault trigger reaches its send count.
+    /// Sends a unicast or multicast. If a fault trigger fires partway through a multicast, the fault begins before the
+    /// remaining copies are sent.
     fn send_to_group(&mut self, from: NodeId, transmission: &Transmission, cause: EventCause) {
         self.net.channels.begin_send();
         let mut receivers = transmission.to.receivers(from, &self.net.model.overlay);
         loop {
-            let Some(before) = self.sends_before_fault(from, receivers.remote_count()) else {
+            let Some(copies_before_fault) = self.sends_before_fault(from, receivers.remote_count())
+            else {
                 return self.send(from, transmission, &receivers, cause);
             };
-            let first = receivers.split_front(before);
+            let first = receivers.split_front(copies_before_fault);
             let body = self.cluster.clone_message(transmission.body);
             self.send(
                 from,
@@ -144,18 +147,20 @@ impl AnyEngine<'_> {
             event_log.counters_mut().frames += 1;
         }
         self.record_send(from, body, receivers, cause, first);
-        let mut message = self.message(from, transmission, cause, first.into());
-        message.start = indices.start;
-        let is_affected = self.processes.has(from, AFFECTS_SENDING);
+        let mut message = self.build_envelope(from, transmission, cause, first.into());
+        message.first_receiver_index = indices.start;
+        let is_affected = self.processes.has_any_flag(from, AFFECTS_SENDING);
         if is_affected {
             message.from = self.claimed_sender(from, first.0);
         }
         let slot = self.net.in_flight.insert(message);
-        // A node that acts on a corrupted or forged message can reply to a nonexistent node, to which there is no
-        // channel.
-        let exists = !matches!(to, Group::One(to) if to.index() >= self.processes.len());
-        let is_uniform =
-            self.net.is_uniform && self.faults.has_no_partitions() && !is_affected && exists;
+        // A node that acts on a corrupted or forged message can reply to a nonexistent node. There is no channel to
+        // such a node.
+        let receiver_exists = !matches!(to, Group::One(to) if to.index() >= self.processes.len());
+        let is_uniform = self.net.is_uniform
+            && self.faults.has_no_partitions()
+            && !is_affected
+            && receiver_exists;
         let arrivals = match receivers.id_ranges() {
             Some(ranges) if is_uniform && self.net.only_delays => {
                 let key = self.net.keys.delay;
@@ -185,7 +190,7 @@ impl AnyEngine<'_> {
 
     /// Builds the envelope of a message from the event number and the message number of its first copy.
     #[inline]
-    fn message(
+    fn build_envelope(
         &self,
         from: NodeId,
         transmission: &Transmission,
@@ -198,7 +203,7 @@ impl AnyEngine<'_> {
             sender: from,
             to: transmission.to,
             ordinal: transmission.ordinal,
-            start: 0,
+            first_receiver_index: 0,
             sent_at: self.scheduler.now(),
             first_event,
             first_message,
@@ -211,11 +216,11 @@ impl AnyEngine<'_> {
     #[inline]
     fn update_pending_max(&mut self) {
         let pending = self.scheduler.pending() as u64;
-        let peak = &mut self.event_log.counters_mut().pending_max;
+        let peak = &mut self.event_log.counters_mut().peak_pending;
         *peak = pending.max(*peak);
     }
 
-    /// Appends a send event for each copy to the trace, if one is being recorded.
+    /// Appends a send event for each copy to the trace. Does nothing if no trace is being recorded.
     fn record_send(
         &mut self,
         from: NodeId,
@@ -228,14 +233,14 @@ impl AnyEngine<'_> {
             return;
         };
         self.activity.set(Activity::Trace);
-        let text = recorder.summary(self.cluster.value(ValueRef::Message(body)));
+        let text = recorder.intern_summary(self.cluster.value(ValueRef::Message(body)));
         for (offset, to) in (0..).zip(receivers.iter()) {
             recorder.record(TraceEvent {
                 id: event + offset,
                 cause: cause.event,
                 at: self.scheduler.now(),
                 node: from,
-                what: TraceEventKind::Send {
+                kind: TraceEventKind::Send {
                     msg: message + offset,
                     to,
                     text,

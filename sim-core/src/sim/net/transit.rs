@@ -4,7 +4,7 @@ use crate::kernel::id::NodeId;
 use crate::kernel::port::Group;
 use crate::kernel::receivers::Receivers;
 use crate::kernel::time::{SimDuration, SimTime};
-use crate::trace::{DropReason, TextId, TraceEventKind};
+use crate::trace::{DropReason, StringId, TraceEventKind};
 
 use super::SECOND_DRAW;
 use super::in_flight::Envelope;
@@ -52,7 +52,7 @@ impl AnyEngine<'_> {
             ..
         } = &network.default_channel
         else {
-            unreachable!("a network with burst loss is not uniform")
+            unreachable!("a uniform network should have Bernoulli loss")
         };
         let keys = self.net.keys;
         let delay = keys.delay.at(sender, ordinal);
@@ -79,10 +79,13 @@ impl AnyEngine<'_> {
             arrivals += self.schedule_arrival(to, now.after(latency.sample(delay, to.0)), slot);
             let duplicate_draws =
                 duplicate.filter(|(decision, _)| decision.chance(to.0, *duplication));
-            if let Some((_, second)) = duplicate_draws {
+            if let Some((_, duplicate_delay)) = duplicate_draws {
                 self.record_duplicate(to, slot, fault_numbers.duplicate);
-                arrivals +=
-                    self.schedule_arrival(to, now.after(latency.sample(second, to.0)), slot);
+                arrivals += self.schedule_arrival(
+                    to,
+                    now.after(latency.sample(duplicate_delay, to.0)),
+                    slot,
+                );
             }
         }
         arrivals
@@ -121,8 +124,7 @@ impl AnyEngine<'_> {
         arrivals
     }
 
-    /// Transmits one copy. Returns the number of resulting arrivals of this message, or the reason that the copy was
-    /// dropped.
+    /// Transmits one copy. Returns the number of arrivals that were scheduled, or the reason that the copy was dropped.
     fn transmit_copy(&mut self, network: &NetworkModel, copy: Transit) -> Result<u32, DropReason> {
         let Transit {
             from, to, ordinal, ..
@@ -130,7 +132,7 @@ impl AnyEngine<'_> {
         if let Some(deliveries) = &network.deliveries {
             return self.transmit_scripted(network, deliveries, copy);
         }
-        let extra_delay = match &network.delayed {
+        let extra_delay = match &network.delayed_messages {
             Some(extra_delay) => self.scripted_delay(extra_delay, copy),
             None => SimDuration::ZERO,
         };
@@ -146,12 +148,12 @@ impl AnyEngine<'_> {
             return Err(DropReason::NotSent(fault));
         }
         if let Some(fault) = self.rejected_forgery(network, from) {
-            return Err(DropReason::Refused(fault));
+            return Err(DropReason::ForgeryRejected(fault));
         }
         let (model, now) = (network.channel_model(from, to), self.scheduler.now());
         let partition = self.faults.partition_between(from, to);
         if let Some(fault) = partition.filter(|_| !network.buffer_during_partition) {
-            return Err(DropReason::Cut(fault));
+            return Err(DropReason::Partitioned(fault));
         }
         let channels = &mut self.net.channels;
         let departure = channels
@@ -171,7 +173,7 @@ impl AnyEngine<'_> {
         if network.checksum {
             return Err(DropReason::Corrupted(model.fault_numbers.corrupt));
         }
-        // A corrupted copy becomes a separate message.
+        // A corrupted copy has its own payload, so it is stored as a separate message.
         if let Some(slot) = self.corrupt(copy, model.fault_numbers.corrupt) {
             let copies = self.propagate(
                 network,
@@ -189,10 +191,10 @@ impl AnyEngine<'_> {
     fn scripted_delay(&mut self, extra_delay: &DelayedMessages, copy: Transit) -> SimDuration {
         let body = self.net.in_flight.get(copy.slot).body;
         let text = self.cluster.value(ValueRef::Message(body)).to_string();
-        let entries = self
-            .net
-            .send_counts
-            .next(&extra_delay.copies, copy.from, copy.to, &text);
+        let entries =
+            self.net
+                .send_counts
+                .count_and_look_up(&extra_delay.copies, copy.from, copy.to, &text);
         entries.last().copied().flatten().unwrap_or_default()
     }
 
@@ -212,7 +214,10 @@ impl AnyEngine<'_> {
         } = copy;
         let body = self.net.in_flight.get(slot).body;
         let text = self.cluster.value(ValueRef::Message(body)).to_string();
-        let times = self.net.send_counts.next(deliveries, from, to, &text);
+        let times = self
+            .net
+            .send_counts
+            .count_and_look_up(deliveries, from, to, &text);
         let number = network.default_channel.fault_numbers.loss;
         if times.is_empty() {
             return Err(DropReason::Lost(number));
@@ -222,8 +227,8 @@ impl AnyEngine<'_> {
         }
         let now = self.scheduler.now();
         let mut copies = 0;
-        for (time, at) in times.iter().enumerate() {
-            let is_duplicate = time > 0;
+        for (index, at) in times.iter().enumerate() {
+            let is_duplicate = index > 0;
             let at = match at {
                 Some(at) => now.max(SimTime::ZERO.after(*at)),
                 None => {
@@ -271,14 +276,14 @@ impl AnyEngine<'_> {
             .saturating_add(distance)
             .saturating_add(copy.extra_delay);
         if let Some(DelayedMessages { number, .. }) = network
-            .delayed
+            .delayed_messages
             .as_ref()
             .filter(|_| copy.extra_delay > SimDuration::ZERO)
         {
             let message = self.net.in_flight.get(slot);
             let event = message.first_event + message.copy_index(to, &network.overlay);
-            self.fire_fault(*number, event);
-            self.disrupt(event, departure.after(delay));
+            self.record_fault_effect(*number, event);
+            self.suspend_deadlines(event, departure.after(delay));
         }
         let extra_delay = self.byzantine_delay(from, slot, to);
         if let Some(fault) = partition {
@@ -300,7 +305,8 @@ impl AnyEngine<'_> {
         copies + self.schedule_arrival(to, at, slot)
     }
 
-    /// Flips one bit in a copy. Returns the slot of the corrupted message, or `None` if it can no longer be decoded.
+    /// Flips one bit in a copy. Returns the slot of the corrupted message, or `None` if the corrupted bytes cannot be
+    /// decoded.
     fn corrupt(&mut self, copy: Transit, fault: u32) -> Option<u32> {
         let Transit {
             from,
@@ -329,14 +335,14 @@ impl AnyEngine<'_> {
         let Some(body) = self.cluster.decode_message(&bytes) else {
             self.event_log.counters_mut().corrupted += 1;
             let reason = DropReason::Corrupted(fault);
-            self.drop_copy_as(EventKind::Garbled, to, slot, reason);
+            self.drop_copy_as(EventKind::Undecodable, to, slot, reason);
             return None;
         };
         let offset = original.copy_index(to, &self.net.model.overlay);
         let slot = self.net.in_flight.insert(Envelope {
             body,
             to: Group::One(to),
-            start: 0,
+            first_receiver_index: 0,
             first_event: original.first_event + offset,
             first_message: original.first_message + offset,
             remaining: 0,
@@ -364,11 +370,11 @@ impl AnyEngine<'_> {
     ) -> SimTime {
         let mut at = departure.after(delay);
         if let Some(PartialSynchrony { gst, bound }) = network.partial_synchrony {
-            let stable = self
+            let bounded_from = self
                 .scheduler
                 .now()
                 .max(SimTime::from_nanos(gst.as_nanos()));
-            at = at.min(stable.after(bound));
+            at = at.min(bounded_from.after(bound));
         }
         // The synchrony bound applies only to the network, not to the delay added by a Byzantine sender.
         at = at.after(extra_delay);
@@ -417,12 +423,14 @@ impl AnyEngine<'_> {
             DropReason::Lost(_) => (&mut counters.lost, EventKind::Lost),
             DropReason::Corrupted(_) => (&mut counters.corrupted, EventKind::Corrupted),
             DropReason::Overflow(_) => (&mut counters.overflowed, EventKind::Overflow),
-            DropReason::Cut(_) => (&mut counters.cut, EventKind::Partitioned),
-            DropReason::NotSent(_) => (&mut counters.omitted, EventKind::NotSent),
-            DropReason::Refused(_) => (&mut counters.refused, EventKind::Rejected),
+            DropReason::Partitioned(_) => (&mut counters.partitioned, EventKind::Partitioned),
+            DropReason::NotSent(_) => (&mut counters.omitted, EventKind::SendOmitted),
+            DropReason::ForgeryRejected(_) => {
+                (&mut counters.forgeries_rejected, EventKind::ForgeryRejected)
+            }
             DropReason::NoChannel => (&mut counters.no_channel, EventKind::NoChannel),
             DropReason::NotReceived(_) | DropReason::Down(_) => {
-                unreachable!("these drops occur at the receiver")
+                unreachable!("receiver-side drops should be recorded by drop_at_receiver")
             }
         };
         *counter += 1;
@@ -435,26 +443,26 @@ impl AnyEngine<'_> {
             msg,
             peer: to,
             text,
-            why: reason,
+            reason,
         });
     }
 
-    /// Records an event that `fault` caused for the copy in transit to `to`.
+    /// Records an event that `fault` caused while the copy for `to` was in transit.
     pub(crate) fn record_copy_event(
         &mut self,
         kind: EventKind,
         to: NodeId,
         slot: u32,
         fault: u32,
-        make_kind: impl FnOnce(u64, TextId) -> TraceEventKind,
+        make_kind: impl FnOnce(u64, StringId) -> TraceEventKind,
     ) {
         let message = self.net.in_flight.get(slot);
         let offset = message.copy_index(to, &self.net.model.overlay);
         let (node, cause) = (message.sender, message.first_event + offset);
         let (msg, body) = (message.first_message + offset, message.body);
         let event = self.event(kind, node, msg);
-        self.fire_fault(fault, event);
-        if matches!(kind, EventKind::NotSent) {
+        self.record_fault_effect(fault, event);
+        if matches!(kind, EventKind::SendOmitted) {
             self.report_omission(node, event);
         }
         self.trace_event(event, cause, node, |text| {

@@ -38,7 +38,7 @@ pub(crate) enum PendingInput {
 impl AnyEngine<'_> {
     /// Queues an input if the node is busy, and otherwise starts processing it.
     pub(crate) fn enqueue_or_process(&mut self, node: NodeId, input: PendingInput) {
-        if self.processes.has(node, NodeFlags::BUSY) {
+        if self.processes.has_any_flag(node, NodeFlags::BUSY) {
             self.processes.pending_inputs += 1;
             self.processes.fault_state(node).backlog.push_back(input);
         } else {
@@ -48,12 +48,12 @@ impl AnyEngine<'_> {
 
     /// Starts processing an input. The handler runs immediately, or after the processing time if the node is slow.
     fn start_processing(&mut self, node: NodeId, input: PendingInput) {
-        // A timer that was canceled in the meantime takes no processing time.
+        // A timer that was canceled while it waited in the backlog takes no processing time.
         let is_canceled = matches!(input, PendingInput::Event(ScheduledEvent::Timer(slot)) if !self.timers.is_armed(slot));
         let takes_time = self.processes.is_up(node) && !is_canceled;
         let (now, key) = (self.scheduler.now(), self.processes.keys.processing);
         let state = self.processes.fault_state(node);
-        let slow = state.slow.last_mut().filter(|_| takes_time);
+        let slow = state.slowdowns.last_mut().filter(|_| takes_time);
         let Some(((processing, ordinal), fault)) = slow else {
             return self.dispatch_input(node, input);
         };
@@ -62,7 +62,7 @@ impl AnyEngine<'_> {
         *ordinal += 1;
         state.work = Work::Handling(input, at.as_nanos());
         self.processes.pending_inputs += 1;
-        self.fire_fault(fault, self.event_log.last_event());
+        self.record_fault_effect(fault, self.event_log.last_event());
         self.set_busy_until(node, at);
     }
 
@@ -91,12 +91,12 @@ impl AnyEngine<'_> {
 
     /// Marks a node as busy and schedules it to resume at `at`.
     fn set_busy_until(&mut self, node: NodeId, at: SimTime) {
-        self.processes.set(node, NodeFlags::BUSY, true);
+        self.processes.set_flag(node, NodeFlags::BUSY, true);
         self.scheduler.push(at, node, ScheduledEvent::Resume);
     }
 
-    /// Completes a node's current work if it is due, then processes the backlog until it is empty or the node is busy
-    /// again.
+    /// Completes a node's current work if the work is due. Then processes the backlog until the backlog is empty or the
+    /// node is busy again.
     pub(crate) fn resume(&mut self, node: NodeId) {
         let now = self.scheduler.now().as_nanos();
         let timers_first = self.processes.timers_first.contains(node);
@@ -134,7 +134,7 @@ impl AnyEngine<'_> {
                         self.processes.pending_inputs -= 1;
                         self.start_processing(node, input);
                     }
-                    None => return self.processes.set(node, NodeFlags::BUSY, false),
+                    None => return self.processes.set_flag(node, NodeFlags::BUSY, false),
                 },
                 // The work is not finished yet. A later `Resume` event will complete it.
                 work => {
@@ -145,8 +145,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Discards the current work of a node that has stopped, and dispatches its backlog, which is dropped because the
-    /// node is down.
+    /// Discards the current work of a node that has stopped. The inputs in its backlog go through the normal dispatch
+    /// code, which drops them because the node is down.
     pub(crate) fn discard_work(&mut self, node: NodeId) {
         let Some(state) = self.processes.get_fault_state_mut(node) else {
             return;
@@ -166,7 +166,7 @@ impl AnyEngine<'_> {
                 self.drop_effects(node, effects);
             }
         }
-        self.processes.set(node, NodeFlags::BUSY, false);
+        self.processes.set_flag(node, NodeFlags::BUSY, false);
         backlog
             .into_iter()
             .for_each(|input| self.dispatch_input(node, input));

@@ -1,4 +1,4 @@
-//! Per-node clocks with skew and drift. A node reads only its local clocks, and its timers use the monotonic one.
+//! Per-node clocks with skew and drift. A node reads only its local clocks, and its timers use the monotonic clock.
 
 use crate::kernel::time::{LocalTime, SimDuration, SimTime};
 
@@ -12,8 +12,8 @@ pub(crate) struct NodeClock {
     /// Drift rate of both clocks in parts per million. Greater than −1,000,000, so the clocks never stop.
     ppm: i64,
     /// Time of the last change of the drift rate.
-    since: SimTime,
-    /// Reading of the monotonic clock at `since`, in nanoseconds.
+    rate_changed_at: SimTime,
+    /// Reading of the monotonic clock at `rate_changed_at`, in nanoseconds.
     base_reading: i64,
     /// The active skew and drift faults.
     pub(crate) skews: Vec<u32>,
@@ -23,9 +23,9 @@ pub(crate) struct NodeClock {
 impl NodeClock {
     /// Returns the reading of the monotonic clock at `now`.
     pub(crate) fn monotonic(&self, now: SimTime) -> LocalTime {
-        let elapsed = i128::from(now.as_nanos()) - i128::from(self.since.as_nanos());
+        let elapsed = i128::from(now.as_nanos()) - i128::from(self.rate_changed_at.as_nanos());
         let drift = (elapsed * i128::from(self.ppm)).div_euclid(1_000_000);
-        local(i128::from(self.base_reading) + elapsed + drift)
+        to_local_time(i128::from(self.base_reading) + elapsed + drift)
     }
 
     /// Sets the drift rate to the sum of the active drift faults, starting at `now`.
@@ -33,16 +33,16 @@ impl NodeClock {
         self.base_reading = self.monotonic(now).as_nanos();
         let sum = self.drifts.iter().map(|(ppm, _)| *ppm);
         let ppm = sum.fold(0, i64::saturating_add);
-        (self.since, self.ppm) = (now, ppm.max(-999_999));
+        (self.rate_changed_at, self.ppm) = (now, ppm.max(-999_999));
     }
 
     /// Returns the reading of the wall clock at `now`.
     pub(crate) fn wall(&self, now: SimTime) -> LocalTime {
-        local(i128::from(self.monotonic(now).as_nanos()) + i128::from(self.offset))
+        to_local_time(i128::from(self.monotonic(now).as_nanos()) + i128::from(self.offset))
     }
 
     /// Returns the earliest virtual time at which the monotonic clock has advanced by `duration`.
-    pub(crate) fn after(&self, now: SimTime, duration: SimDuration) -> SimTime {
+    pub(crate) fn deadline_after(&self, now: SimTime, duration: SimDuration) -> SimTime {
         if self.ppm == 0 {
             return now.after(duration);
         }
@@ -51,16 +51,14 @@ impl NodeClock {
         // The clock advances by floor(t · rate / 10^6) in time t, so round up to get the smallest sufficient t.
         let remaining = target - i128::from(self.base_reading);
         let elapsed = (remaining * 1_000_000 + rate - 1).div_euclid(rate);
-        let at = i128::from(self.since.as_nanos()) + elapsed;
+        let at = i128::from(self.rate_changed_at.as_nanos()) + elapsed;
         SimTime::from_nanos(u64::try_from(at).unwrap_or(u64::MAX)).max(now)
     }
 }
 
-fn local(nanos: i128) -> LocalTime {
+fn to_local_time(nanos: i128) -> LocalTime {
     let clamped = nanos.clamp(i128::from(i64::MIN), i128::from(i64::MAX));
-    LocalTime::from_nanos(
-        i64::try_from(clamped).expect("the value was clamped to the range of i64"),
-    )
+    LocalTime::from_nanos(i64::try_from(clamped).expect("the clamped value should fit in an i64"))
 }
 
 #[cfg(test)]
@@ -78,15 +76,15 @@ mod tests {
             clock.update_drift_rate(SimTime::from_nanos(5));
             for (now, duration) in [(5, 1), (7, 1_000_000), (123_456_789, 999)] {
                 let (now, duration) = (SimTime::from_nanos(now), SimDuration::from_nanos(duration));
-                let due = clock.monotonic(now).after(duration);
-                let at = clock.after(now, duration);
+                let local_deadline = clock.monotonic(now).after(duration);
+                let at = clock.deadline_after(now, duration);
                 assert!(
-                    clock.monotonic(at) >= due,
+                    clock.monotonic(at) >= local_deadline,
                     "{ppm}: the timer fires too early"
                 );
-                let before = SimTime::from_nanos(at.as_nanos() - 1);
+                let just_before = SimTime::from_nanos(at.as_nanos() - 1);
                 assert!(
-                    clock.monotonic(before) < due,
+                    clock.monotonic(just_before) < local_deadline,
                     "{ppm}: the timer fires too late"
                 );
             }

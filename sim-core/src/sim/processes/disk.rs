@@ -30,10 +30,10 @@ pub(crate) struct DiskFaults {
     pub(crate) latency: ActiveFaults<Sampler>,
     pub(crate) lost_writes: ActiveFaults<u32>,
     pub(crate) torn_writes: ActiveFaults<()>,
-    pub(crate) full: ActiveFaults<u64>,
+    pub(crate) capacity_limits: ActiveFaults<u64>,
     pub(crate) write_failures: ActiveFaults<Probability>,
     /// Bytes written since the first disk fault began.
-    pub(crate) used: u64,
+    pub(crate) bytes_written: u64,
     /// Slots of the writes that have been acknowledged but are not durable yet.
     pub(crate) unsynced: VecDeque<u32>,
 }
@@ -61,50 +61,53 @@ impl AnyEngine<'_> {
         cause: EventCause,
     ) -> WriteStatus {
         let event = self.event(EventKind::Persist, node, hash);
-        self.trace_event(event, cause.event, node, |text| {
-            TraceEventKind::Persist(text(ValueRef::Write(write)))
+        self.trace_event(event, cause.event, node, |summarize| {
+            TraceEventKind::Persist(summarize(ValueRef::Write(write)))
         });
         let ordinal = self.processes.next_write(node);
-        if !self.processes.has(node, NodeFlags::DISK) {
+        if !self.processes.has_any_flag(node, NodeFlags::DISK) {
             return WriteStatus::Durable;
         }
         let key = self.processes.keys.storage;
         let draws = key.at(u64::from(node.0), u64::from(ordinal));
         let size = self.cluster.value(ValueRef::Write(write)).size() as u64;
         let disk = &mut self.processes.fault_state(node).disk;
-        let used = disk.used + size;
-        let failing = disk
+        let used = disk.bytes_written + size;
+        let failure_fault = disk
             .write_failures
             .iter()
             .find(|(p, _)| draws.chance(0, **p));
-        let failing = failing.map(|(_, fault)| fault);
-        let full = disk.full.iter().find(|(capacity, _)| used > **capacity);
-        if let Some(fault) = failing.or(full.map(|(_, fault)| fault)) {
-            // A write is a barrier for later effects, so a node that cannot persist it must stop.
+        let failure_fault = failure_fault.map(|(_, fault)| fault);
+        let full = disk
+            .capacity_limits
+            .iter()
+            .find(|(capacity, _)| used > **capacity);
+        if let Some(fault) = failure_fault.or(full.map(|(_, fault)| fault)) {
+            // A write is a barrier for later effects, so a node must stop if a write fails.
             self.cluster.free(ValueRef::Write(write));
             self.crash(node, fault, event);
             return WriteStatus::Failed;
         }
-        disk.used = used;
+        disk.bytes_written = used;
         let Some((latency, fault)) = disk.latency.last() else {
             return WriteStatus::Durable;
         };
         let delay = latency.sample(draws, 1);
-        self.fire_fault(fault, event);
+        self.record_fault_effect(fault, event);
         if delay == SimDuration::ZERO {
             return WriteStatus::Durable;
         }
         WriteStatus::DurableAt(self.scheduler.now().after(delay))
     }
 
-    /// Completes a write that the disk has acknowledged. A faulty disk can still lose it.
+    /// Completes a write that the disk has acknowledged. A faulty disk can still lose the write in a crash.
     pub(crate) fn complete_write(&mut self, node: NodeId, write: u32, cause: EventCause) {
         if !self.processes.is_up(node) {
             self.cluster.free(ValueRef::Write(write));
             return;
         }
         self.event_log.counters_mut().writes += 1;
-        if self.processes.has(node, NodeFlags::DISK) {
+        if self.processes.has_any_flag(node, NodeFlags::DISK) {
             self.processes
                 .fault_state(node)
                 .disk
@@ -130,7 +133,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Applies a write to the disk. In real-time mode, also emits it for the external store.
+    /// Applies a write to the simulated disk. In real-time mode, also emits the write so that the driver can persist
+    /// it.
     fn apply_write(&mut self, node: NodeId, write: u32) {
         if let Some(real_time) = &mut self.real_time {
             let bytes = self.cluster.value(ValueRef::Write(write)).encode();
@@ -149,16 +153,18 @@ impl AnyEngine<'_> {
         if lost.is_empty() {
             return;
         }
-        // Each lost-write fault fires once per write that it lost. A torn-write fault fires once.
-        let loses = disk.lost_writes.iter();
-        let lost_counts = loses.map(|(count, fault)| (lost.len().min(*count as usize), fault));
-        let tears = disk.torn_writes.iter().map(|(_, fault)| (1, fault));
-        let responsible: Vec<(usize, u32)> = lost_counts.chain(tears).collect();
+        // Count one effect of a lost-write fault for each write that it lost, and a single effect of a torn-write
+        // fault.
+        let lost_write_faults = disk.lost_writes.iter();
+        let lost_counts =
+            lost_write_faults.map(|(count, fault)| (lost.len().min(*count as usize), fault));
+        let torn_counts = disk.torn_writes.iter().map(|(_, fault)| (1, fault));
+        let fault_counts: Vec<(usize, u32)> = lost_counts.chain(torn_counts).collect();
         for write in lost {
             self.cluster.free(ValueRef::Write(write));
         }
-        for (count, fault) in responsible {
-            (0..count).for_each(|_| self.fire_fault(fault, event));
+        for (count, fault) in fault_counts {
+            (0..count).for_each(|_| self.record_fault_effect(fault, event));
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Exposes clock faults, brownouts and Byzantine behaviors to a handler, and determines afterward which of them had an
-//! effect.
+//! Exposes clock faults, brownouts and Byzantine behaviors to a handler, and afterward determines which of these faults
+//! had an effect.
 
 use crate::kernel::env::Adversary;
 use crate::kernel::id::NodeId;
@@ -28,7 +28,7 @@ impl AnyEngine<'_> {
         env.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
     }
 
-    /// Returns the expiry time of a timer that a node with a drifting clock arms now.
+    /// Returns the expiry time of a timer that `node` arms now, taking the node's clock drift into account.
     #[cold]
     pub(crate) fn local_timer_deadline(
         &mut self,
@@ -38,11 +38,11 @@ impl AnyEngine<'_> {
     ) -> SimTime {
         let clock = self.processes.fault_state(node).clock.clone();
         let drifts = clock.drifts.iter();
-        drifts.for_each(|(_, fault)| self.fire_fault(fault, event));
-        clock.after(self.scheduler.now(), duration)
+        drifts.for_each(|(_, fault)| self.record_fault_effect(fault, event));
+        clock.deadline_after(self.scheduler.now(), duration)
     }
 
-    /// Fires the faults that influenced the handler that has just run.
+    /// Records an effect for each fault that influenced the last handler call.
     #[cold]
     pub(crate) fn attribute_fault_effects(&mut self, node: NodeId, cause: EventCause) {
         let env = &mut self.step.env;
@@ -60,18 +60,18 @@ impl AnyEngine<'_> {
         if reads.durations > 0 {
             fired.extend(state.brownouts.last().map(|(_, fault)| fault));
         }
-        let deviated: Vec<u32> = (0..)
+        let byzantine_faults: Vec<u32> = (0..)
             .zip(&state.behaviors)
             .filter(|(bit, _)| adversary.fired >> bit & 1 == 1)
             .map(|(_, fault)| *fault)
             .collect();
         for fault in fired {
-            self.fire_fault(fault, cause.event);
+            self.record_fault_effect(fault, cause.event);
         }
-        for fault in deviated {
-            let event = self.event(EventKind::Deviate, node, u64::from(fault));
+        for fault in byzantine_faults {
+            let event = self.event(EventKind::ByzantineAction, node, u64::from(fault));
             self.trace_event(event, cause.event, node, |_| TraceEventKind::Fault(fault));
-            self.fire_fault(fault, event);
+            self.record_fault_effect(fault, event);
             self.report_byzantine(node, event);
         }
     }

@@ -10,8 +10,8 @@ use super::busy::{PendingInput, Work};
 use super::clock::NodeClock;
 use super::disk::DiskFaults;
 
-/// Status and fault flags of a node, so that a single test can rule out all faults. The clock, disk and Byzantine flags
-/// stay set after their fault ends. [`FaultState`] holds the faults that are currently active.
+/// The status and fault flags of a node. A single test of the flags can rule out all faults. The clock, disk and
+/// Byzantine flags stay set after their fault ends. [`FaultState`] holds the faults that are currently active.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NodeFlags(u16);
 
@@ -38,8 +38,8 @@ impl NodeFlags {
     pub(crate) const BROWNOUT: NodeFlags = NodeFlags(1 << 9);
 
     #[inline]
-    pub(crate) const fn intersects(self, of: NodeFlags) -> bool {
-        self.0 & of.0 != 0
+    pub(crate) const fn intersects(self, other: NodeFlags) -> bool {
+        self.0 & other.0 != 0
     }
 
     pub(crate) const fn bits(self) -> u16 {
@@ -64,7 +64,7 @@ pub(crate) struct FaultState {
     /// Inputs that arrived while the node was busy, in order.
     pub(crate) backlog: VecDeque<PendingInput>,
     /// Distribution of the processing time, and the number of samples drawn so far (the next ordinal).
-    pub(crate) slow: ActiveFaults<(Sampler, u32)>,
+    pub(crate) slowdowns: ActiveFaults<(Sampler, u32)>,
     /// Brownout multipliers, in thousandths.
     pub(crate) brownouts: ActiveFaults<u32>,
     pub(crate) omissions: ActiveFaults<Omission>,
@@ -111,7 +111,8 @@ impl<T> ActiveFaults<T> {
         self.0.iter().map(|(value, fault)| (value, *fault))
     }
 
-    /// Returns the most recently activated fault, which takes precedence if only one can apply.
+    /// Returns the most recently activated fault. For kinds of faults that cannot be combined, this is the one that
+    /// applies.
     pub(crate) fn last(&self) -> Option<(&T, u32)> {
         self.iter().last()
     }

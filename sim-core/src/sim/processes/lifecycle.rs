@@ -20,7 +20,7 @@ impl AnyEngine<'_> {
         }
         self.timers.disarm_all(node);
         let event = self.event(EventKind::Crash, node, u64::from(fault));
-        self.fire_fault(fault, event);
+        self.record_fault_effect(fault, event);
         let moment = self.moment(event);
         self.processes
             .mark_down(node, moment, fault, DownReason::Crashed);
@@ -49,10 +49,10 @@ impl AnyEngine<'_> {
         if !self.processes.is_up(node) {
             return;
         }
-        let event = self.event(EventKind::Away, node, u64::from(fault));
-        self.fire_fault(fault, event);
-        self.trace_event(event, cause, node, |_| TraceEventKind::Away(fault));
-        if !self.processes.has(node, NodeFlags::BUSY) {
+        let event = self.event(EventKind::Absent, node, u64::from(fault));
+        self.record_fault_effect(fault, event);
+        self.trace_event(event, cause, node, |_| TraceEventKind::Absent(fault));
+        if !self.processes.has_any_flag(node, NodeFlags::BUSY) {
             self.handle(node, ErasedEvent::Leave, EventCause { event, depth: 0 });
         }
         // The effects of the leave handler may have triggered a crash.
@@ -63,19 +63,19 @@ impl AnyEngine<'_> {
         let moment = self.moment(event);
         self.processes
             .mark_down(node, moment, fault, DownReason::Left);
-        self.observe(event, ErasedObservation::Away(node));
+        self.observe(event, ErasedObservation::Absent(node));
         self.observe(event, ErasedObservation::Crashed(node));
         self.clear_volatile_state(node, event);
     }
 
-    /// Marks a node as not being an initial member. `fault` is the fault that will make it join.
+    /// Marks a node as absent at the start of the run. `fault` is the fault that later makes the node join.
     pub(crate) fn start_absent(&mut self, node: NodeId, fault: u32) {
-        let event = self.event(EventKind::Away, node, u64::from(fault));
-        self.trace_event(event, 0, node, |_| TraceEventKind::Away(fault));
+        let event = self.event(EventKind::Absent, node, u64::from(fault));
+        self.trace_event(event, 0, node, |_| TraceEventKind::Absent(fault));
         let moment = self.moment(event);
         self.processes
             .mark_down(node, moment, fault, DownReason::NotJoined);
-        self.observe(event, ErasedObservation::Away(node));
+        self.observe(event, ErasedObservation::Absent(node));
         self.observe(event, ErasedObservation::Crashed(node));
     }
 
@@ -87,32 +87,32 @@ impl AnyEngine<'_> {
         };
         if incarnation > 0 {
             self.cluster.rebuild(node);
-            self.emit_output(|| Output::Life(node, incarnation));
+            self.emit_output(|| Output::Restarted(node, incarnation));
         }
         self.faults.set_last_repair(self.scheduler.now(), fault);
         let event = self.event(EventKind::Join, node, u64::from(incarnation));
-        self.fire_fault(fault, event);
+        self.record_fault_effect(fault, event);
         self.trace_event(event, cause, node, |_| TraceEventKind::Join(fault));
         self.observe(event, ErasedObservation::Recovered(node));
         self.boot(node, EventCause { event, depth: 0 });
     }
 
-    /// Restarts a node that `fault` crashed. The node boots with a new program and, unless `disk_lost` is set, its
-    /// previous disk.
+    /// Restarts a node that was crashed by `fault`. The node boots with a new program and, unless `disk_lost` is set,
+    /// its previous disk.
     pub(crate) fn recover(&mut self, node: NodeId, fault: u32, disk_lost: bool) {
         let Some(incarnation) = self.processes.recover(node, fault) else {
             return;
         };
-        // Only the program is rebuilt. The disk stays in place for the boot.
+        // Only the program is rebuilt. The node boots from its existing disk.
         self.cluster.rebuild(node);
         if disk_lost {
             self.cluster.wipe_disk(node);
             if let Some(state) = self.processes.get_fault_state_mut(node) {
-                state.disk.used = 0;
+                state.disk.bytes_written = 0;
             }
             self.emit_output(|| Output::DiskLost(node));
         }
-        self.emit_output(|| Output::Life(node, incarnation));
+        self.emit_output(|| Output::Restarted(node, incarnation));
         let cause = self.record_recovery(node, incarnation, fault);
         self.boot(node, cause);
     }
@@ -144,12 +144,12 @@ impl AnyEngine<'_> {
             return false;
         }
         let event = self.register_fault_event(EventKind::Fault, node, fault, cause);
-        self.fire_fault(fault, event);
+        self.record_fault_effect(fault, event);
         let until = end.map_or(u64::MAX, SimTime::as_nanos);
         let state = self.processes.fault_state(node);
         state.paused_until = state.paused_until.max(until);
         // The scheduled end of the fault resumes the node.
-        self.processes.set(node, NodeFlags::BUSY, true);
+        self.processes.set_flag(node, NodeFlags::BUSY, true);
         true
     }
 }

@@ -26,11 +26,11 @@ pub(crate) struct Processes {
     flags: Vec<NodeFlags>,
     /// Number of previous boots of each node.
     incarnations: LazyCounters,
-    /// Number of disk writes of each node across all incarnations, used as the ordinal for the draws of a write.
+    /// Number of disk writes of each node across all incarnations. This is the ordinal for the draws of the next write.
     writes: LazyCounters,
     fault_state: BTreeMap<NodeId, FaultState>,
     /// Nodes that are down.
-    down: BTreeMap<NodeId, Down>,
+    down: BTreeMap<NodeId, DownState>,
     /// Number of inputs that are queued or in progress at busy nodes.
     pending_inputs: usize,
     keys: NodeFaultKeys,
@@ -40,7 +40,7 @@ pub(crate) struct Processes {
 
 /// The record of a node that is down.
 #[derive(Clone, Copy, Debug)]
-struct Down {
+struct DownState {
     since: Moment,
     /// Number of the responsible fault.
     fault: u32,
@@ -94,21 +94,21 @@ impl Processes {
     }
 
     /// Loads the flags for the given upcoming events into the CPU cache.
-    pub(crate) fn prefetch(&self, next: &[(NodeId, ScheduledEvent)]) -> u32 {
+    pub(crate) fn prefetch(&self, upcoming: &[(NodeId, ScheduledEvent)]) -> u32 {
         let flags = |(node, _): &(NodeId, ScheduledEvent)| self.flags.get(node.index());
-        let checksum = next.iter().filter_map(flags);
+        let checksum = upcoming.iter().filter_map(flags);
         checksum.fold(0, |checksum, flags| checksum ^ u32::from(flags.bits()))
     }
 
     /// Returns whether the node has any of the given flags.
     #[inline]
-    pub(crate) fn has(&self, node: NodeId, any: NodeFlags) -> bool {
-        self.flags[node.index()].intersects(any)
+    pub(crate) fn has_any_flag(&self, node: NodeId, mask: NodeFlags) -> bool {
+        self.flags[node.index()].intersects(mask)
     }
 
     #[inline]
     pub(crate) fn is_up(&self, node: NodeId) -> bool {
-        !self.has(node, NodeFlags::DOWN)
+        !self.has_any_flag(node, NodeFlags::DOWN)
     }
 
     /// Returns the raw flag bits of a node.
@@ -117,12 +117,12 @@ impl Processes {
     }
 
     /// Sets or clears a flag.
-    pub(crate) fn set(&mut self, node: NodeId, kind: NodeFlags, enabled: bool) {
+    pub(crate) fn set_flag(&mut self, node: NodeId, flag: NodeFlags, enabled: bool) {
         let flags = &mut self.flags[node.index()];
         *flags = if enabled {
-            flags.with(kind)
+            flags.with(flag)
         } else {
-            flags.without(kind)
+            flags.without(flag)
         };
     }
 
@@ -153,7 +153,7 @@ impl Processes {
     }
 
     /// Returns whether no node has ever had any fault state.
-    pub(crate) fn never_faulty(&self) -> bool {
+    pub(crate) fn has_no_fault_state(&self) -> bool {
         self.fault_state.is_empty()
     }
 
@@ -179,10 +179,10 @@ impl Processes {
         fault: u32,
         reason: DownReason,
     ) {
-        self.set(node, NodeFlags::DOWN, true);
+        self.set_flag(node, NodeFlags::DOWN, true);
         self.down.insert(
             node,
-            Down {
+            DownState {
                 since,
                 fault,
                 reason,
@@ -190,30 +190,32 @@ impl Processes {
         );
     }
 
-    /// Marks a node as up if `fault` crashed it. Returns the new incarnation number.
+    /// Marks a node as up and returns its new incarnation number. Does nothing and returns `None` if the node is not
+    /// down because of the crash fault `fault`.
     pub(crate) fn recover(&mut self, node: NodeId, fault: u32) -> Option<u32> {
         let crashed_by_fault =
-            |down: &Down| down.reason == DownReason::Crashed && down.fault == fault;
+            |down: &DownState| down.reason == DownReason::Crashed && down.fault == fault;
         self.down
             .get(&node)
             .is_some_and(crashed_by_fault)
             .then(|| self.mark_up(node))
     }
 
-    /// Marks a node as up if it is not a member. Returns the new incarnation number.
+    /// Marks a node as up and returns its new incarnation number. Does nothing and returns `None` if the node is
+    /// already a member.
     pub(crate) fn join(&mut self, node: NodeId) -> Option<u32> {
-        let is_away = |down: &Down| down.reason != DownReason::Crashed;
+        let is_absent = |down: &DownState| down.reason != DownReason::Crashed;
         self.down
             .get(&node)
-            .is_some_and(is_away)
+            .is_some_and(is_absent)
             .then(|| self.mark_up(node))
     }
 
     /// Marks a node as up and returns its incarnation number, which increases unless this is the first boot.
     fn mark_up(&mut self, node: NodeId) -> u32 {
-        let before = self.down.remove(&node);
-        self.set(node, NodeFlags::DOWN, false);
-        if before.is_some_and(|down| down.reason == DownReason::NotJoined) {
+        let previous = self.down.remove(&node);
+        self.set_flag(node, NodeFlags::DOWN, false);
+        if previous.is_some_and(|down| down.reason == DownReason::NotJoined) {
             return self.incarnation(node);
         }
         let incarnation = self.incarnations.get_mut(node, self.flags.len());
@@ -227,19 +229,21 @@ impl Processes {
     }
 
     /// Returns the nodes that are down because of a crash, each with its crash event.
-    pub(crate) fn crashed(&self) -> BTreeMap<NodeId, Moment> {
-        let crashed = |(_, down): &(&NodeId, &Down)| down.reason == DownReason::Crashed;
+    pub(crate) fn crashed_nodes(&self) -> BTreeMap<NodeId, Moment> {
+        let crashed = |(_, down): &(&NodeId, &DownState)| down.reason == DownReason::Crashed;
         let down = self.down.iter().filter(crashed);
         down.map(|(node, down)| (*node, down.since)).collect()
     }
 
-    /// Returns the number of the fault that causes a send omission of this copy, if any.
+    /// Returns the number of the fault that makes `from` omit its send number `ordinal` to `to`, if there is such a
+    /// fault.
     pub(crate) fn send_omission(&self, from: NodeId, to: NodeId, ordinal: u64) -> Option<u32> {
         let draws = (u64::from(from.0), ordinal);
         self.omission_fault(from, draws, to, |omission| omission.send)
     }
 
-    /// Returns the number of the fault that causes a receive omission of this copy, if any.
+    /// Returns the number of the fault that makes `node` omit receiving send number `ordinal` of `sender`, if there is
+    /// such a fault.
     pub(crate) fn receive_omission(
         &self,
         node: NodeId,
@@ -253,7 +257,7 @@ impl Processes {
         self.omission_fault(node, draws, node, |omission| omission.receive)
     }
 
-    /// Returns the first omission fault of a node that drops a copy. Each fault has its own probability and an
+    /// Returns the first of a node's omission faults that drops the copy. Each fault has its own probability and an
     /// independent draw.
     fn omission_fault(
         &self,
@@ -262,17 +266,17 @@ impl Processes {
         receiver: NodeId,
         probability: impl Fn(&Omission) -> Probability,
     ) -> Option<u32> {
-        if !self.has(node, NodeFlags::OMITS) {
+        if !self.has_any_flag(node, NodeFlags::OMITS) {
             return None;
         }
         let omissions = &self.fault_state.get(&node)?.omissions;
-        let mut omits = (0..)
+        let mut dropping_faults = (0..)
             .zip(omissions.iter())
             .filter(|(index, (omission, _))| {
                 let draws = self.keys.omission.at(stream | index << 40, ordinal);
                 draws.chance(receiver.0, probability(omission))
             });
-        omits.next().map(|(_, (_, fault))| fault)
+        dropping_faults.next().map(|(_, (_, fault))| fault)
     }
 }
 

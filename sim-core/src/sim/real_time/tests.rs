@@ -61,7 +61,7 @@ fn request_is_queued_during_disk_write() {
     let node = NodeId(0);
     let latency = Delay::Fixed(SimDuration::from_millis(5)).sampler();
     let mut setup = Setup::new(1, 1);
-    setup.counted_faults = 1;
+    setup.fault_count = 1;
     setup.faults = vec![Fault {
         number: 0,
         trigger: Trigger::Start,
@@ -85,9 +85,9 @@ fn request_is_queued_during_disk_write() {
         std::mem::take(sim.outputs()),
         [
             Output::Wrote(node, seven.clone()),
-            Output::Said(node, seven),
+            Output::Indicated(node, seven),
             Output::Wrote(node, eight.clone()),
-            Output::Said(node, eight),
+            Output::Indicated(node, eight),
         ]
     );
     assert!(sim.is_quiescent());
@@ -98,30 +98,33 @@ fn request_is_queued_during_disk_write() {
 #[test]
 fn restarted_instance_injects_only_remaining_timed_faults() {
     let node = NodeId(0);
-    let after = SimDuration::from_millis;
+    let millis = SimDuration::from_millis;
     let crash = |number, trigger| Fault::crash(number, node, trigger);
     let mut setup = Setup::new(1, 1);
-    setup.counted_faults = 2;
+    setup.fault_count = 2;
     setup.faults = vec![
-        crash(0, Trigger::At(after(1))),
-        crash(0, Trigger::At(after(9))),
+        crash(0, Trigger::At(millis(1))),
+        crash(0, Trigger::At(millis(9))),
         crash(1, Trigger::AfterWrites(node, 1)),
     ];
-    let at = |ms| SimTime::ZERO.after(after(ms));
+    let at = |ms| SimTime::ZERO.after(millis(ms));
     let instance = InstanceConfig {
-        since: at(5),
-        spent: [0, 1].into(),
+        start_time: at(5),
+        injected_faults: [0, 1].into(),
         ..InstanceConfig::all_nodes(1, 1)
     };
     let mut sim = Sim::real_time(setup, instance, |_| PersistAndAck);
-    let second = BootState {
+    let second_boot = BootState {
         incarnation: 1,
         ..BootState::initial(node)
     };
-    sim.start(&[second]).unwrap();
+    sim.start(&[second_boot]).unwrap();
     sim.advance(at(6));
     sim.submit_request(at(6), node, &[7]).unwrap();
-    let [wrote, indicated] = [Output::Wrote(node, vec![7]), Output::Said(node, vec![7])];
+    let [wrote, indicated] = [
+        Output::Wrote(node, vec![7]),
+        Output::Indicated(node, vec![7]),
+    ];
     assert_eq!(std::mem::take(sim.outputs()), [wrote, indicated]);
     sim.advance(at(9));
     assert_eq!(std::mem::take(sim.outputs()), [Output::Crashed(node, 0)]);

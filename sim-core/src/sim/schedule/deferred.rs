@@ -9,11 +9,12 @@
 //! epoch, all delays are recomputed and the copies that arrive within the epoch are marked in a bitmap. Each window
 //! examines only the marked copies.
 //!
-//! Deferral affects only memory use and speed, so simultaneous events must still occur in the order in which they were
-//! scheduled. While any copy is deferred, *all* events after the window are therefore deferred too, and are later
-//! queued in their original order.
+//! Deferral must affect only memory use and speed, so simultaneous events must still occur in the order in which they
+//! were scheduled. To preserve that order, *all* events after the window are deferred as long as any copy is deferred.
+//! They are later queued in their original order.
 //!
-//! A hundred million copies take 50 MiB this way, instead of 1.5 GiB. The memory limit still counts them at full size.
+//! With deferral, a hundred million copies take 50 MiB instead of 1.5 GiB. The memory limit still counts them at full
+//! size.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -26,19 +27,19 @@ use super::queue::QueueEntry;
 use super::{ScheduledEvent, Scheduler};
 
 /// Approximate number of queue entries per window (32 MiB).
-const WINDOW: u64 = 1 << 21;
+const DEFAULT_WINDOW_SIZE: u64 = 1 << 21;
 /// Approximate number of windows per epoch.
 const WINDOWS_PER_EPOCH: u64 = 8;
 /// Minimum number of receivers for a multicast to be deferred.
 const MIN_DEFERRED_RECEIVERS: u64 = 64;
 /// Number of deferred copies that are sampled to estimate the end of the next window.
-const SAMPLES: u64 = 4_096;
+const SAMPLE_SIZE: u64 = 4_096;
 
 /// The deferred events and the bounds of the current window and epoch.
 #[derive(Clone)]
 pub(crate) struct DeferredEvents {
-    /// End of the window (inclusive). All events up to this time are in the queue, and possibly some later ones.
-    /// `u64::MAX` while nothing is deferred.
+    /// End of the window (inclusive), or `u64::MAX` if nothing is deferred. All events up to this time are in the
+    /// queue. The queue may also hold some later events.
     window_end: u64,
     /// End of the epoch (inclusive). All copies up to this time are marked or in the queue.
     epoch_end: u64,
@@ -48,11 +49,11 @@ pub(crate) struct DeferredEvents {
     multicasts: VecDeque<DeferredMulticast>,
     /// Number of multicasts deferred so far.
     pub(crate) multicast_count: u64,
-    /// Number of deferred copies, and the number of those that are marked.
+    /// Number of deferred copies, and number of marked copies.
     copies: u64,
     marked: u64,
-    /// All other events after the window, keyed by time and sequence number. Each is stored with the number of
-    /// multicasts that were deferred before it.
+    /// The deferred events that are not multicast copies, keyed by time and sequence number. Each event is stored with
+    /// the number of multicasts that were deferred before it.
     entries: BTreeMap<(u64, u64), (QueueEntry, u64)>,
     entry_count: u64,
 }
@@ -76,7 +77,7 @@ struct DeferredMulticast {
 
 impl DeferredMulticast {
     /// Returns the number of receivers.
-    fn count(&self) -> u32 {
+    fn receiver_count(&self) -> u32 {
         self.receivers
             .iter()
             .map(|nodes| nodes.end - nodes.start)
@@ -87,11 +88,11 @@ impl DeferredMulticast {
     #[inline]
     fn receiver(&self, index: u32) -> u32 {
         let [first, second] = &self.receivers;
-        let in_first = first.end - first.start;
-        if index < in_first {
+        let first_len = first.end - first.start;
+        if index < first_len {
             first.start + index
         } else {
-            second.start + (index - in_first)
+            second.start + (index - first_len)
         }
     }
 
@@ -103,7 +104,7 @@ impl DeferredMulticast {
     }
 
     /// Returns a filter for the copies that arrive in `from..=until`.
-    fn within<'a>(&self, latency: &'a Sampler, from: u64, until: u64) -> DelayFilter<'a> {
+    fn arrival_filter<'a>(&self, latency: &'a Sampler, from: u64, until: u64) -> DelayFilter<'a> {
         let max_delay = match until {
             u64::MAX => u64::MAX, // Accept any delay, because arrival times saturate.
             _ => until - self.sent_at,
@@ -113,36 +114,36 @@ impl DeferredMulticast {
 
     /// Marks the copies that arrive in `from..=until` and returns their count. None of them may be marked already.
     fn mark(&mut self, latency: &Sampler, from: u64, until: u64) -> u64 {
-        let within = self.within(latency, from, until);
-        let (count, in_first) = (
-            self.count(),
+        let filter = self.arrival_filter(latency, from, until);
+        let (count, first_len) = (
+            self.receiver_count(),
             self.receivers[0].end - self.receivers[0].start,
         );
         let mut marked = 0;
         for (start, marks) in (0..count).step_by(64).zip(&mut self.marks) {
             let end = count.min(start + 64);
-            let middle = in_first.clamp(start, end);
-            let lanes = |indices: Range<u32>, of: &Range<u32>, first: u32| {
+            let middle = first_len.clamp(start, end);
+            let lanes = |indices: Range<u32>, ids: &Range<u32>, first: u32| {
                 if indices.is_empty() {
                     return 0;
                 }
-                within.matching_lanes(
-                    of.start + (indices.start - first),
+                filter.matching_lanes(
+                    ids.start + (indices.start - first),
                     indices.end - indices.start,
                 )
             };
             let front = lanes(start..middle, &self.receivers[0], 0);
-            let back = lanes(middle..end, &self.receivers[1], in_first);
-            let found = front | back.checked_shl(middle - start).unwrap_or(0);
-            *marks |= found;
-            marked += u64::from(found.count_ones());
+            let back = lanes(middle..end, &self.receivers[1], first_len);
+            let matches = front | back.checked_shl(middle - start).unwrap_or(0);
+            *marks |= matches;
+            marked += u64::from(matches.count_ones());
         }
         marked
     }
 
-    /// Unmarks the marked copies that arrive by `until` and passes them to `each`, in receiver order.
-    fn take_marked(&mut self, latency: &Sampler, until: u64, mut each: impl FnMut(u32, u64)) {
-        let within = self.within(latency, self.sent_at, until);
+    /// Unmarks the marked copies that arrive by `until` and passes them to `on_copy`, in receiver order.
+    fn take_marked(&mut self, latency: &Sampler, until: u64, mut on_copy: impl FnMut(u32, u64)) {
+        let filter = self.arrival_filter(latency, self.sent_at, until);
         for word in 0..self.marks.len() {
             let mut rest = self.marks[word];
             while rest != 0 {
@@ -150,9 +151,9 @@ impl DeferredMulticast {
                 rest &= rest - 1;
                 let index = 64 * u32::try_from(word).unwrap_or(u32::MAX) + bit;
                 let receiver = self.receiver(index);
-                if let Some(delay) = within.delay(receiver) {
+                if let Some(delay) = filter.delay(receiver) {
                     self.marks[word] ^= 1 << bit;
-                    each(receiver, self.sent_at.saturating_add(delay));
+                    on_copy(receiver, self.sent_at.saturating_add(delay));
                 }
             }
         }
@@ -164,7 +165,7 @@ impl DeferredEvents {
         DeferredEvents {
             window_end: u64::MAX,
             epoch_end: u64::MAX,
-            window_size: WINDOW,
+            window_size: DEFAULT_WINDOW_SIZE,
             multicasts: VecDeque::new(),
             multicast_count: 0,
             copies: 0,
@@ -174,15 +175,9 @@ impl DeferredEvents {
         }
     }
 
-    /// Returns the number of deferred events.
-    #[cfg(test)]
-    pub(crate) fn len(&self) -> usize {
-        self.entries.len() + usize::try_from(self.copies).unwrap_or(usize::MAX)
-    }
-
     /// Returns whether nothing is deferred.
     #[inline]
-    pub(crate) const fn is_idle(&self) -> bool {
+    pub(crate) const fn is_empty(&self) -> bool {
         self.window_end == u64::MAX
     }
 
@@ -198,8 +193,8 @@ impl DeferredEvents {
         self.entries.insert(key, (entry, self.multicast_count));
     }
 
-    /// Removes and returns the events other than multicast copies that are due by `until`, in the order in which they
-    /// were deferred.
+    /// Removes and returns the individually deferred events that are due by `until`, in the order in which they were
+    /// deferred. Multicast copies are not included.
     fn take_due_entries(&mut self, until: u64) -> Vec<(QueueEntry, u64)> {
         let after = self.entries.split_off(&(until, u64::MAX));
         let due = std::mem::replace(&mut self.entries, after);
@@ -208,8 +203,8 @@ impl DeferredEvents {
         due.into_iter().map(|(_, entry)| entry).collect()
     }
 
-    /// Estimates from a sample the time by which about `capacity` copies have arrived, out of the `copies` that arrive
-    /// between `after` and `until`. The result is at most `until`.
+    /// Estimates the time by which about `capacity` copies have arrived, based on a sample. `copies` is the number of
+    /// copies that arrive between `after` and `until`. The result is at most `until`.
     fn estimate_end(
         &self,
         latency: &Sampler,
@@ -220,19 +215,19 @@ impl DeferredEvents {
         if copies <= capacity {
             return until;
         }
-        let all: u64 = self
+        let total_receivers: u64 = self
             .multicasts
             .iter()
-            .map(|send| u64::from(send.count()))
+            .map(|multicast| u64::from(multicast.receiver_count()))
             .sum();
-        let step = (all / SAMPLES).max(1);
+        let step = (total_receivers / SAMPLE_SIZE).max(1);
         let mut sample = Vec::new();
         let mut index = 0;
-        for send in &self.multicasts {
-            let count = u64::from(send.count());
+        for multicast in &self.multicasts {
+            let count = u64::from(multicast.receiver_count());
             while index < count {
-                let receiver = send.receiver(u32::try_from(index).unwrap_or(u32::MAX));
-                let due = send.arrival_time(latency, receiver);
+                let receiver = multicast.receiver(u32::try_from(index).unwrap_or(u32::MAX));
+                let due = multicast.arrival_time(latency, receiver);
                 if after < due && due <= until {
                     sample.push(due);
                 }
@@ -252,7 +247,8 @@ impl Scheduler {
     #[cold]
     pub(crate) fn defer(&mut self, entry: QueueEntry) {
         self.deferred.add(entry);
-        // Individual events take more memory here than in the queue, so queue everything if there are too many.
+        // Individually deferred events take more memory than queue entries. If there are too many, move all deferred
+        // events into the queue.
         if self.deferred.entries.len() as u64 > self.deferred.window_size {
             self.deferred.window_size *= 2;
             self.begin_epoch(u64::MAX);
@@ -274,15 +270,15 @@ impl Scheduler {
         let count = count as u64;
         let exceeds_window = self.queue.len() as u64 + count > self.deferred.window_size;
         let handle = message.to_handle();
-        if count >= MIN_DEFERRED_RECEIVERS && (exceeds_window || !self.deferred.is_idle()) {
+        if count >= MIN_DEFERRED_RECEIVERS && (exceeds_window || !self.deferred.is_empty()) {
             return self.defer_multicast(from, receivers, handle, draws);
         }
         let (now, network) = (self.now, Rc::clone(&self.network));
-        for run in receivers {
+        for ids in receivers {
             network
                 .default_channel
                 .latency
-                .sample_each(draws, run, |node, delay| {
+                .sample_each(draws, ids, |node, delay| {
                     // A message to the sender itself bypasses the network.
                     let at = if node == from.0 {
                         now
@@ -302,14 +298,14 @@ impl Scheduler {
         handle: u32,
         draws: Draws,
     ) {
-        let own = first.contains(&from.0);
-        let receivers = if own {
+        let loopback = first.contains(&from.0);
+        let receivers = if loopback {
             [first.start..from.0, from.0 + 1..first.end]
         } else {
             [first, second]
         };
         let now = self.now.as_nanos();
-        let mut send = DeferredMulticast {
+        let mut multicast = DeferredMulticast {
             number: self.deferred.multicast_count,
             handle,
             remaining: 0,
@@ -318,58 +314,58 @@ impl Scheduler {
             receivers,
             marks: [].into(),
         };
-        send.remaining = send.count();
-        send.marks = vec![0; send.remaining.div_ceil(64) as usize].into();
-        let (deferred, copies) = (&mut self.deferred, u64::from(send.remaining));
+        multicast.remaining = multicast.receiver_count();
+        multicast.marks = vec![0; multicast.remaining.div_ceil(64) as usize].into();
+        let (deferred, copies) = (&mut self.deferred, u64::from(multicast.remaining));
         let latency = &self.network.default_channel.latency;
         deferred.multicast_count += 1;
         deferred.copies += copies;
-        if deferred.is_idle() {
+        if deferred.is_empty() {
             // The future load is unknown, so start with a short window.
-            deferred.multicasts.push_back(send);
+            deferred.multicasts.push_back(multicast);
             deferred.window_end =
                 deferred.estimate_end(latency, [now, u64::MAX - 1], copies, copies / 16);
             deferred.epoch_end = deferred.window_end;
-            send = deferred
+            multicast = deferred
                 .multicasts
                 .pop_back()
-                .expect("the multicast was pushed above");
+                .expect("the multicast should have been pushed above");
         } else if self.queue.len() as u64 > 2 * deferred.window_size {
             // The window has received more entries than estimated, so shorten it.
             deferred.window_end = now + (deferred.window_end - now) / 2;
         }
-        deferred.marked += send.mark(latency, now, deferred.epoch_end);
-        // The sender's own copy arrives immediately and is pushed in receiver order.
-        let own = own.then_some(QueueEntry {
+        deferred.marked += multicast.mark(latency, now, deferred.epoch_end);
+        // The sender's own copy arrives immediately. `enqueue` pushes it at the sender's position among the receivers.
+        let loopback = loopback.then_some(QueueEntry {
             at: now,
             node: from.0,
             handle,
         });
-        self.enqueue(&mut send, own);
-        if send.remaining > 0 {
-            self.deferred.multicasts.push_back(send);
+        self.enqueue(&mut multicast, loopback);
+        if multicast.remaining > 0 {
+            self.deferred.multicasts.push_back(multicast);
         }
     }
 
-    /// Queues the copies that arrive in the current window. The sender's own entry, if any, is pushed in receiver
-    /// order.
-    fn enqueue(&mut self, send: &mut DeferredMulticast, mut own: Option<QueueEntry>) {
+    /// Queues the copies that arrive in the current window. `loopback` is the sender's own copy, if any. It is pushed
+    /// at the sender's position among the receivers.
+    fn enqueue(&mut self, multicast: &mut DeferredMulticast, mut loopback: Option<QueueEntry>) {
         let (queue, latency) = (&mut self.queue, &self.network.default_channel.latency);
-        let handle = send.handle;
-        let mut entered = 0;
-        send.take_marked(latency, self.deferred.window_end, |node, at| {
-            if let Some(own) = own.take_if(|own| own.node < node) {
-                queue.push(own);
+        let handle = multicast.handle;
+        let mut queued = 0;
+        multicast.take_marked(latency, self.deferred.window_end, |node, at| {
+            if let Some(loopback) = loopback.take_if(|loopback| loopback.node < node) {
+                queue.push(loopback);
             }
             queue.push(QueueEntry { at, node, handle });
-            entered += 1;
+            queued += 1;
         });
-        if let Some(own) = own {
-            queue.push(own);
+        if let Some(loopback) = loopback {
+            queue.push(loopback);
         }
-        send.remaining -= entered;
-        self.deferred.copies -= u64::from(entered);
-        self.deferred.marked -= u64::from(entered);
+        multicast.remaining -= queued;
+        self.deferred.copies -= u64::from(queued);
+        self.deferred.marked -= u64::from(queued);
     }
 
     #[cold]
@@ -397,8 +393,8 @@ impl Scheduler {
     fn begin_epoch(&mut self, until: u64) {
         let (deferred, latency) = (&mut self.deferred, &self.network.default_channel.latency);
         if until > deferred.epoch_end {
-            for send in &mut deferred.multicasts {
-                deferred.marked += send.mark(latency, deferred.epoch_end + 1, until);
+            for multicast in &mut deferred.multicasts {
+                deferred.marked += multicast.mark(latency, deferred.epoch_end + 1, until);
             }
             deferred.epoch_end = until;
         }
@@ -409,18 +405,20 @@ impl Scheduler {
     fn begin_window(&mut self, until: u64) {
         self.deferred.window_end = until;
         let mut entries = self.deferred.take_due_entries(until).into_iter().peekable();
-        let mut sends = std::mem::take(&mut self.deferred.multicasts);
-        for send in &mut sends {
-            while let Some((entry, _)) = entries.next_if(|(_, before)| *before <= send.number) {
+        let mut multicasts = std::mem::take(&mut self.deferred.multicasts);
+        for multicast in &mut multicasts {
+            while let Some((entry, _)) =
+                entries.next_if(|(_, earlier_multicasts)| *earlier_multicasts <= multicast.number)
+            {
                 self.queue.push(entry);
             }
-            self.enqueue(send, None);
+            self.enqueue(multicast, None);
         }
         for (entry, _) in entries {
             self.queue.push(entry);
         }
-        sends.retain(|send| send.remaining > 0);
-        self.deferred.multicasts = sends;
+        multicasts.retain(|multicast| multicast.remaining > 0);
+        self.deferred.multicasts = multicasts;
     }
 }
 

@@ -136,7 +136,7 @@ impl Scheduler {
     pub(crate) fn next_at(&mut self) -> Option<u64> {
         loop {
             let at = self.queue.next_at();
-            if self.deferred.is_idle() || at.is_some_and(|at| !self.deferred.is_after_window(at)) {
+            if self.deferred.is_empty() || at.is_some_and(|at| !self.deferred.is_after_window(at)) {
                 return at;
             }
             self.next_window();
@@ -155,7 +155,8 @@ impl Scheduler {
         ))
     }
 
-    /// Returns the next events for prefetching if they have just been sorted. Otherwise returns no events.
+    /// Returns the next batch of events for prefetching. Each batch is returned only once, when the queue sorts it.
+    /// Other calls return no events.
     #[inline]
     pub(crate) fn upcoming(&mut self) -> impl Iterator<Item = (NodeId, ScheduledEvent)> {
         let entries = self.queue.refill_if_empty();

@@ -24,25 +24,27 @@
 //!
 //! An entry moves only a few times, with sequential memory access, whereas a binary heap incurs a cache miss per level.
 //! Compared with `BinaryHeap`, this queue is 1.4 to 1.7 times as fast with 10³ pending entries, 6 to 8 times with 10⁵,
-//! and 15 to 22 times with 10⁶. On an idle machine with a larger cache, the factors are 1.8, 3.5, and 11 to 15. While
-//! the wheel is empty, only `bottom` is used, so a two-node ping-pong is as fast as with a heap.
+//! and 15 to 22 times with 10⁶. On an idle machine with a larger cache, the speedups for the same three sizes are 1.8,
+//! 3.5, and 11 to 15. While the wheel is empty, only `bottom` is used, so a two-node ping-pong is as fast as with a
+//! heap.
 
 use std::collections::VecDeque;
 use std::mem;
 use std::ops::Range;
 
-/// Bits per digit. In benchmarks, 4 and 6 bits take 1.0 to 1.3 times as long, depending on the queue size.
+/// Bits per digit. With 4 or 6 bits, the benchmarks take 1.0 to 1.3 times as long, depending on the queue size.
 const DIGIT_BITS: u32 = 5;
 const SLOTS: usize = 1 << DIGIT_BITS;
 const LEVELS: usize = u64::BITS.div_ceil(DIGIT_BITS) as usize;
-/// Entries per chunk. A slot with one chunk is sorted, and a longer one is cascaded.
+/// Entries per chunk. A slot with one chunk is sorted, and a slot with more chunks is cascaded.
 const CHUNK: u32 = 32;
 const CHUNK_LEN: usize = CHUNK as usize;
 /// Maximum number of entries to prefetch.
 const MAX_PREFETCH: usize = CHUNK_LEN;
-/// Maximum number of entries that an insert into `bottom` may shift. Beyond that, the later entries spill into the
-/// wheel. With one distant timer and 100 pending messages, 16 is twice as fast as 64.
-const SHIFT_MAX: usize = 16;
+/// Maximum number of entries that an insert into `bottom` may shift. If an insert would shift more, the later entries
+/// spill into the wheel. With one distant timer and 100 pending messages, a limit of 16 is twice as fast as a limit of
+/// 64.
+const MAX_SHIFT: usize = 16;
 
 /// A pending event, 16 bytes in size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,7 +121,7 @@ impl EventQueue {
             self.horizon = entry.at;
             self.bottom.push_back(entry);
         } else {
-            self.wheel.put(level_of(entry.at ^ self.horizon), entry);
+            self.wheel.push(level_of(entry.at ^ self.horizon), entry);
         }
     }
 
@@ -132,8 +134,8 @@ impl EventQueue {
         self.bottom.front().map(|entry| entry.at)
     }
 
-    /// Refills `bottom` if it is empty and returns the newly sorted entries for prefetching. Otherwise returns no
-    /// entries.
+    /// Refills `bottom` if it is empty and returns the newly sorted entries for prefetching. Returns no entries if
+    /// `bottom` was not empty.
     #[inline]
     pub(crate) fn refill_if_empty(&mut self) -> impl Iterator<Item = &QueueEntry> {
         let count = if self.bottom.is_empty() {
@@ -157,24 +159,26 @@ impl EventQueue {
         Some(entry)
     }
 
-    /// Inserts an entry that is not after the horizon into `bottom`, after entries with the same time.
+    /// Inserts an entry into `bottom`, after the entries with the same time. The entry must not be later than the
+    /// horizon.
     ///
     /// `VecDeque` shifts the shorter side, so an insert near either end is cheap even with a million equal times. An
     /// insert into the middle of a long `bottom` spills the later entries into the wheel instead.
     fn insert(&mut self, entry: QueueEntry) {
-        // Scanning the last few entries first is 1.2 times as fast with ten pending entries.
+        // Scan the last few entries before trying a binary search. With ten pending entries, this makes the queue 1.2
+        // times as fast.
         let len = self.bottom.len();
-        let behind = self
+        let from_back = self
             .bottom
             .iter()
             .rev()
-            .take(SHIFT_MAX)
+            .take(MAX_SHIFT)
             .position(|other| other.at <= entry.at);
-        let index = match behind {
+        let index = match from_back {
             Some(later) => len - later,
             None => self.bottom.partition_point(|other| other.at <= entry.at),
         };
-        if index.min(len - index) > SHIFT_MAX {
+        if index.min(len - index) > MAX_SHIFT {
             self.spill(index, entry.at);
         }
         self.bottom.insert(index, entry);
@@ -187,7 +191,7 @@ impl EventQueue {
         self.wheel.lower_horizon(self.horizon, horizon);
         self.horizon = horizon;
         for entry in self.bottom.drain(index..) {
-            self.wheel.put(level_of(entry.at ^ horizon), entry);
+            self.wheel.push(level_of(entry.at ^ horizon), entry);
         }
     }
 
@@ -201,15 +205,15 @@ impl EventQueue {
                 sort_into(bottom, &self.wheel.entries[chain.chunk_range()]);
                 return self.wheel.free_chunk(chain.first);
             }
-            let spread = self.wheel.differing_bits(chain);
-            if spread == 0 {
+            let differing = self.wheel.differing_bits(chain);
+            if differing == 0 {
                 self.horizon = start;
                 return self.wheel.drain(chain, |_, entry| bottom.push_back(entry));
             }
             // Cascade directly to the highest level at which the times differ, which can be several levels down.
-            let level = level_of(spread);
+            let level = level_of(differing);
             self.wheel
-                .drain(chain, |wheel, entry| wheel.put(level, entry));
+                .drain(chain, |wheel, entry| wheel.push(level, entry));
         }
     }
 }
@@ -220,8 +224,9 @@ impl Default for EventQueue {
     }
 }
 
-/// The unsorted part of the queue. An entry on a given level has the same digits as the horizon above that level, and a
-/// greater digit on it. The levels are therefore ordered by time, and so are the slots within a level.
+/// The unsorted part of the queue. For an entry on level `l`, the digits above position `l` equal the horizon's, and
+/// digit `l` is greater than the horizon's. The levels are therefore ordered by time, and so are the slots within a
+/// level.
 ///
 /// A slot is a linked list of fixed-size chunks, so any slot can reuse a free chunk. The steady state allocates
 /// nothing, and there is about one partially filled chunk per occupied slot. All chunks share one contiguous buffer, so
@@ -261,8 +266,8 @@ impl Chain {
     }
 }
 
-/// A link to the next chunk, with the number of entries in the current one. A linked chunk is partially filled only
-/// where two chains were concatenated.
+/// A link to the next chunk, with the number of entries in the current chunk. A chunk that has a successor is full,
+/// except where two chains were concatenated.
 #[derive(Clone, Copy, Debug)]
 struct ChunkLink {
     next: u32,
@@ -300,12 +305,12 @@ impl Wheel {
 
     /// Appends an entry to its slot on `level`.
     #[inline]
-    fn put(&mut self, level: u32, entry: QueueEntry) {
+    fn push(&mut self, level: u32, entry: QueueEntry) {
         let slot = digit(entry.at, level);
-        let vacant = self.occupied[level as usize] & (1 << slot) == 0;
+        let is_vacant = self.occupied[level as usize] & (1 << slot) == 0;
         let end = self.slots[level as usize][slot].end;
-        let position = if vacant || end % CHUNK == 0 {
-            self.append_chunk(level, slot, vacant)
+        let position = if is_vacant || end % CHUNK == 0 {
+            self.append_chunk(level, slot, is_vacant)
         } else {
             end
         };
@@ -314,10 +319,10 @@ impl Wheel {
     }
 
     /// Appends a chunk to a slot and returns the index of its first entry.
-    fn append_chunk(&mut self, level: u32, slot: usize, vacant: bool) -> u32 {
+    fn append_chunk(&mut self, level: u32, slot: usize, is_vacant: bool) -> u32 {
         let chunk = self.allocate_chunk();
         let begin = chunk * CHUNK;
-        if vacant {
+        if is_vacant {
             self.occupied[level as usize] |= 1 << slot;
             self.levels |= 1 << level;
             self.slots[level as usize][slot].first = chunk;
@@ -360,13 +365,14 @@ impl Wheel {
         Some((level, self.slots[level as usize][slot as usize]))
     }
 
-    /// Reorganizes the wheel for an earlier horizon. Let `level` be the most significant digit in which the two
-    /// horizons differ. Entries on that level and above stay in place. All lower entries share the old horizon's digit
-    /// on `level`, so they move into the slot for that digit, which is guaranteed to be empty.
+    /// Reorganizes the wheel when the horizon moves back from `from` to `to`. Let `level` be the position of the most
+    /// significant digit in which the two horizons differ. Entries on that level and above stay in place. All entries
+    /// on lower levels have the same digit at that position as `from`. They move into the slot for that digit on
+    /// `level`, which is guaranteed to be empty.
     fn lower_horizon(&mut self, from: u64, to: u64) {
         let level = level_of(from ^ to);
-        let below = (1 << level) - 1;
-        while self.levels & below != 0 {
+        let lower_levels = (1 << level) - 1;
+        while self.levels & lower_levels != 0 {
             let Some((_, chain)) = self.take_lowest() else {
                 break;
             };
@@ -377,14 +383,14 @@ impl Wheel {
     /// Returns a mask of the bits in which the times in a chain differ.
     fn differing_bits(&self, chain: Chain) -> u64 {
         let start = self.entries[chain.first as usize * CHUNK_LEN].at;
-        let (mut spread, mut chunk) = (0, chain.first);
+        let (mut differing, mut chunk) = (0, chain.first);
         loop {
             let entries = &self.entries[self.range(chain, chunk)];
-            spread = entries
+            differing = entries
                 .iter()
-                .fold(spread, |spread, entry| spread | (entry.at ^ start));
+                .fold(differing, |differing, entry| differing | (entry.at ^ start));
             if chunk == chain.last() {
-                return spread;
+                return differing;
             }
             chunk = self.links[chunk as usize].next;
         }
@@ -399,13 +405,13 @@ impl Wheel {
         start..start + self.links[chunk as usize].len as usize
     }
 
-    /// Passes the entries of an unlinked chain to `each` in order, and frees its chunks.
-    fn drain(&mut self, chain: Chain, mut each: impl FnMut(&mut Self, QueueEntry)) {
+    /// Passes the entries of an unlinked chain to `on_entry` in order, and frees the chain's chunks.
+    fn drain(&mut self, chain: Chain, mut on_entry: impl FnMut(&mut Self, QueueEntry)) {
         let mut chunk = chain.first;
         loop {
             for position in self.range(chain, chunk) {
                 let entry = self.entries[position];
-                each(self, entry);
+                on_entry(self, entry);
             }
             let next = self.links[chunk as usize].next;
             self.free_chunk(chunk);
@@ -436,11 +442,11 @@ impl Wheel {
         let _ = u32::try_from(new_len).expect("there should be fewer than 2^32 pending entries");
         self.entries.resize(new_len, VACANT);
         self.links.push(empty);
-        u32::try_from(self.links.len() - 1).expect("there are fewer chunks than entries")
+        u32::try_from(self.links.len() - 1).expect("the chunk count should fit in a u32")
     }
 }
 
-/// Returns the level of an entry whose time differs from the horizon in the bits `difference`, which must be nonzero.
+/// Returns the level for an entry. `difference` is the XOR of the entry's time and the horizon, and must be nonzero.
 #[inline]
 fn level_of(difference: u64) -> u32 {
     difference.ilog2() / DIGIT_BITS
@@ -460,9 +466,9 @@ fn low_digits(level: u32) -> u64 {
     (1 << (DIGIT_BITS * level)) - 1
 }
 
-/// Sorts a chunk into the empty `bottom` with a rank sort, in which an entry's rank is the number of entries that
-/// precede it. Counting is branchless and so avoids mispredictions. This makes the queue 1.1 to 1.3 times as fast as
-/// with insertion sort.
+/// Sorts a chunk into the empty `bottom` with a rank sort. An entry's rank is the number of entries that precede it.
+/// Counting is branchless and so avoids mispredictions. This makes the queue 1.1 to 1.3 times as fast as with insertion
+/// sort.
 fn sort_into(bottom: &mut VecDeque<QueueEntry>, chunk: &[QueueEntry]) {
     let mut ranks = [0u8; CHUNK_LEN];
     for (i, entry) in chunk.iter().enumerate() {

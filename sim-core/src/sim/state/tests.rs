@@ -41,9 +41,9 @@ impl Port for PayloadPort {
 
 /// The last persisted value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Stored(u32);
+struct LastWrite(u32);
 
-impl Disk for Stored {
+impl Disk for LastWrite {
     type Write = Payload;
 
     fn apply(&mut self, Payload(payload): Payload) {
@@ -55,7 +55,7 @@ impl Protocol for AllEffects {
     type Offers = PayloadPort;
     type Needs = Net<Payload>;
     type Timer = u32;
-    type Disk = Stored;
+    type Disk = LastWrite;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
@@ -86,7 +86,7 @@ fn setup(seed: u64, faults: Vec<Fault>) -> Setup {
         .sampler()
         .expect("the delay distribution should be valid");
     setup.network.buffer_during_partition = true;
-    setup.counted_faults = 1;
+    setup.fault_count = 1;
     setup.faults = faults;
     setup
 }
@@ -94,11 +94,11 @@ fn setup(seed: u64, faults: Vec<Fault>) -> Setup {
 /// Returns one fault of each kind that leaves work pending.
 fn faults() -> Vec<Fault> {
     let ms = SimDuration::from_millis;
-    let fault = |at, action, span| Fault {
+    let fault = |at, action, duration_ms| Fault {
         number: 0,
         trigger: Trigger::At(ms(at)),
         action,
-        duration: FaultDuration::For(ms(span)),
+        duration: FaultDuration::For(ms(duration_ms)),
     };
     let slow = Delay::Fixed(ms(2))
         .sampler()
@@ -159,7 +159,7 @@ fn sim(setup: Setup) -> Sim<'static, AllEffects> {
     let distribution = distribution
         .sampler()
         .expect("the delay distribution should be valid");
-    for every in [
+    for interarrival in [
         Interarrival::Period(SimDuration::from_millis(7)),
         Interarrival::Random {
             distribution,
@@ -169,7 +169,7 @@ fn sim(setup: Setup) -> Sim<'static, AllEffects> {
         sim.add_job(Job {
             at: SimDuration::ZERO,
             repeat: Some(Repeat {
-                every,
+                interarrival,
                 ramp: None,
                 until: SimDuration::from_millis(60),
                 count: 9,
@@ -227,7 +227,7 @@ fn reset_engine_matches_new_engine() {
 /// An odd payload only triggers a mark, so sending it leaves the state unchanged.
 #[test]
 fn state_hash_ignores_history() {
-    let after = |payloads: &[u32]| {
+    let hash_after = |payloads: &[u32]| {
         let mut sim = Sim::new(setup(1, vec![]), |_| AllEffects::default());
         for payload in payloads {
             sim.request(SimDuration::ZERO, NodeId(0), Payload(*payload));
@@ -235,9 +235,9 @@ fn state_hash_ignores_history() {
         sim.run();
         sim.state_hash()
     };
-    assert_eq!(after(&[]), after(&[1]));
-    assert_eq!(after(&[]), after(&[3, 5, 5]));
-    assert_ne!(after(&[]), after(&[2]));
+    assert_eq!(hash_after(&[]), hash_after(&[1]));
+    assert_eq!(hash_after(&[]), hash_after(&[3, 5, 5]));
+    assert_ne!(hash_after(&[]), hash_after(&[2]));
 }
 
 /// The state includes the messages in flight and their remaining delays.

@@ -17,7 +17,7 @@ use crate::consensus::{Decide, Propose};
 pub struct AbortValidity {
     failures: FailurePattern,
     /// Whether some process has proposed to abort or has failed.
-    has_reason: bool,
+    may_abort: bool,
     decisions: u64,
 }
 
@@ -25,26 +25,26 @@ impl Property<AtomicCommit> for AbortValidity {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, AtomicCommit>,
+        observation: &Observation<'_, AtomicCommit>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match fact {
+        self.failures.observe(moment, observation);
+        match observation {
             Observation::Requested(_, Propose(TransactionOutcome::Abort))
             | Observation::Crashed(_)
             | Observation::Omitted(_)
             | Observation::Byzantine(_) => {
-                self.has_reason = true;
+                self.may_abort = true;
             }
             Observation::Indicated(node, Decide(decision))
                 if !self.failures.is_untrusted(*node) =>
             {
                 self.decisions += 1;
-                if *decision == TransactionOutcome::Abort && !self.has_reason {
-                    let what = format!(
+                if *decision == TransactionOutcome::Abort && !self.may_abort {
+                    let message = format!(
                         "node {} decided to abort, although no node had voted to abort or crashed",
                         node.0
                     );
-                    return Err(Violation::new(moment, &[*node], what));
+                    return Err(Violation::new(moment, &[*node], message));
                 }
             }
             _ => (),

@@ -41,10 +41,10 @@ impl Property<AtomicCommit> for CommitValidity {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, AtomicCommit>,
+        observation: &Observation<'_, AtomicCommit>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match fact {
+        self.failures.observe(moment, observation);
+        match observation {
             Observation::Requested(node, Propose(proposal)) => {
                 self.proposed.entry(*node).or_insert(*proposal);
             }
@@ -52,15 +52,17 @@ impl Property<AtomicCommit> for CommitValidity {
                 if !self.failures.is_untrusted(*node) =>
             {
                 self.decisions += 1;
-                let agrees =
+                let voted_commit =
                     |other: &NodeId| self.proposed.get(other) == Some(&TransactionOutcome::Commit);
-                let other = (0..self.nodes).map(NodeId).find(|other| !agrees(other));
+                let other = (0..self.nodes)
+                    .map(NodeId)
+                    .find(|other| !voted_commit(other));
                 if let (TransactionOutcome::Commit, Some(other)) = (decision, other) {
-                    let what = format!(
+                    let message = format!(
                         "node {} decided to commit, but node {} had not voted to commit",
                         node.0, other.0
                     );
-                    return Err(Violation::new(moment, &[*node, other], what));
+                    return Err(Violation::new(moment, &[*node, other], message));
                 }
             }
             _ => (),

@@ -8,12 +8,12 @@ use alloc::boxed::Box;
 use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::{AtomicCommit, TransactionOutcome};
-use crate::consensus::property::{Agreement, Due, Integrity, Termination};
+use crate::consensus::property::{Agreement, Integrity, Termination, TerminationTrigger};
 pub use abort_validity::AbortValidity;
 pub use commit_validity::CommitValidity;
 
 /// The properties of atomic commit that a scenario can assert.
-pub const ASKABLE: &[PropertyInfo] = &[
+pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo {
         name: "termination",
         number: "NBAC1",
@@ -50,7 +50,7 @@ pub const ASKABLE: &[PropertyInfo] = &[
 #[must_use]
 pub fn checker(name: &str, nodes: u32) -> Option<Box<dyn Property<AtomicCommit>>> {
     Some(match name {
-        "termination" => Box::new(Termination::new(nodes, Due::OnceAllProposed)),
+        "termination" => Box::new(Termination::new(nodes, TerminationTrigger::OnceAllProposed)),
         "abort_validity" => Box::new(AbortValidity::default()),
         "commit_validity" => Box::new(CommitValidity::new(nodes)),
         "integrity" => Box::new(Integrity::<TransactionOutcome>::new()),

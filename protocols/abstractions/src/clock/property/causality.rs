@@ -22,20 +22,20 @@ pub(super) struct Causality<P, T> {
     last: BTreeMap<NodeId, usize>,
     /// The index of each broadcast event, keyed by the fields that identify it in a delivery: sender, payload and
     /// timestamp.
-    casts: BTreeMap<(NodeId, P, T), usize>,
+    broadcasts: BTreeMap<(NodeId, P, T), usize>,
     failures: FailurePattern,
     /// The number of events that were not recorded because [`EVENTS_MAX`] was reached.
-    pub(super) more: u64,
+    pub(super) unchecked: u64,
 }
 
 /// A timestamped broadcast or delivery event.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct StampedEvent<P, T> {
     pub(super) node: NodeId,
-    pub(super) said: Indication<P, T>,
+    pub(super) indication: Indication<P, T>,
     /// Whether the process was Byzantine or excluded at the time. The timestamp of such an event is not checked, but
     /// the event can still cause other events.
-    pub(super) failed: bool,
+    pub(super) untrusted: bool,
     /// The causal past: bit `i` is set if event `i` happened before this event.
     past: Vec<u64>,
 }
@@ -45,23 +45,23 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         Causality {
             events: Vec::new(),
             last: BTreeMap::new(),
-            casts: BTreeMap::new(),
+            broadcasts: BTreeMap::new(),
             failures: FailurePattern::new(),
-            more: 0,
+            unchecked: 0,
         }
     }
 
     /// Processes an observation. Returns whether it was recorded as a new event.
-    pub(super) fn see<G: Guarantee>(
+    pub(super) fn observe<G: Guarantee>(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Clocked<P, T, G>>,
+        observation: &Observation<'_, Clocked<P, T, G>>,
     ) -> bool {
-        self.failures.observe(moment, fact);
-        match fact {
-            Observation::Indicated(_, _) if self.events.len() == EVENTS_MAX => self.more += 1,
-            Observation::Indicated(node, said) => {
-                self.happens(*node, said);
+        self.failures.observe(moment, observation);
+        match observation {
+            Observation::Indicated(_, _) if self.events.len() == EVENTS_MAX => self.unchecked += 1,
+            Observation::Indicated(node, indication) => {
+                self.record_event(*node, indication);
                 return true;
             }
             _ => (),
@@ -69,33 +69,33 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         false
     }
 
-    fn happens(&mut self, node: NodeId, said: &Indication<P, T>) {
-        let place = self.events.len();
-        let before = self.last.insert(node, place);
-        let cause = match said {
-            Indication::Cast(timed) => {
-                let name = (node, timed.payload.clone(), timed.at.clone());
-                self.casts.insert(name, place);
+    fn record_event(&mut self, node: NodeId, indication: &Indication<P, T>) {
+        let index = self.events.len();
+        let before = self.last.insert(node, index);
+        let cause = match indication {
+            Indication::Broadcast(timed) => {
+                let key = (node, timed.payload.clone(), timed.at.clone());
+                self.broadcasts.insert(key, index);
                 None
             }
             Indication::Delivered {
                 message, sent_at, ..
             } => {
-                let name = (message.origin, message.payload.clone(), sent_at.clone());
-                self.casts.get(&name).copied()
+                let key = (message.origin, message.payload.clone(), sent_at.clone());
+                self.broadcasts.get(&key).copied()
             }
         };
-        let mut past = alloc::vec![0; place.div_ceil(64)];
+        let mut past = alloc::vec![0; index.div_ceil(64)];
         for earlier in [before, cause].into_iter().flatten() {
-            for (all, its) in past.iter_mut().zip(&self.events[earlier].past) {
-                *all |= its;
+            for (word, earlier_word) in past.iter_mut().zip(&self.events[earlier].past) {
+                *word |= earlier_word;
             }
             past[earlier / 64] |= 1 << (earlier % 64);
         }
         self.events.push(StampedEvent {
             node,
-            said: said.clone(),
-            failed: self.failures.is_untrusted(node),
+            indication: indication.clone(),
+            untrusted: self.failures.is_untrusted(node),
             past,
         });
     }
@@ -106,13 +106,13 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
     }
 
     /// Returns `(older, newest, happened_before)` for each event that was recorded before the newest one.
-    pub(super) fn newest_with_older(
+    pub(super) fn pairs_with_newest(
         &self,
     ) -> impl Iterator<Item = (&StampedEvent<P, T>, &StampedEvent<P, T>, bool)> {
         let newest = self.events.split_last();
         newest.into_iter().flat_map(|(newest, older)| {
-            let before = |place: usize| newest.past[place / 64] >> (place % 64) & 1 == 1;
-            let pair = move |(place, old)| (old, newest, before(place));
+            let before = |index: usize| newest.past[index / 64] >> (index % 64) & 1 == 1;
+            let pair = move |(index, old)| (old, newest, before(index));
             older.iter().enumerate().map(pair)
         })
     }

@@ -34,7 +34,7 @@ pub struct ClockCondition<P, T> {
     ordered: u64,
     concurrent: u64,
     /// The number of concurrent pairs whose timestamps are nevertheless ordered.
-    look_ordered: u64,
+    falsely_ordered: u64,
 }
 
 impl<P: Payload, T: Timestamp> ClockCondition<P, T> {
@@ -46,33 +46,36 @@ impl<P: Payload, T: Timestamp> ClockCondition<P, T> {
             history: Causality::new(),
             ordered: 0,
             concurrent: 0,
-            look_ordered: 0,
+            falsely_ordered: 0,
         }
     }
 
     /// Checks the newest event against all older ones.
     fn check(&mut self, moment: Moment) -> Result<(), Violation> {
-        let mut broken = None;
-        for (old, new, before) in self.history.newest_with_older() {
-            if old.failed || new.failed {
+        let mut violation = None;
+        for (old, new, before) in self.history.pairs_with_newest() {
+            if old.untrusted || new.untrusted {
                 continue;
             }
-            let claim = old.said.timestamp().causal_cmp(new.said.timestamp());
+            let timestamp_order = old
+                .indication
+                .timestamp()
+                .causal_cmp(new.indication.timestamp());
             // The newer event cannot have happened before the older one, so `!before` means that the two are
             // concurrent.
-            let right = match (before, self.rule) {
-                (true, _) => claim == Some(Ordering::Less),
+            let holds = match (before, self.rule) {
+                (true, _) => timestamp_order == Some(Ordering::Less),
                 (false, Rule::Consistent) => true,
-                (false, Rule::Characterizes) => claim.is_none(),
+                (false, Rule::Characterizes) => timestamp_order.is_none(),
             };
             self.ordered += u64::from(before);
             self.concurrent += u64::from(!before);
-            self.look_ordered += u64::from(!before && claim.is_some());
-            if !right {
-                broken.get_or_insert_with(|| violated_by(moment, old, new, before));
+            self.falsely_ordered += u64::from(!before && timestamp_order.is_some());
+            if !holds {
+                violation.get_or_insert_with(|| violated_by(moment, old, new, before));
             }
         }
-        broken.map_or(Ok(()), Err)
+        violation.map_or(Ok(()), Err)
     }
 }
 
@@ -82,9 +85,9 @@ fn violated_by<P: Payload, T: Timestamp>(
     new: &StampedEvent<P, T>,
     before: bool,
 ) -> Violation {
-    let (one, two) = (summary(&old.said), summary(&new.said));
+    let (one, two) = (summary(&old.indication), summary(&new.indication));
     let (old, new) = (old.node, new.node);
-    let what = match before {
+    let message = match before {
         true => format!(
             "node {}: {one}, happened before node {}: {two}, but the timestamps do not reflect that",
             old.0, new.0
@@ -95,16 +98,16 @@ fn violated_by<P: Payload, T: Timestamp>(
         ),
     };
     let nodes = [old, new];
-    Violation::new(since, &nodes[usize::from(old == new)..], what)
+    Violation::new(since, &nodes[usize::from(old == new)..], message)
 }
 
 impl<P: Payload, T: Timestamp, G: Guarantee> Property<Clocked<P, T, G>> for ClockCondition<P, T> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Clocked<P, T, G>>,
+        observation: &Observation<'_, Clocked<P, T, G>>,
     ) -> Result<(), Violation> {
-        if self.history.see(moment, fact) {
+        if self.history.observe(moment, observation) {
             self.check(moment)?;
         }
         Ok(())
@@ -115,17 +118,17 @@ impl<P: Payload, T: Timestamp, G: Guarantee> Property<Clocked<P, T, G>> for Cloc
             return CheckResult::NotExercised;
         }
         let events = self.history.count();
-        let more = match self.history.more {
+        let unchecked = match self.history.unchecked {
             0 => String::new(),
-            more => format!(" (and {more} more, not checked)"),
+            unchecked => format!(" (and {unchecked} more, not checked)"),
         };
-        let look_ordered = match self.look_ordered {
+        let falsely_ordered = match self.falsely_ordered {
             0 => String::new(),
             pairs => format!(", of which {pairs} look ordered"),
         };
         let (ordered, concurrent) = (self.ordered, self.concurrent);
         CheckResult::Held(format!(
-            "{events} events{more}: {ordered} pairs in order, {concurrent} concurrent{look_ordered}"
+            "{events} events{unchecked}: {ordered} pairs in order, {concurrent} concurrent{falsely_ordered}"
         ))
     }
 }

@@ -16,7 +16,7 @@ use sim_core::kernel::property::{Adapted, Property, PropertyInfo, PropertyKind};
 
 use super::Timestamp;
 use super::port::{Clocked, Indication};
-use crate::multicast::property::{self as of_multicast, Promises};
+use crate::multicast::property::{self as of_multicast, Guarantees};
 pub use clock_condition::{ClockCondition, Rule};
 
 const CONSISTENT: PropertyInfo = PropertyInfo {
@@ -35,15 +35,15 @@ const CHARACTERIZES: PropertyInfo = PropertyInfo {
 
 /// Returns the properties that a scenario can assert for a timestamped multicast: first those of the timestamps, then
 /// those of the multicast.
-pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
+pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     [CONSISTENT, CHARACTERIZES]
         .into_iter()
-        .chain(of_multicast::askable::<G>())
+        .chain(of_multicast::assertable::<G>())
 }
 
 /// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
 #[must_use]
-pub fn checker<P: Payload, T: Timestamp, G: Promises>(
+pub fn checker<P: Payload, T: Timestamp, G: Guarantees>(
     name: &str,
     nodes: u32,
 ) -> Option<Box<dyn Property<Clocked<P, T, G>>>> {
@@ -56,10 +56,10 @@ pub fn checker<P: Payload, T: Timestamp, G: Promises>(
             let property = of_multicast::checker::<P, G>(name, nodes)?;
             Box::new(Adapted::new(
                 property,
-                |cast| Some(cast),
-                |said| match said {
+                |request| Some(request),
+                |indication| match indication {
                     Indication::Delivered { message, .. } => Some(message),
-                    Indication::Cast(_) => None,
+                    Indication::Broadcast(_) => None,
                 },
             ))
         }

@@ -27,7 +27,7 @@ struct Decision<V> {
     value: V,
     at: Moment,
     /// Whether the process has reported the decision in its current incarnation.
-    said: bool,
+    reported: bool,
 }
 
 impl<V> Default for Integrity<V> {
@@ -48,34 +48,38 @@ impl<V> Integrity<V> {
 }
 
 impl<V: Payload, P: Port<Indication = Decide<V>>> Property<P> for Integrity<V> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match fact {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        match observation {
             Observation::Indicated(node, Decide(value)) if !self.failures.is_untrusted(*node) => {
-                let recovers = self.failures.recovery_at(*node, moment).is_some();
-                let Some(known) = self.decided.get_mut(node) else {
+                let is_recovering = self.failures.recovery_at(*node, moment).is_some();
+                let Some(previous) = self.decided.get_mut(node) else {
                     let decision = Decision {
                         value: value.clone(),
                         at: moment,
-                        said: true,
+                        reported: true,
                     };
                     self.decided.insert(*node, decision);
                     return Ok(());
                 };
-                let is_log = recovers && !known.said && known.value == *value;
-                known.said = true;
-                if !is_log {
-                    let (first, second) = (summary(&known.value), summary(value));
-                    let what = format!("node {} decided {first}, and then {second}", node.0);
+                let is_replay = is_recovering && !previous.reported && previous.value == *value;
+                previous.reported = true;
+                if !is_replay {
+                    let (first, second) = (summary(&previous.value), summary(value));
+                    let message = format!("node {} decided {first}, and then {second}", node.0);
                     return Err(Violation {
-                        conflicts_with: Some(known.at),
-                        ..Violation::new(moment, &[*node], what)
+                        conflicts_with: Some(previous.at),
+                        ..Violation::new(moment, &[*node], message)
                     });
                 }
             }
             Observation::Crashed(node) => {
-                if let Some(known) = self.decided.get_mut(node) {
-                    known.said = false;
+                if let Some(previous) = self.decided.get_mut(node) {
+                    previous.reported = false;
                 }
             }
             _ => (),

@@ -5,7 +5,7 @@
 
 mod agreement;
 mod integrity;
-mod measures;
+mod metrics;
 mod termination;
 mod validity;
 
@@ -17,18 +17,18 @@ use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 use super::port::{Consensus, Randomized, Uniform};
 pub use agreement::Agreement;
 pub use integrity::Integrity;
-pub use measures::Measures;
-pub use termination::{Due, Termination};
+pub use metrics::ConsensusMetrics;
+pub use termination::{Termination, TerminationTrigger};
 pub use validity::Validity;
 
 /// The properties that make up a consensus guarantee.
-pub trait Promises: Guarantee {
+pub trait Guarantees: Guarantee {
     /// The guaranteed properties, with their labels in the literature.
-    const PROMISED: &'static [PropertyInfo];
+    const GUARANTEED: &'static [PropertyInfo];
 }
 
-impl Promises for Uniform {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for Uniform {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         TERMINATION.numbered("UC1"),
         VALIDITY.numbered("UC2"),
         INTEGRITY.numbered("UC3"),
@@ -36,8 +36,8 @@ impl Promises for Uniform {
     ];
 }
 
-impl Promises for Randomized {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for Randomized {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         TERMINATION.numbered("RC1"),
         VALIDITY.numbered("RC2"),
         INTEGRITY.numbered("RC3"),
@@ -45,8 +45,8 @@ impl Promises for Randomized {
     ];
 }
 
-/// Randomized consensus terminates with probability 1. A single run cannot show a probability, so the same check
-/// applies to both variants.
+/// Randomized consensus terminates with probability 1. A single run cannot show a probability, so uniform and
+/// randomized consensus use the same check.
 const TERMINATION: PropertyInfo = PropertyInfo {
     name: "termination",
     number: "C1",
@@ -83,8 +83,8 @@ const UNIFORM_AGREEMENT: PropertyInfo = PropertyInfo {
 };
 
 /// Returns the properties that a scenario can assert for consensus: first those that `G` guarantees, then the others.
-pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
-    PropertyInfo::assertable(G::PROMISED, &[AGREEMENT, UNIFORM_AGREEMENT])
+pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
+    PropertyInfo::assertable(G::GUARANTEED, &[AGREEMENT, UNIFORM_AGREEMENT])
 }
 
 /// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
@@ -94,7 +94,7 @@ pub fn checker<V: Payload, G: Guarantee>(
     nodes: u32,
 ) -> Option<Box<dyn Property<Consensus<V, G>>>> {
     Some(match name {
-        "termination" => Box::new(Termination::new(nodes, Due::OnceOneProposed)),
+        "termination" => Box::new(Termination::new(nodes, TerminationTrigger::OnceOneProposed)),
         "validity" => Box::new(Validity::<V>::new()),
         "integrity" => Box::new(Integrity::<V>::new()),
         "agreement" => Box::new(Agreement::<V>::among_correct()),

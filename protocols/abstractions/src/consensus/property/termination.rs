@@ -15,7 +15,7 @@ use crate::consensus::port::{Decide, Propose};
 
 /// The condition under which all correct processes must decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Due {
+pub enum TerminationTrigger {
     /// Some correct process has proposed, as in consensus. A crash erases the proposal of a process.
     OnceOneProposed,
     /// All correct processes have proposed, as in atomic commit. A proposal from any incarnation counts.
@@ -24,12 +24,12 @@ pub enum Due {
 
 /// Checker for termination (C1, NBAC1): every correct process eventually decides.
 ///
-/// The time limit starts when the [`TerminationTrigger`] holds. A process that joins after that point must decide only
+/// The time limit starts when the [`TerminationTrigger`] holds. A process that joins the group later must decide only
 /// if it proposes, and its time limit starts at its own proposal.
 #[derive(Clone, Debug, Hash)]
 pub struct Termination {
     nodes: u32,
-    due: Due,
+    trigger: TerminationTrigger,
     failures: FailurePattern,
     proposed: BTreeMap<NodeId, Moment>,
     decided: BTreeMap<NodeId, SimTime>,
@@ -38,10 +38,10 @@ pub struct Termination {
 impl Termination {
     /// Creates a checker for `nodes` processes.
     #[must_use]
-    pub const fn new(nodes: u32, due: Due) -> Self {
+    pub const fn new(nodes: u32, trigger: TerminationTrigger) -> Self {
         Termination {
             nodes,
-            due,
+            trigger,
             failures: FailurePattern::new(),
             proposed: BTreeMap::new(),
             decided: BTreeMap::new(),
@@ -49,13 +49,13 @@ impl Termination {
     }
 
     /// Returns the moment from which all correct processes must decide, or `None` if the trigger does not hold.
-    fn since(&self) -> Option<Moment> {
+    fn triggered_at(&self) -> Option<Moment> {
         let mut correct = self.failures.correct(self.nodes);
-        match self.due {
-            Due::OnceOneProposed => correct
+        match self.trigger {
+            TerminationTrigger::OnceOneProposed => correct
                 .filter_map(|node| self.proposed.get(&node).copied())
                 .min(),
-            Due::OnceAllProposed => correct
+            TerminationTrigger::OnceAllProposed => correct
                 .try_fold(None, |last, node| {
                     let proposed = self.proposed.get(&node).copied()?;
                     Some(last.max(Some(proposed)))
@@ -68,16 +68,20 @@ impl Termination {
 impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property<P>
     for Termination
 {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match fact {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        match observation {
             Observation::Requested(node, _) => {
                 self.proposed.entry(*node).or_insert(moment);
             }
             Observation::Indicated(node, _) => {
                 self.decided.entry(*node).or_insert(moment.at);
             }
-            Observation::Crashed(node) if self.due == Due::OnceOneProposed => {
+            Observation::Crashed(node) if self.trigger == TerminationTrigger::OnceOneProposed => {
                 self.proposed.remove(node);
             }
             _ => (),
@@ -86,29 +90,29 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let Some(since) = self.since() else {
+        let Some(since) = self.triggered_at() else {
             return CheckResult::NotExercised;
         };
-        let mut settlement = ObligationSummary::default();
+        let mut summary = ObligationSummary::default();
         for node in self.failures.correct(self.nodes) {
             // A process that joined later must decide only if it has proposed.
             let own = self.proposed.get(&node).copied();
-            let mut asked = [Some(since), own].into_iter().flatten();
-            let is_bound = |asked: &_| self.failures.is_member_since(node, *asked);
-            let Some(since) = asked.find(is_bound) else {
+            let mut start = [Some(since), own].into_iter().flatten();
+            let is_member_since = |start: &_| self.failures.is_member_since(node, *start);
+            let Some(since) = start.find(is_member_since) else {
                 continue;
             };
-            let fate = end.obligation_status(since.at, self.decided.get(&node).copied());
-            let what = || {
+            let status = end.obligation_status(since.at, self.decided.get(&node).copied());
+            let describe = || {
                 format!(
                     "node {} {}",
                     node.0,
-                    fate.describe("decided", "did not decide")
+                    status.describe("decided", "did not decide")
                 )
             };
-            settlement.add(since, fate, &[node], &what);
+            summary.add(since, status, &[node], &describe);
         }
-        let count = settlement.count;
-        settlement.into_result("node", format!("{count} correct nodes decided"))
+        let count = summary.count;
+        summary.into_result("node", format!("{count} correct nodes decided"))
     }
 }

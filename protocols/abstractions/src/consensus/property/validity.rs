@@ -42,17 +42,22 @@ impl<V> Validity<V> {
 impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property<P>
     for Validity<V>
 {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match fact {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        match observation {
             Observation::Requested(_, Propose(value)) => {
                 self.proposed.insert(value.clone());
             }
             Observation::Indicated(node, Decide(value)) if !self.failures.is_untrusted(*node) => {
                 if !self.proposed.contains(value) {
                     let value = summary(value);
-                    let what = format!("node {} decided {value}, which no node proposed", node.0);
-                    return Err(Violation::new(moment, &[*node], what));
+                    let message =
+                        format!("node {} decided {value}, which no node proposed", node.0);
+                    return Err(Violation::new(moment, &[*node], message));
                 }
                 self.decisions += 1;
             }

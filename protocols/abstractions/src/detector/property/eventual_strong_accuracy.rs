@@ -13,9 +13,9 @@ use crate::detector::port::{Detector, DetectorEvent};
 
 /// Checker for eventual strong accuracy (EPFD2): eventually, no correct process is suspected by any correct process.
 ///
-/// With `eventually ... within T`, a false suspicion may exist only during a temporary fault, or for at most `T` after
-/// the start of the run or the end of such a fault. Revoked suspicions also count. Otherwise, a detector that keeps
-/// making short-lived false suspicions would pass.
+/// With `eventually ... within T`, a false suspicion is allowed during a temporary fault, for `T` after such a fault
+/// ends, and for `T` after the run starts. A false suspicion at any other time is a violation even if it is later
+/// revoked, so that a detector that keeps making short-lived false suspicions does not pass.
 ///
 /// Suspecting a process that is down or is not a member is allowed, but the suspicion must be revoked within `T` after
 /// that process recovers or joins.
@@ -24,7 +24,7 @@ pub struct EventualStrongAccuracy {
     suspicions: Suspicions,
     /// For each observer and suspect, the revoked suspicion that lasted longest after the system had stabilized.
     worst: BTreeMap<(NodeId, NodeId), Revoked>,
-    lifted: u64,
+    revoked: u64,
 }
 
 /// A suspicion that was revoked.
@@ -47,7 +47,7 @@ impl EventualStrongAccuracy {
         EventualStrongAccuracy {
             suspicions: Suspicions::new(nodes),
             worst: BTreeMap::new(),
-            lifted: 0,
+            revoked: 0,
         }
     }
 
@@ -59,9 +59,9 @@ impl EventualStrongAccuracy {
         if !failures.is_correct(observer) || !failures.is_correct(suspect) {
             return;
         }
-        self.lifted += 1;
+        self.revoked += 1;
         let from = self.start_of_grace_period(suspect, since);
-        let lifted = Revoked {
+        let revoked = Revoked {
             suspect,
             observer,
             since,
@@ -69,29 +69,30 @@ impl EventualStrongAccuracy {
             until: moment.at,
             wait: self.suspicions.disruptions.longest_wait(from, moment.at),
         };
-        let worst = self.worst.entry((observer, suspect)).or_insert(lifted);
-        if worst.wait <= lifted.wait {
-            *worst = lifted;
+        let worst = self.worst.entry((observer, suspect)).or_insert(revoked);
+        if worst.wait <= revoked.wait {
+            *worst = revoked;
         }
     }
 
     /// Returns the time from which the deadline counts for a suspicion that began at `since`.
     fn start_of_grace_period(&self, suspect: NodeId, since: Moment) -> SimTime {
-        // The suspicion was justified while the suspect was down or not a member.
+        // The suspicion was justified while the suspect was down or not a member, so the grace period starts no
+        // earlier than the suspect's last recovery.
         let recovered = self.suspicions.failures.last_recovery(suspect);
         let stable = self.suspicions.disruptions.stable_since(since.at);
         recovered.map_or(stable, |recovered| recovered.at.max(stable))
     }
 
     /// Returns whether the deadline for revoking a suspicion has expired.
-    fn is_over(&self, end: &RunEnd, suspect: NodeId, since: Moment) -> bool {
+    fn is_overdue(&self, end: &RunEnd, suspect: NodeId, since: Moment) -> bool {
         end.is_final(self.start_of_grace_period(suspect, since))
     }
 
-    fn violation(since: Moment, observer: NodeId, suspect: NodeId, how: &str) -> CheckResult {
-        let (who, whom) = (observer.0, suspect.0);
-        let what = format!("node {who} {how} node {whom}, which is correct");
-        CheckResult::Violated(Violation::new(since, &[observer], what))
+    fn violation(since: Moment, observer: NodeId, suspect: NodeId, verb: &str) -> CheckResult {
+        let (observer_id, suspect_id) = (observer.0, suspect.0);
+        let message = format!("node {observer_id} {verb} node {suspect_id}, which is correct");
+        CheckResult::Violated(Violation::new(since, &[observer], message))
     }
 }
 
@@ -99,34 +100,37 @@ impl<G: Guarantee> Property<Detector<G>> for EventualStrongAccuracy {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Detector<G>>,
+        observation: &Observation<'_, Detector<G>>,
     ) -> Result<(), Violation> {
-        if let Observation::Indicated(observer, DetectorEvent::Restore(suspect)) = *fact {
+        if let Observation::Indicated(observer, DetectorEvent::Restore(suspect)) = *observation {
             self.on_restore(moment, observer, *suspect);
         }
-        self.suspicions.see(moment, fact);
+        self.suspicions.observe(moment, observation);
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let first = self.suspicions.wrong().min_by_key(|(suspect, _, since)| {
-            let may_still_be_taken_back = !self.is_over(end, *suspect, *since);
-            (may_still_be_taken_back, *since)
-        });
+        let first = self
+            .suspicions
+            .false_suspicions()
+            .min_by_key(|(suspect, _, since)| {
+                let within_deadline = !self.is_overdue(end, *suspect, *since);
+                (within_deadline, *since)
+            });
         if let Some((suspect, observer, since)) = first
-            && self.is_over(end, suspect, since)
+            && self.is_overdue(end, suspect, since)
         {
             return Self::violation(since, observer, suspect, "suspects");
         }
         let is_correct = |node| self.suspicions.failures.is_correct(node);
-        let late = self.worst.values().filter(|lifted| {
-            is_correct(lifted.observer)
-                && is_correct(lifted.suspect)
-                && lifted.until > end.deadline(lifted.from)
+        let late = self.worst.values().filter(|revoked| {
+            is_correct(revoked.observer)
+                && is_correct(revoked.suspect)
+                && revoked.until > end.deadline(revoked.from)
         });
-        if let Some(last) = late.max_by_key(|lifted| lifted.until) {
-            let how = format!("until {}ms suspected", last.until);
-            return Self::violation(last.since, last.observer, last.suspect, &how);
+        if let Some(last) = late.max_by_key(|revoked| revoked.until) {
+            let verb = format!("until {}ms suspected", last.until);
+            return Self::violation(last.since, last.observer, last.suspect, &verb);
         }
         if let Some((suspect, observer, _)) = first {
             let (observer, suspect) = (observer.0, suspect.0);
@@ -134,10 +138,10 @@ impl<G: Guarantee> Property<Detector<G>> for EventualStrongAccuracy {
                 "node {observer} suspected node {suspect} when the run ended"
             ));
         }
-        CheckResult::Held(match self.lifted {
+        CheckResult::Held(match self.revoked {
             0 => "no correct node was suspected".into(),
             1 => "1 suspicion was revoked".into(),
-            lifted => format!("{lifted} suspicions were revoked"),
+            revoked => format!("{revoked} suspicions were revoked"),
         })
     }
 }
@@ -155,21 +159,21 @@ mod tests {
             DetectorEvent::Suspect(NodeId(1)),
             DetectorEvent::Restore(NodeId(1)),
         );
-        let facts: [(_, Observation<'_, Detector<Accurate>>); 4] = [
+        let observations: [(_, Observation<'_, Detector<Accurate>>); 4] = [
             (0, Observation::Indicated(NodeId(0), &suspect)),
             (500, Observation::Indicated(NodeId(0), &restore)),
             (600, Observation::Disrupted(ms(2_000))),
             (700, Observation::Indicated(NodeId(0), &suspect)),
         ];
         let mut checker = EventualStrongAccuracy::new(2);
-        for (event, fact) in &facts {
+        for (event, observation) in &observations {
             assert_eq!(
                 checker.observe(
                     Moment {
                         at: ms(*event),
                         event: *event
                     },
-                    fact
+                    observation
                 ),
                 Ok(())
             );
@@ -179,7 +183,7 @@ mod tests {
             ..run_end()
         };
         end.disruptions.add(ms(600), ms(2_000));
-        let finding = Property::<Detector<Accurate>>::finish(&mut checker, &end);
-        assert!(matches!(finding, CheckResult::Violated(_)));
+        let result = Property::<Detector<Accurate>>::finish(&mut checker, &end);
+        assert!(matches!(result, CheckResult::Violated(_)));
     }
 }

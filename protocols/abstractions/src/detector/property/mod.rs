@@ -5,7 +5,7 @@
 //! suspicions of the crashed process.
 
 mod eventual_strong_accuracy;
-mod quality;
+mod metrics;
 mod strong_accuracy;
 mod strong_completeness;
 mod suspicions;
@@ -17,22 +17,22 @@ use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::{Accurate, Detector, EventuallyAccurate};
 pub use eventual_strong_accuracy::EventualStrongAccuracy;
-pub use quality::DetectorMetrics;
+pub use metrics::DetectorMetrics;
 pub use strong_accuracy::StrongAccuracy;
 pub use strong_completeness::StrongCompleteness;
 
 /// The properties that make up a failure detector guarantee.
-pub trait Promises: Guarantee {
+pub trait Guarantees: Guarantee {
     /// The guaranteed properties, with their labels in the literature.
-    const PROMISED: &'static [PropertyInfo];
+    const GUARANTEED: &'static [PropertyInfo];
 }
 
-impl Promises for Accurate {
-    const PROMISED: &'static [PropertyInfo] = &[STRONG_COMPLETENESS, STRONG_ACCURACY];
+impl Guarantees for Accurate {
+    const GUARANTEED: &'static [PropertyInfo] = &[STRONG_COMPLETENESS, STRONG_ACCURACY];
 }
 
-impl Promises for EventuallyAccurate {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for EventuallyAccurate {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         STRONG_COMPLETENESS.numbered("EPFD1"),
         EVENTUAL_STRONG_ACCURACY,
     ];
@@ -61,13 +61,13 @@ const EVENTUAL_STRONG_ACCURACY: PropertyInfo = PropertyInfo {
 
 /// Returns the properties that a scenario can assert for a failure detector: first those that `G` guarantees, then the
 /// others.
-pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
-    PropertyInfo::assertable(G::PROMISED, &[STRONG_ACCURACY, EVENTUAL_STRONG_ACCURACY])
+pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
+    PropertyInfo::assertable(G::GUARANTEED, &[STRONG_ACCURACY, EVENTUAL_STRONG_ACCURACY])
 }
 
 /// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
 #[must_use]
-pub fn checker<G: Promises>(name: &str, nodes: u32) -> Option<Box<dyn Property<Detector<G>>>> {
+pub fn checker<G: Guarantees>(name: &str, nodes: u32) -> Option<Box<dyn Property<Detector<G>>>> {
     Some(match name {
         "strong_completeness" => Box::new(StrongCompleteness::new(nodes)),
         "strong_accuracy" => Box::new(StrongAccuracy::default()),

@@ -23,18 +23,20 @@ impl<G: Guarantee> Property<Detector<G>> for StrongAccuracy {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Detector<G>>,
+        observation: &Observation<'_, Detector<G>>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        if let Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) = *fact
+        self.failures.observe(moment, observation);
+        if let Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) = *observation
             && !self.failures.is_untrusted(observer)
-            && !self.failures.is_away(*suspect)
+            && !self.failures.is_absent(*suspect)
         {
             // A process that has recovered still counts as having crashed.
             if self.failures.is_up_and_honest(*suspect) && !self.failures.has_crashed(*suspect) {
-                let (who, whom) = (observer.0, suspect.0);
-                let what = format!("node {who} suspected node {whom}, which had not crashed");
-                return Err(Violation::new(moment, &[observer], what));
+                let (observer_id, suspect_id) = (observer.0, suspect.0);
+                let message = format!(
+                    "node {observer_id} suspected node {suspect_id}, which had not crashed"
+                );
+                return Err(Violation::new(moment, &[observer], message));
             }
             self.suspicions += 1;
         }

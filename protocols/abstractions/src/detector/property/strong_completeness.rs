@@ -15,9 +15,9 @@ use crate::detector::port::Detector;
 /// Checker for strong completeness (PFD1, EPFD1): eventually, every process that crashes is permanently suspected by
 /// every correct process.
 ///
-/// For each process that is still down at the end of the run, every correct process must hold a suspicion that began by
-/// the deadline and was never revoked. The suspicion may predate the crash. A restart erases the suspicions of an
-/// observer, so its time limit restarts when it recovers.
+/// If a process is still down at the end of the run, every correct process must have started to suspect it by the
+/// deadline and must never have revoked that suspicion. The suspicion may predate the crash. An observer that crashes
+/// loses its suspicions, so its time limit starts again when it recovers.
 ///
 /// Leaving the group is not a crash. A process that joins after a crash need not detect it.
 #[derive(Clone, Debug, Hash)]
@@ -34,21 +34,22 @@ impl StrongCompleteness {
         }
     }
 
-    /// Returns the time from which an observer's deadline counts. A restart erases its suspicions.
+    /// Returns the time at which the time limit of `observer` starts: the later of `crash` and the observer's own last
+    /// recovery.
     fn start(&self, observer: NodeId, crash: Moment) -> SimTime {
         let recovered = self.suspicions.failures.last_recovery(observer);
         recovered.map_or(crash.at, |recovered| recovered.at.max(crash.at))
     }
 
     /// Returns the correct processes that do not suspect `crashed`, or that began to suspect it after their deadline.
-    fn tardy(&self, end: &RunEnd, crashed: NodeId, since: Moment) -> Vec<NodeId> {
-        let tardy = |observer: &NodeId| {
+    fn late_observers(&self, end: &RunEnd, crashed: NodeId, since: Moment) -> Vec<NodeId> {
+        let late = |observer: &NodeId| {
             let suspected = self.suspicions.since(*observer, crashed);
             let deadline = end.deadline(self.start(*observer, since));
             suspected.is_none_or(|suspected| suspected.at > deadline)
                 && self.suspicions.failures.is_member_since(*observer, since)
         };
-        self.suspicions.correct().filter(tardy).collect()
+        self.suspicions.correct().filter(late).collect()
     }
 }
 
@@ -56,9 +57,9 @@ impl<G: Guarantee> Property<Detector<G>> for StrongCompleteness {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Detector<G>>,
+        observation: &Observation<'_, Detector<G>>,
     ) -> Result<(), Violation> {
-        self.suspicions.see(moment, fact);
+        self.suspicions.observe(moment, observation);
         Ok(())
     }
 
@@ -67,24 +68,26 @@ impl<G: Guarantee> Property<Detector<G>> for StrongCompleteness {
         let mut crashed = Vec::new();
         for (node, since) in self.suspicions.failures.down() {
             crashed.push(node);
-            let tardy = self.tardy(end, node, since);
-            if tardy.is_empty() {
+            let late = self.late_observers(end, node, since);
+            if late.is_empty() {
                 continue;
             }
-            let (who, gone) = (node_list(&tardy), node_list(&[node]));
-            if tardy
+            let (observer_names, crashed_name) = (node_list(&late), node_list(&[node]));
+            if late
                 .iter()
                 .any(|observer| end.is_final(self.start(*observer, since)))
             {
-                let in_time = match self.suspicions.since(tardy[0], node) {
+                let in_time = match self.suspicions.since(late[0], node) {
                     Some(_) => "in time",
                     None => "permanently",
                 };
-                let what = format!("{gone} crashed, and {who} did not suspect it {in_time}");
-                return CheckResult::Violated(Violation::new(since, &tardy, what));
+                let message = format!(
+                    "{crashed_name} crashed, and {observer_names} did not suspect it {in_time}"
+                );
+                return CheckResult::Violated(Violation::new(since, &late, message));
             }
             pending = Some(format!(
-                "{who} had not yet suspected {gone} when the run ended"
+                "{observer_names} had not yet suspected {crashed_name} when the run ended"
             ));
         }
         let correct = self.suspicions.correct().count();

@@ -29,13 +29,13 @@ impl Suspicions {
     }
 
     /// Processes one observation.
-    pub(super) fn see<G: Guarantee>(
+    pub(super) fn observe<G: Guarantee>(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Detector<G>>,
+        observation: &Observation<'_, Detector<G>>,
     ) {
-        self.failures.observe(moment, fact);
-        match *fact {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) => {
                 let observers = self.by_suspect.entry(*suspect).or_default();
                 observers.entry(observer).or_insert(moment);
@@ -66,13 +66,14 @@ impl Suspicions {
         self.failures.correct(self.nodes)
     }
 
-    /// Returns the moment since which `observer` has suspected `suspect`, or `None` if it does not suspect it.
+    /// Returns the moment at which `observer` began to suspect `suspect`, or `None` if there is no such suspicion now.
     pub(super) fn since(&self, observer: NodeId, suspect: NodeId) -> Option<Moment> {
         self.by_suspect.get(&suspect)?.get(&observer).copied()
     }
 
-    /// Returns the current suspicions of correct processes by correct processes, as `(suspect, observer, since)`.
-    pub(super) fn wrong(&self) -> impl Iterator<Item = (NodeId, NodeId, Moment)> + '_ {
+    /// Returns the current suspicions in which both the suspect and the observer are correct, as
+    /// `(suspect, observer, since)`.
+    pub(super) fn false_suspicions(&self) -> impl Iterator<Item = (NodeId, NodeId, Moment)> + '_ {
         self.by_suspect
             .iter()
             .flat_map(|(suspect, observers)| {

@@ -22,7 +22,7 @@ pub struct EventualGrant<P> {
     waiting: Obligations<NodeId>,
     holders: BTreeSet<NodeId>,
     failures: FailurePattern,
-    turns: u64,
+    grants: u64,
     port: PhantomData<fn() -> P>,
 }
 
@@ -34,7 +34,7 @@ impl<P> EventualGrant<P> {
             waiting: Obligations::new(),
             holders: BTreeSet::new(),
             failures: FailurePattern::new(),
-            turns: 0,
+            grants: 0,
             port: PhantomData,
         }
     }
@@ -47,25 +47,29 @@ impl<P> Default for EventualGrant<P> {
 }
 
 impl<P: Exclusive> Property<P> for EventualGrant<P> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Requested(node, _) | Observation::Indicated(node, _)
                 if self.failures.is_untrusted(node) => {}
-            Observation::Requested(node, asked) => match P::wish(asked) {
-                Some(AccessRequest::Ask) if !self.holders.contains(&node) => {
+            Observation::Requested(node, request) => match P::classify_request(request) {
+                Some(AccessRequest::Acquire) if !self.holders.contains(&node) => {
                     self.waiting.add(node, moment, node, ());
                 }
-                Some(AccessRequest::GiveUp) => self.waiting.cancel_for_node(node),
-                Some(AccessRequest::Ask) | None => (),
+                Some(AccessRequest::Cancel) => self.waiting.cancel_for_node(node),
+                Some(AccessRequest::Acquire) | None => (),
             },
-            Observation::Indicated(node, said) => match P::turn(said) {
-                AccessEvent::Begins => {
+            Observation::Indicated(node, indication) => match P::classify_indication(indication) {
+                AccessEvent::Granted => {
                     self.holders.insert(node);
-                    self.turns += 1;
+                    self.grants += 1;
                     self.waiting.discharge(&node, moment);
                 }
-                AccessEvent::Ends => {
+                AccessEvent::Ended => {
                     self.holders.remove(&node);
                 }
             },
@@ -77,25 +81,25 @@ impl<P: Exclusive> Property<P> for EventualGrant<P> {
             }
             Observation::Omitted(node) => self.waiting.exempt(node),
             Observation::Disrupted(until) => self.waiting.suspend(moment, until),
-            Observation::Recovered(_) | Observation::Healed | Observation::Away(_) => (),
+            Observation::Recovered(_) | Observation::Healed | Observation::Absent(_) => (),
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let words = P::WORDS;
-        let (wish, got) = (words.wish, words.got);
-        let held = CheckResult::held(self.turns, words.turn);
-        self.waiting.finish(end, "", held, |node, _, fate| {
+        let wording = P::WORDING;
+        let (requested, granted) = (wording.requested, wording.acquired_short);
+        let held = CheckResult::held(self.grants, wording.noun);
+        self.waiting.finish(end, "", held, |node, _, status| {
             let node = node.0;
-            match fate {
+            match status {
                 ObligationStatus::Pending => {
-                    format!("node {node} waited {wish} when the run ended")
+                    format!("node {node} waited {requested} when the run ended")
                 }
                 ObligationStatus::Late(at) => {
-                    format!("node {node} asked {wish} and {got} only at {at}ms")
+                    format!("node {node} asked {requested} and {granted} only at {at}ms")
                 }
-                _ => format!("node {node} asked {wish} and never {got}"),
+                _ => format!("node {node} asked {requested} and never {granted}"),
             }
         })
     }

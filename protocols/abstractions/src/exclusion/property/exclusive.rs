@@ -8,93 +8,93 @@ use crate::lease;
 /// A port that grants access to at most one process at a time.
 pub trait Exclusive: Port {
     /// The phrases that checkers use in reports about this port.
-    const WORDS: Wording;
+    const WORDING: Wording;
 
     /// Classifies a request. Returns `None` if the request neither starts nor cancels a wait for access.
-    fn wish(request: &Self::Request) -> Option<AccessRequest>;
+    fn classify_request(request: &Self::Request) -> Option<AccessRequest>;
 
     /// Classifies an indication as the start or the end of exclusive access.
-    fn turn(indication: &Self::Indication) -> AccessEvent;
+    fn classify_indication(indication: &Self::Indication) -> AccessEvent;
 }
 
 /// The effect of a request on a process's wait for access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AccessRequest {
     /// The process requests access.
-    Ask,
+    Acquire,
     /// The process cancels its pending request.
-    GiveUp,
+    Cancel,
 }
 
 /// A change in a process's exclusive access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AccessEvent {
     /// The process was granted access.
-    Begins,
+    Granted,
     /// The process released or lost access.
-    Ends,
+    Ended,
 }
 
 /// The port-specific phrases in checker reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Wording {
     /// The noun for one grant of access: `lease`.
-    pub turn: &'static str,
+    pub noun: &'static str,
     /// The phrase that follows "asked" or "waited": `for the lease`.
-    pub wish: &'static str,
+    pub requested: &'static str,
     /// The phrase for gaining access: `acquired the lease`.
-    pub began: &'static str,
+    pub acquired: &'static str,
     /// The phrase for gaining access, if the sentence has already named the resource: `acquired it`.
-    pub got: &'static str,
+    pub acquired_short: &'static str,
     /// The phrase for having access: `held it`.
-    pub had: &'static str,
+    pub held: &'static str,
 }
 
 impl Exclusive for Exclusion {
-    const WORDS: Wording = Wording {
-        turn: "entry",
-        wish: "to enter",
-        began: "entered",
-        got: "entered",
-        had: "was inside",
+    const WORDING: Wording = Wording {
+        noun: "entry",
+        requested: "to enter",
+        acquired: "entered",
+        acquired_short: "entered",
+        held: "was inside",
     };
 
-    fn wish(request: &ExclusionRequest) -> Option<AccessRequest> {
+    fn classify_request(request: &ExclusionRequest) -> Option<AccessRequest> {
         match request {
-            ExclusionRequest::Enter => Some(AccessRequest::Ask),
+            ExclusionRequest::Enter => Some(AccessRequest::Acquire),
             // A waiting process cannot cancel its request.
             ExclusionRequest::Exit => None,
         }
     }
 
-    fn turn(indication: &ExclusionIndication) -> AccessEvent {
+    fn classify_indication(indication: &ExclusionIndication) -> AccessEvent {
         match indication {
-            ExclusionIndication::Entered => AccessEvent::Begins,
-            ExclusionIndication::Exited => AccessEvent::Ends,
+            ExclusionIndication::Entered => AccessEvent::Granted,
+            ExclusionIndication::Exited => AccessEvent::Ended,
         }
     }
 }
 
 impl Exclusive for lease::Lease {
-    const WORDS: Wording = Wording {
-        turn: "lease",
-        wish: "for the lease",
-        began: "acquired the lease",
-        got: "acquired it",
-        had: "held it",
+    const WORDING: Wording = Wording {
+        noun: "lease",
+        requested: "for the lease",
+        acquired: "acquired the lease",
+        acquired_short: "acquired it",
+        held: "held it",
     };
 
-    fn wish(request: &lease::Request) -> Option<AccessRequest> {
+    fn classify_request(request: &lease::Request) -> Option<AccessRequest> {
         Some(match request {
-            lease::Request::Acquire => AccessRequest::Ask,
-            lease::Request::Release => AccessRequest::GiveUp,
+            lease::Request::Acquire => AccessRequest::Acquire,
+            lease::Request::Release => AccessRequest::Cancel,
         })
     }
 
-    fn turn(indication: &lease::Indication) -> AccessEvent {
+    fn classify_indication(indication: &lease::Indication) -> AccessEvent {
         match indication {
-            lease::Indication::Acquired => AccessEvent::Begins,
-            lease::Indication::Expired | lease::Indication::Released => AccessEvent::Ends,
+            lease::Indication::Acquired => AccessEvent::Granted,
+            lease::Indication::Expired | lease::Indication::Released => AccessEvent::Ended,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 mod eventual_grant;
 mod exclusive;
-mod measures;
+mod metrics;
 mod mutual_exclusion;
 mod request_order;
 
@@ -13,12 +13,12 @@ use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 use super::port::Exclusion;
 pub use eventual_grant::EventualGrant;
 pub use exclusive::{AccessEvent, AccessRequest, Exclusive, Wording};
-pub use measures::Measures;
+pub use metrics::ExclusionMetrics;
 pub use mutual_exclusion::MutualExclusion;
 pub use request_order::RequestOrder;
 
 /// The properties of mutual exclusion that a scenario can assert.
-pub const ASKABLE: &[PropertyInfo] = &[
+pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo {
         name: "mutual_exclusion",
         number: "ME1",

@@ -20,7 +20,7 @@ pub struct MutualExclusion<P> {
     /// The processes that have access, each with the moment of its grant.
     holders: BTreeMap<NodeId, Moment>,
     failures: FailurePattern,
-    turns: u64,
+    grants: u64,
     port: PhantomData<fn() -> P>,
 }
 
@@ -31,7 +31,7 @@ impl<P> MutualExclusion<P> {
         MutualExclusion {
             holders: BTreeMap::new(),
             failures: FailurePattern::new(),
-            turns: 0,
+            grants: 0,
             port: PhantomData,
         }
     }
@@ -44,20 +44,26 @@ impl<P> Default for MutualExclusion<P> {
 }
 
 impl<P: Exclusive> Property<P> for MutualExclusion<P> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, P>) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
-            Observation::Indicated(node, said) if P::turn(said) == AccessEvent::Begins => {
-                self.turns += 1;
+            Observation::Indicated(node, indication)
+                if P::classify_indication(indication) == AccessEvent::Granted =>
+            {
+                self.grants += 1;
                 let mut others = self.holders.iter().filter(|(holder, _)| **holder != node);
                 if let Some((holder, since)) = others.next() {
-                    let (new, old, words) = (node.0, holder.0, P::WORDS);
-                    let (began, had) = (words.began, words.had);
-                    let what = format!("node {new} {began} while node {old} {had}");
+                    let (new, old, wording) = (node.0, holder.0, P::WORDING);
+                    let (acquired, held) = (wording.acquired, wording.held);
+                    let message = format!("node {new} {acquired} while node {old} {held}");
                     return Err(Violation {
                         conflicts_with: Some(*since),
-                        ..Violation::new(moment, &[*holder, node], what)
+                        ..Violation::new(moment, &[*holder, node], message)
                     });
                 }
                 self.holders.entry(node).or_insert(moment);
@@ -69,7 +75,7 @@ impl<P: Exclusive> Property<P> for MutualExclusion<P> {
                 self.holders.remove(&node);
             }
             Observation::Requested(..)
-            | Observation::Away(_)
+            | Observation::Absent(_)
             | Observation::Recovered(_)
             | Observation::Omitted(_)
             | Observation::Disrupted(_)
@@ -79,6 +85,6 @@ impl<P: Exclusive> Property<P> for MutualExclusion<P> {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.turns, P::WORDS.turn)
+        CheckResult::held(self.grants, P::WORDING.noun)
     }
 }

@@ -15,8 +15,9 @@ use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 /// an earlier time is still waiting.
 ///
 /// The literature orders requests by happens-before (Lamport 1978; Coulouris et al. 2011, §15.2). The port does not
-/// expose messages, so this checker orders them by virtual time. An algorithm that satisfies ME3 passes this check if
-/// requests are more than one message delay apart. It may grant closer requests in either order.
+/// expose messages, so this checker orders requests by virtual time instead. An algorithm that satisfies ME3 passes
+/// this check if requests are more than one message delay apart. If two requests are closer together, such an algorithm
+/// may grant the later one first and fail the check.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct RequestOrder {
     /// The request time of each waiting process.
@@ -30,10 +31,10 @@ impl Property<Exclusion> for RequestOrder {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Exclusion>,
+        observation: &Observation<'_, Exclusion>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Requested(node, _) | Observation::Indicated(node, _)
                 if self.failures.is_untrusted(node) => {}
             Observation::Requested(node, ExclusionRequest::Enter)
@@ -44,16 +45,16 @@ impl Property<Exclusion> for RequestOrder {
             Observation::Indicated(node, ExclusionIndication::Entered) => {
                 self.entries += 1;
                 self.inside.insert(node);
-                let asked = self.waiting.remove(&node);
+                let requested_at = self.waiting.remove(&node);
                 let first = self.waiting.iter().min_by_key(|(_, since)| **since);
-                if let (Some(asked), Some((first, since))) = (asked, first)
-                    && *since < asked
+                if let (Some(requested_at), Some((first, since))) = (requested_at, first)
+                    && *since < requested_at
                 {
                     let (node, before) = (node.0, first.0);
-                    let what = format!(
-                        "node {node} asked at {asked}ms and entered before node {before}, which had asked at {since}ms"
+                    let message = format!(
+                        "node {node} asked at {requested_at}ms and entered before node {before}, which had asked at {since}ms"
                     );
-                    return Err(Violation::new(moment, &[*first, NodeId(node)], what));
+                    return Err(Violation::new(moment, &[*first, NodeId(node)], message));
                 }
             }
             Observation::Indicated(node, ExclusionIndication::Exited) => {
@@ -85,13 +86,13 @@ mod tests {
     fn a_request_from_inside_is_ignored_even_if_two_processes_are_inside() {
         let ask = |node| Observation::Requested(NodeId(node), &ExclusionRequest::Enter);
         let enter = |node| Observation::Indicated(NodeId(node), &ExclusionIndication::Entered);
-        let facts = [
+        let observations = [
             (0, enter(0)),
             (1, enter(1)),
             (2, ask(0)),
             (3, ask(2)),
             (4, enter(2)),
         ];
-        assert!(!is_violated(checker("request_order"), &facts));
+        assert!(!is_violated(checker("request_order"), &observations));
     }
 }

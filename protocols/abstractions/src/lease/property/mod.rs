@@ -8,7 +8,7 @@ use super::port::Lease;
 use crate::exclusion::property::{EventualGrant, MutualExclusion};
 
 /// The properties of a lease that a scenario can assert.
-pub const ASKABLE: &[PropertyInfo] = &[
+pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo {
         name: "mutual_exclusion",
         number: "ME1",

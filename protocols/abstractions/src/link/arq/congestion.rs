@@ -17,11 +17,12 @@ const INITIAL_CWND: u32 = 10;
 pub(super) struct CongestionState {
     /// The congestion window: the maximum number of messages in flight.
     cwnd: u32,
-    /// The slow start threshold. Per round trip, the window doubles below it and grows by one above it.
+    /// The slow start threshold. In each round trip, the window doubles if it is below this threshold, and otherwise
+    /// grows by one.
     ssthresh: u32,
     /// The number of acks since the window last changed.
     acked: u32,
-    /// The latest transmission time among all acknowledged messages (`RACK.xmit_ts` in RFC 8985).
+    /// The send time of the most recently transmitted message that has been acknowledged (`RACK.xmit_ts` in RFC 8985).
     latest_acked_sent_at: Option<LocalTime>,
     /// The time of the last window reduction. Losses of messages sent before then do not reduce the window again.
     recovery_start: Option<LocalTime>,
@@ -39,7 +40,7 @@ impl CongestionState {
     }
 
     /// Returns the number of additional messages that fit in the window.
-    pub(super) fn available(&self, in_flight: usize) -> usize {
+    pub(super) fn available_window(&self, in_flight: usize) -> usize {
         (self.cwnd as usize).saturating_sub(in_flight)
     }
 
@@ -57,8 +58,8 @@ impl CongestionState {
         }
     }
 
-    /// Returns whether a message transmitted at `sent_at` counts as lost. This is the case if an acknowledged message
-    /// was transmitted more than `reorder_window` later.
+    /// Returns whether a message transmitted at `sent_at` counts as lost. It does if the receiver has acknowledged
+    /// another message that was transmitted more than `reorder_window` after `sent_at`.
     pub(super) fn is_lost(&self, sent_at: LocalTime, reorder_window: SimDuration) -> bool {
         self.latest_acked_sent_at
             .is_some_and(|latest_acked_sent_at| {
@@ -92,31 +93,37 @@ impl CongestionState {
 mod tests {
     use super::*;
 
-    fn at(ms: i64) -> LocalTime {
+    fn time_ms(ms: i64) -> LocalTime {
         LocalTime::from_nanos(ms * 1_000_000)
     }
 
     #[test]
     fn window_follows_slow_start_and_aimd() {
         let mut congestion = CongestionState::new();
-        (0..10).for_each(|_| congestion.on_ack(at(1), true));
+        (0..10).for_each(|_| congestion.on_ack(time_ms(1), true));
         assert_eq!(congestion.cwnd, 20);
-        congestion.on_loss(at(2), at(5));
-        congestion.on_loss(at(3), at(6));
+        congestion.on_loss(time_ms(2), time_ms(5));
+        congestion.on_loss(time_ms(3), time_ms(6));
         assert_eq!(
             congestion.cwnd, 10,
-            "both losses are in the same round trip"
+            "two losses in one round trip should halve the window only once"
         );
-        (0..10).for_each(|_| congestion.on_ack(at(7), true));
+        (0..10).for_each(|_| congestion.on_ack(time_ms(7), true));
         assert_eq!(congestion.cwnd, 11);
-        congestion.on_timeout(at(9));
-        assert_eq!((congestion.available(0), congestion.available(1)), (1, 0));
-        (0..4).for_each(|_| congestion.on_ack(at(10), true));
+        congestion.on_timeout(time_ms(9));
+        assert_eq!(
+            (
+                congestion.available_window(0),
+                congestion.available_window(1)
+            ),
+            (1, 0)
+        );
+        (0..4).for_each(|_| congestion.on_ack(time_ms(10), true));
         assert_eq!(
             congestion.cwnd, 5,
             "slow start ends at half of the previous window of 11"
         );
-        (0..9).for_each(|_| congestion.on_ack(at(11), false));
+        (0..9).for_each(|_| congestion.on_ack(time_ms(11), false));
         assert_eq!(congestion.cwnd, 5, "an underused window does not grow");
     }
 
@@ -124,9 +131,9 @@ mod tests {
     fn loss_detection_tolerates_reordering() {
         let mut congestion = CongestionState::new();
         let reorder_window = SimDuration::from_millis(2);
-        assert!(!congestion.is_lost(at(1), reorder_window));
-        congestion.on_ack(at(5), true);
-        assert!(congestion.is_lost(at(1), reorder_window));
-        assert!(!congestion.is_lost(at(3), reorder_window));
+        assert!(!congestion.is_lost(time_ms(1), reorder_window));
+        congestion.on_ack(time_ms(5), true);
+        assert!(congestion.is_lost(time_ms(1), reorder_window));
+        assert!(!congestion.is_lost(time_ms(3), reorder_window));
     }
 }

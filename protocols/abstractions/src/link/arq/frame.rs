@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct TransmissionId {
     /// The sender's incarnation. Sequence numbers restart at 0 in each incarnation.
     pub incarnation: u32,
-    /// The sequence number among this incarnation's messages to this receiver, starting at 0.
+    /// The sequence number, counted from 0 for each sender incarnation and receiver.
     pub seq: u64,
     /// The attempt number, which is 0 for the first transmission. The ack echoes it to identify the transmission.
     pub attempt: u32,
@@ -35,19 +35,19 @@ pub enum Frame<M> {
     /// The acknowledgment of one transmission.
     Ack(TransmissionId),
     /// A message from a process to itself. It bypasses the network, so it needs no sequence number or ack.
-    Own(M),
+    Loopback(M),
 }
 
 impl<M> Frame<M> {
     /// Applies a function to the inner message, if any.
-    pub(in crate::link) fn map<N>(self, to: impl FnOnce(M) -> N) -> Frame<N> {
+    pub(in crate::link) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Frame<N> {
         match self {
             Frame::Msg { id, base, msg } => {
-                let msg = to(msg);
+                let msg = convert(msg);
                 Frame::Msg { id, base, msg }
             }
             Frame::Ack(id) => Frame::Ack(id),
-            Frame::Own(msg) => Frame::Own(to(msg)),
+            Frame::Loopback(msg) => Frame::Loopback(convert(msg)),
         }
     }
 }
@@ -64,7 +64,7 @@ impl<M: fmt::Display> fmt::Display for Frame<M> {
                 write!(f, "Msg{{#{} x{transmissions} {msg}}}", id.seq)
             }
             Frame::Ack(id) => write!(f, "Ack{{#{}}}", id.seq),
-            Frame::Own(msg) => write!(f, "Msg{{{msg}}}"),
+            Frame::Loopback(msg) => write!(f, "Msg{{{msg}}}"),
         }
     }
 }

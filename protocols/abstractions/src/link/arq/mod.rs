@@ -75,7 +75,7 @@ pub enum CongestionControl {
 /// The default maximum length of the backlog, in messages.
 pub const DEFAULT_MAX_BACKLOG: u32 = 65_536;
 
-/// The retransmission timer. Each link has only this one timer.
+/// The retransmission timer. Each link uses a single timer for all messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Retransmit;
 
@@ -86,7 +86,7 @@ impl fmt::Display for Retransmit {
 }
 
 /// Mark: the sender abandoned a message after the maximum number of attempts.
-const GAVE_UP: &str = "link_gave_up";
+const GAVE_UP: &str = "link_retries_exhausted";
 /// Mark: a message was dropped because the backlog is full.
 pub(super) const BACKLOG_FULL: &str = "link_backlog_full";
 /// Mark: a message was retransmitted.
@@ -94,17 +94,17 @@ pub(super) const RETRANSMITTED: &str = "link_retransmitted";
 /// Mark: a duplicate of a delivered message was dropped.
 const DUPLICATE: &str = "link_duplicate_dropped";
 /// Mark: a sequence number was beyond the receive window, which never happens with a correct sender.
-const ABOVE_WINDOW: &str = "link_above_window";
+const BEYOND_WINDOW: &str = "link_above_window";
 /// Mark: a frame from an earlier incarnation of its sender was dropped.
-const STALE_INCARNATION: &str = "link_former_life";
+const STALE_INCARNATION: &str = "link_stale_incarnation";
 /// Mark: a frame was dropped because its type is invalid for this link or this sender.
-pub(super) const UNEXPECTED_FRAME: &str = "link_misplaced";
+pub(super) const UNEXPECTED_FRAME: &str = "link_wrong_frame_type";
 
 /// The data that a receiver must persist about a delivered message.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DeliveryRecord<M> {
-    /// The transmission ID and the receiver's watermark before the delivery. `None` for a message from the process to
-    /// itself.
+    /// The transmission ID, and the value that the receiver's watermark had before the delivery. `None` if the process
+    /// sent the message to itself.
     pub position: Option<(TransmissionId, Watermark)>,
     /// The delivered message and its sender.
     pub arrival: Arrival<M>,
@@ -112,10 +112,10 @@ pub struct DeliveryRecord<M> {
 
 impl<M> DeliveryRecord<M> {
     /// Applies a function to the inner message.
-    pub(super) fn map<N>(self, to: impl FnOnce(M) -> N) -> DeliveryRecord<N> {
+    pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> DeliveryRecord<N> {
         let DeliveryRecord { position, arrival } = self;
         let Arrival { from, msg } = arrival;
-        let msg = to(msg);
+        let msg = convert(msg);
         DeliveryRecord {
             position,
             arrival: Arrival { from, msg },
@@ -157,7 +157,7 @@ pub(super) struct Arq<M> {
     incarnation: u32,
     send_buffers: BTreeMap<NodeId, SendBuffer<M>>,
     /// The total number of unacknowledged messages in all send windows.
-    unacked: u64,
+    unacked_count: u64,
     /// The expiry time of the timer, if it is armed. It is never later than the earliest retransmission deadline.
     timer_deadline: Option<LocalTime>,
     receiver_state: ReceiverState,
@@ -169,7 +169,7 @@ impl<M: Payload> Arq<M> {
             config,
             incarnation: 0,
             send_buffers: BTreeMap::new(),
-            unacked: 0,
+            unacked_count: 0,
             timer_deadline: None,
             receiver_state: ReceiverState::EMPTY,
         }
@@ -177,7 +177,7 @@ impl<M: Payload> Arq<M> {
 
     /// Returns the size of the receiver state in bytes.
     pub(super) fn receiver_state_bytes(&self) -> usize {
-        self.receiver_state.bytes()
+        self.receiver_state.size_in_bytes()
     }
 
     pub(super) fn boot(&mut self, incarnation: u32, receiver_state: ReceiverState) {
@@ -192,7 +192,7 @@ impl<M: Payload> Arq<M> {
         let me = fx.me();
         for to in to.receivers(me, &fx.env().overlay) {
             if to == me {
-                fx.send(me, Frame::Own(msg.clone()));
+                fx.send(me, Frame::Loopback(msg.clone()));
                 continue;
             }
             let pace = self.config.congestion_control;
@@ -236,7 +236,7 @@ impl<M: Payload> Arq<M> {
                 attempt: 0,
             };
             let base = buffer.base();
-            self.unacked += 1;
+            self.unacked_count += 1;
             fx.send(to, Frame::Msg { id, base, msg });
         }
         if let Some((now, deadline)) = deadline {
@@ -272,7 +272,7 @@ impl<M: Payload> Arq<M> {
     ) {
         let own = from == fx.me();
         match frame {
-            Frame::Own(msg) if own => {
+            Frame::Loopback(msg) if own => {
                 let arrival = Arrival { from, msg };
                 P::persist_delivery(
                     DeliveryRecord {
@@ -321,7 +321,7 @@ impl<M: Payload> Arq<M> {
                 fx.mark(DUPLICATE);
                 fx.send(from, Frame::Ack(id));
             }
-            Admission::BeyondWindow => fx.mark(ABOVE_WINDOW),
+            Admission::BeyondWindow => fx.mark(BEYOND_WINDOW),
             Admission::StaleIncarnation => fx.mark(STALE_INCARNATION),
         }
     }
@@ -341,7 +341,7 @@ impl<M: Payload> Arq<M> {
         };
         let now = fx.monotonic();
         if buffer.on_ack(id, now) {
-            self.unacked -= 1;
+            self.unacked_count -= 1;
             if buffer.can_retransmit_lost() {
                 retransmit(&self.config, self.incarnation, from, buffer, now, fx);
                 buffer.update_next_deadline();
@@ -355,7 +355,7 @@ impl<M: Payload> Arq<M> {
 
     /// Stops the timer if all messages are acknowledged.
     fn disarm_if_idle<P: ArqLayer<M>>(&mut self, fx: &mut impl Effects<P>) {
-        if self.unacked == 0 && self.timer_deadline.take().is_some() {
+        if self.unacked_count == 0 && self.timer_deadline.take().is_some() {
             fx.disarm(Retransmit);
         }
     }
@@ -363,27 +363,27 @@ impl<M: Payload> Arq<M> {
     pub(super) fn on_timer<P: ArqLayer<M>>(&mut self, fx: &mut impl Effects<P>) {
         let now = fx.monotonic();
         self.timer_deadline = None;
-        let mut freed = alloc::vec::Vec::new();
+        let mut receivers_with_space = alloc::vec::Vec::new();
         for (to, buffer) in &mut self.send_buffers {
             if buffer.next_deadline > now {
                 continue;
             }
-            let abandoned = self
+            let abandoned_count = self
                 .config
                 .max_attempts
                 .map_or(0, |attempts| buffer.abandon_exhausted(now, attempts));
-            for _ in 0..abandoned {
+            for _ in 0..abandoned_count {
                 fx.mark(GAVE_UP);
             }
-            if abandoned > 0 {
-                self.unacked -= u64::from(abandoned);
-                freed.push(*to);
+            if abandoned_count > 0 {
+                self.unacked_count -= u64::from(abandoned_count);
+                receivers_with_space.push(*to);
             }
             buffer.on_timer(now);
             retransmit(&self.config, self.incarnation, *to, buffer, now, fx);
             buffer.update_next_deadline();
         }
-        for to in freed {
+        for to in receivers_with_space {
             self.fill_window(to, fx);
         }
         if let Some(deadline) = self
@@ -392,7 +392,7 @@ impl<M: Payload> Arq<M> {
             .map(|buffer| buffer.next_deadline)
             .min()
         {
-            if self.unacked > 0 {
+            if self.unacked_count > 0 {
                 self.arm_timer_by(now, deadline, fx);
             }
         }

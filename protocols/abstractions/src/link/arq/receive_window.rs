@@ -38,7 +38,7 @@ impl ReceiveWindow {
     fn status(&self, seq: u64) -> SeqStatus {
         match seq.checked_sub(self.watermark) {
             None => SeqStatus::Duplicate,
-            Some(ahead) if ahead >= WINDOW_SIZE => SeqStatus::BeyondWindow,
+            Some(offset) if offset >= WINDOW_SIZE => SeqStatus::BeyondWindow,
             Some(_) if self.is_set(seq) => SeqStatus::Duplicate,
             Some(_) => SeqStatus::New,
         }
@@ -90,7 +90,8 @@ fn bit_position(seq: u64) -> (usize, u64) {
     ((seq / 64 % BITMAP_WORDS as u64) as usize, 1 << (seq % 64))
 }
 
-/// The receive windows for all senders. Each sender takes 152 bytes, starting with its first message.
+/// The receive windows for all senders. A window takes 152 bytes and is allocated when its sender's first message
+/// arrives.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReceiverState(BTreeMap<NodeId, PeerState>);
 
@@ -104,7 +105,8 @@ struct PeerState {
 /// The receiver's classification of an incoming message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Admission {
-    /// A new message, which must be delivered. `watermark` is the value from before the message was recorded.
+    /// A new message, which must be delivered. `watermark` is the start of the receive window before the message was
+    /// recorded.
     New { watermark: u64 },
     /// A duplicate. It must be acknowledged again, because the first ack may have been lost.
     Duplicate,
@@ -130,18 +132,19 @@ impl ReceiverState {
 
     /// Classifies a message, and records it if it is new.
     pub(super) fn admit(&mut self, from: NodeId, id: TransmissionId, base: u64) -> Admission {
-        let fresh = PeerState {
+        let initial_state = PeerState {
             incarnation: id.incarnation,
             window: ReceiveWindow::EMPTY,
         };
-        let peer = self.0.entry(from).or_insert_with(|| fresh.clone());
+        let peer = self.0.entry(from).or_insert_with(|| initial_state.clone());
         if id.incarnation < peer.incarnation {
             return Admission::StaleIncarnation;
         }
         if id.incarnation > peer.incarnation {
-            *peer = fresh;
+            *peer = initial_state;
         }
-        // The sender never retransmits below its base, so any lower sequence number is a delayed copy.
+        // The sender never retransmits a sequence number below `base`, so a frame with a lower number is a delayed
+        // copy.
         peer.window.advance(base);
         let watermark = peer.window.watermark;
         match peer.window.status(id.seq) {
@@ -155,7 +158,7 @@ impl ReceiverState {
     }
 
     /// Returns the size of the state in bytes. It does not grow with the number of messages.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn size_in_bytes(&self) -> usize {
         self.0.len() * size_of::<(NodeId, PeerState)>()
     }
 }
@@ -164,9 +167,9 @@ impl ReceiverState {
 mod tests {
     use super::*;
 
-    const FROM: NodeId = NodeId(1);
+    const SENDER: NodeId = NodeId(1);
 
-    fn stamp(incarnation: u32, seq: u64) -> TransmissionId {
+    fn transmission_id(incarnation: u32, seq: u64) -> TransmissionId {
         TransmissionId {
             incarnation,
             seq,
@@ -182,39 +185,49 @@ mod tests {
     /// bitmap several times.
     #[test]
     fn matches_reference_set() {
-        let (mut state, mut known) = (
+        let (mut state, mut reference_set) = (
             ReceiverState::default(),
             alloc::collections::BTreeSet::new(),
         );
         for round in 0..40_u64 {
             for step in 0..211 {
                 let seq = round * 100 + step * 37 % 211;
-                let new = known.insert(seq);
-                assert_eq!(is_new(state.admit(FROM, stamp(0, seq), 0)), new, "{seq}");
-                assert_eq!(state.admit(FROM, stamp(0, seq), 0), Admission::Duplicate);
+                let new = reference_set.insert(seq);
+                assert_eq!(
+                    is_new(state.admit(SENDER, transmission_id(0, seq), 0)),
+                    new,
+                    "{seq}"
+                );
+                assert_eq!(
+                    state.admit(SENDER, transmission_id(0, seq), 0),
+                    Admission::Duplicate
+                );
             }
         }
-        assert_eq!(state.bytes(), size_of::<(NodeId, PeerState)>());
+        assert_eq!(state.size_in_bytes(), size_of::<(NodeId, PeerState)>());
         assert!(
-            state.bytes() <= 152,
-            "the size does not depend on the number of messages"
+            state.size_in_bytes() <= 152,
+            "the size should not depend on the number of messages"
         );
     }
 
     #[test]
     fn window_boundaries_are_exact() {
         let mut state = ReceiverState::default();
-        assert!(is_new(state.admit(FROM, stamp(0, 1_023), 0)));
+        assert!(is_new(state.admit(SENDER, transmission_id(0, 1_023), 0)));
         assert_eq!(
-            state.admit(FROM, stamp(0, 1_024), 0),
+            state.admit(SENDER, transmission_id(0, 1_024), 0),
             Admission::BeyondWindow,
             "sequence number 0 is still missing"
         );
-        assert!(is_new(state.admit(FROM, stamp(0, 0), 0)));
-        assert!(is_new(state.admit(FROM, stamp(0, 1_024), 0)));
-        assert_eq!(state.admit(FROM, stamp(0, 1_023), 0), Admission::Duplicate);
+        assert!(is_new(state.admit(SENDER, transmission_id(0, 0), 0)));
+        assert!(is_new(state.admit(SENDER, transmission_id(0, 1_024), 0)));
         assert_eq!(
-            state.admit(FROM, stamp(0, 1_025 + 1), 1_025),
+            state.admit(SENDER, transmission_id(0, 1_023), 0),
+            Admission::Duplicate
+        );
+        assert_eq!(
+            state.admit(SENDER, transmission_id(0, 1_025 + 1), 1_025),
             Admission::New { watermark: 1_025 }
         );
     }
@@ -224,14 +237,18 @@ mod tests {
     fn window_advances_to_sender_base() {
         let mut state = ReceiverState::default();
         assert_eq!(
-            state.admit(FROM, stamp(0, 70_001), 70_000),
+            state.admit(SENDER, transmission_id(0, 70_001), 70_000),
             Admission::New { watermark: 70_000 }
         );
         assert_eq!(
-            state.admit(FROM, stamp(0, 69_999), 69_990),
+            state.admit(SENDER, transmission_id(0, 69_999), 69_990),
             Admission::Duplicate
         );
-        assert!(is_new(state.admit(FROM, stamp(0, 70_000), 70_000)));
+        assert!(is_new(state.admit(
+            SENDER,
+            transmission_id(0, 70_000),
+            70_000
+        )));
     }
 
     /// Sequence numbers near `u64::MAX` do not overflow.
@@ -239,20 +256,26 @@ mod tests {
     fn largest_sequence_numbers_do_not_overflow() {
         let mut state = ReceiverState::default();
         for seq in [u64::MAX - 1, u64::MAX, u64::MAX] {
-            state.admit(FROM, stamp(0, seq), u64::MAX - 1);
+            state.admit(SENDER, transmission_id(0, seq), u64::MAX - 1);
         }
-        assert_eq!(state.admit(FROM, stamp(0, 5), 0), Admission::Duplicate);
+        assert_eq!(
+            state.admit(SENDER, transmission_id(0, 5), 0),
+            Admission::Duplicate
+        );
     }
 
     #[test]
     fn new_incarnation_resets_window_and_rejects_old_frames() {
         let mut state = ReceiverState::default();
-        assert!(is_new(state.admit(FROM, stamp(0, 0), 0)));
-        assert!(is_new(state.admit(FROM, stamp(1, 0), 0)));
+        assert!(is_new(state.admit(SENDER, transmission_id(0, 0), 0)));
+        assert!(is_new(state.admit(SENDER, transmission_id(1, 0), 0)));
         assert_eq!(
-            state.admit(FROM, stamp(0, 1), 0),
+            state.admit(SENDER, transmission_id(0, 1), 0),
             Admission::StaleIncarnation
         );
-        assert_eq!(state.admit(FROM, stamp(1, 0), 0), Admission::Duplicate);
+        assert_eq!(
+            state.admit(SENDER, transmission_id(1, 0), 0),
+            Admission::Duplicate
+        );
     }
 }

@@ -19,7 +19,7 @@ pub enum Rto {
 
 /// The RTO before the first RTT sample.
 const INITIAL_RTO_NS: u64 = 200_000_000;
-/// The minimum RTO. The RFC's minimum of 1 s is intended for the Internet.
+/// The minimum RTO. It is lower than the RFC's minimum of 1 s, which is intended for the Internet.
 const MIN_RTO_NS: u64 = 10_000_000;
 const MAX_RTO_NS: u64 = 2_000_000_000;
 /// The clock granularity, `G` in the RFC. All supported clocks are at least this precise.
@@ -41,7 +41,7 @@ pub(super) struct RttStats {
 impl RttEstimator {
     /// Updates the estimate with an RTT sample.
     pub(super) fn add_sample(&mut self, rtt: SimDuration) {
-        // Clamp absurdly large samples to prevent overflow.
+        // Clamp very large samples to prevent overflow.
         let rtt_ns = rtt.as_nanos().min(u64::MAX / 16);
         self.0 = Some(match self.0 {
             None => RttStats {
@@ -82,8 +82,10 @@ impl RttEstimator {
 /// Adds jitter to `timeout`. A `step` in `0..JITTER_STEPS` selects a value between -10% and +10%.
 pub(super) fn with_jitter(timeout: SimDuration, step: u32) -> SimDuration {
     let ns = timeout.as_nanos();
-    let fifth = ns / 5;
-    SimDuration::from_nanos(ns - ns / 10 + fifth / u64::from(JITTER_STEPS - 1) * u64::from(step))
+    let jitter_range_ns = ns / 5;
+    SimDuration::from_nanos(
+        ns - ns / 10 + jitter_range_ns / u64::from(JITTER_STEPS - 1) * u64::from(step),
+    )
 }
 
 #[cfg(test)]
@@ -94,8 +96,8 @@ mod tests {
         SimDuration::from_millis(ms)
     }
 
-    /// The expected values are computed by hand. The first sample gives SRTT = 100 ms and RTTVAR = 50 ms. Later samples
-    /// keep 7/8 and 3/4 of the old values.
+    /// The expected values are computed by hand. The first sample gives SRTT = 100 ms and RTTVAR = 50 ms. Each later
+    /// sample keeps 7/8 of the old SRTT and 3/4 of the old RTTVAR.
     #[test]
     fn follows_rfc_6298() {
         let mut estimator = RttEstimator::default();

@@ -87,8 +87,8 @@ impl<M> SendBuffer<M> {
         }
     }
 
-    /// Returns whether a new message can be sent. Acknowledged slots within the window also count, because the receive
-    /// window covers the same range of sequence numbers.
+    /// Returns whether a new message can be sent. A message that was acknowledged out of order still occupies its slot,
+    /// because the receive window cannot advance past an earlier missing message.
     fn has_space(&self) -> bool {
         (self.window.len() as u64) < WINDOW_SIZE && self.available_cwnd() > 0
     }
@@ -97,8 +97,8 @@ impl<M> SendBuffer<M> {
     fn available_cwnd(&self) -> usize {
         match &self.congestion {
             Some(congestion) => {
-                let in_flight = self.window.iter().flatten().filter(|it| !it.lost);
-                congestion.available(in_flight.count())
+                let in_flight = self.window.iter().flatten().filter(|message| !message.lost);
+                congestion.available_window(in_flight.count())
             }
             None => usize::MAX,
         }
@@ -121,8 +121,8 @@ impl<M> SendBuffer<M> {
         let Some(pending) = self.slot(id.seq).and_then(Option::take) else {
             return false;
         };
-        // Only the times of the first and the latest transmission are stored, so other acks yield no RTT sample
-        // (compare Karn 1987).
+        // Only the times of the first and the latest transmission are stored, so an ack for any other transmission
+        // yields no RTT sample (compare Karn 1987).
         if id.attempt == 0 {
             self.rtt.add_sample(now.since(pending.first_sent_at));
         } else if id.attempt == pending.attempt {
@@ -149,18 +149,25 @@ impl<M> SendBuffer<M> {
 
     /// Handles the retransmission timer if congestion control is enabled.
     ///
-    /// If an ack arrived within an overdue message's timeout, the message's deadline is extended. Otherwise, this is a
-    /// retransmission timeout, and all messages in flight are marked as lost.
+    /// If a message is overdue but an ack for another message arrived recently, the deadline is extended to one timeout
+    /// after that ack. If no ack arrived within the last timeout period, a retransmission timeout occurs and all
+    /// messages in flight are marked as lost.
     pub(super) fn on_timer(&mut self, now: LocalTime) {
         let Some(congestion) = &mut self.congestion else {
             return;
         };
         let last_ack_at = self.last_ack_at;
-        let waiting = self.window.iter_mut().flatten().filter(|it| !it.lost);
+        let unacked = self
+            .window
+            .iter_mut()
+            .flatten()
+            .filter(|message| !message.lost);
         let mut timed_out = false;
-        for pending in waiting.filter(|pending| pending.deadline <= now) {
+        for pending in unacked.filter(|pending| pending.deadline <= now) {
             match last_ack_at.map(|last_ack_at| last_ack_at.after(pending.timeout)) {
-                Some(later) if later > now => pending.deadline = later,
+                Some(extended_deadline) if extended_deadline > now => {
+                    pending.deadline = extended_deadline
+                }
                 _ => timed_out = true,
             }
         }
@@ -207,8 +214,8 @@ impl<M> SendBuffer<M> {
     ) -> impl Iterator<Item = (u64, &mut UnackedMessage<M>)> {
         let (available, has_congestion_control) =
             (self.available_cwnd(), self.congestion.is_some());
-        let waiting = (self.base..).zip(&mut self.window);
-        waiting
+        let unacked = (self.base..).zip(&mut self.window);
+        unacked
             .filter_map(|(seq, slot)| Some((seq, slot.as_mut()?)))
             .filter(move |(_, pending)| match has_congestion_control {
                 true => pending.lost,
@@ -220,14 +227,14 @@ impl<M> SendBuffer<M> {
     /// Returns whether a message is marked as lost and the congestion window has space to retransmit it.
     pub(super) fn can_retransmit_lost(&self) -> bool {
         self.congestion.is_some()
-            && self.window.iter().flatten().any(|it| it.lost)
+            && self.window.iter().flatten().any(|message| message.lost)
             && self.available_cwnd() > 0
     }
 
     /// Recomputes the earliest retransmission deadline.
     pub(super) fn update_next_deadline(&mut self) {
-        let waiting = self.window.iter().flatten().filter(|it| !it.lost);
-        let deadlines = waiting.map(|pending| pending.deadline);
+        let unacked = self.window.iter().flatten().filter(|message| !message.lost);
+        let deadlines = unacked.map(|pending| pending.deadline);
         self.next_deadline = deadlines.min().unwrap_or(LocalTime::from_nanos(i64::MAX));
     }
 }

@@ -8,7 +8,7 @@ use sim_core::kernel::property::{
 };
 
 use super::Port;
-use super::ledger::{MessageEntry, MessageLedger, Step};
+use super::ledger::{LinkEvent, MessageEntry, MessageLedger};
 
 /// The number of sends that approximates "infinitely often" in a finite run.
 pub const MIN_SENDS: u32 = 100;
@@ -29,26 +29,26 @@ impl<M: Payload> Property<Port<M>> for FairDelivery<M> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<M>>,
+        observation: &Observation<'_, Port<M>>,
     ) -> Result<(), Violation> {
-        for (trip, step) in self.0.steps(moment, fact) {
+        for (transmission, event) in self.0.observe(moment, observation) {
             let repairs = self.0.repairs;
-            let page = self.0.pages.entry(trip).or_default();
-            if page.repairs != repairs {
-                *page = MessageEntry {
+            let entry = self.0.entries.entry(transmission).or_default();
+            if entry.repairs != repairs {
+                *entry = MessageEntry {
                     repairs,
                     ..MessageEntry::default()
                 };
             }
-            match step {
-                Step::Sent => {
-                    page.sent = page.sent.saturating_add(1);
-                    if page.sent == MIN_SENDS {
-                        page.sent_at = Some(moment);
+            match event {
+                LinkEvent::Sent => {
+                    entry.sent = entry.sent.saturating_add(1);
+                    if entry.sent == MIN_SENDS {
+                        entry.sent_at = Some(moment);
                     }
                 }
-                Step::Delivered => {
-                    page.arrived_at.get_or_insert(moment);
+                LinkEvent::Delivered => {
+                    entry.delivered_at.get_or_insert(moment);
                 }
             }
         }
@@ -56,23 +56,24 @@ impl<M: Payload> Property<Port<M>> for FairDelivery<M> {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let book = &self.0;
-        book.settle(
+        let ledger = &self.0;
+        ledger.finish(
             ["got through", "had not got through when the run ended"],
-            |trip, page| {
-                let is_recent = page.repairs == book.repairs;
-                let is_owed = |sent: &_| is_recent && book.is_bound_since(trip, *sent);
-                let since = page.sent_at.filter(is_owed)?;
+            |transmission, entry| {
+                let is_recent = entry.repairs == ledger.repairs;
+                let is_required =
+                    |sent: &_| is_recent && ledger.has_correct_members_since(transmission, *sent);
+                let since = entry.sent_at.filter(is_required)?;
                 Some((
                     since,
-                    end.obligation_status(since.at, page.arrived_at.map(|at| at.at)),
+                    end.obligation_status(since.at, entry.delivered_at.map(|at| at.at)),
                 ))
             },
-            |page, fate| match fate {
+            |entry, status| match status {
                 ObligationStatus::Late(at) => {
                     format!(" {MIN_SENDS} times, and the first copy arrived only at {at}ms")
                 }
-                _ => format!(" {} times, but no copy arrived", page.sent),
+                _ => format!(" {} times, but no copy arrived", entry.sent),
             },
         )
     }

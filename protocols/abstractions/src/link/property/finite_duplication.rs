@@ -8,7 +8,7 @@ use sim_core::kernel::property::{
 };
 
 use super::Port;
-use super::ledger::{MessageLedger, Step};
+use super::ledger::{LinkEvent, MessageLedger};
 
 /// Checker for finite duplication (FLL2): if a correct process sends a message a finite number of times, the receiver
 /// does not deliver it infinitely often.
@@ -22,35 +22,35 @@ impl<M: Payload> Property<Port<M>> for FiniteDuplication<M> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<M>>,
+        observation: &Observation<'_, Port<M>>,
     ) -> Result<(), Violation> {
-        for (trip, step) in self.0.steps(moment, fact) {
-            let page = self.0.pages.entry(trip).or_default();
-            match step {
-                Step::Sent => page.sent_at = Some(moment),
-                Step::Delivered => page.arrived_at = Some(moment),
+        for (transmission, event) in self.0.observe(moment, observation) {
+            let entry = self.0.entries.entry(transmission).or_default();
+            match event {
+                LinkEvent::Sent => entry.sent_at = Some(moment),
+                LinkEvent::Delivered => entry.delivered_at = Some(moment),
             }
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let book = &self.0;
-        book.settle(
+        let ledger = &self.0;
+        ledger.finish(
             ["died out", "may still be in flight"],
-            |trip, page| {
-                let is_owed = book.failures.is_correct(trip.from);
-                let since = page.sent_at.filter(|_| is_owed)?;
-                let last = page.arrived_at.map(|last| last.at);
+            |transmission, entry| {
+                let is_required = ledger.failures.is_correct(transmission.from);
+                let since = entry.sent_at.filter(|_| is_required)?;
+                let last = entry.delivered_at.map(|last| last.at);
                 let late = last.filter(|last| *last > end.deadline(since.at));
-                let fate = match late {
+                let status = match late {
                     Some(last) => ObligationStatus::Late(last),
                     None if end.is_final(since.at) => ObligationStatus::Discharged,
                     None => ObligationStatus::Pending,
                 };
-                Some((since, fate))
+                Some((since, status))
             },
-            |_, fate| match fate {
+            |_, status| match status {
                 ObligationStatus::Late(at) => {
                     format!(" and then stopped, but a copy still arrived at {at}ms")
                 }

@@ -37,7 +37,7 @@ impl<M: fmt::Display> fmt::Display for Transmission<M> {
 
 /// A send or a delivery of one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Step {
+pub(super) enum LinkEvent {
     Sent,
     Delivered,
 }
@@ -47,13 +47,14 @@ pub(super) enum Step {
 pub(super) struct MessageEntry {
     pub(super) sent: u32,
     pub(super) sent_at: Option<Moment>,
-    pub(super) arrived: u32,
-    pub(super) arrived_at: Option<Moment>,
+    pub(super) delivered: u32,
+    pub(super) delivered_at: Option<Moment>,
     /// The ledger's repair count when this entry was last reset.
     pub(super) repairs: u32,
 }
 
-/// The wait for a delivery that took the longest undisrupted time. If it met its deadline, all others did.
+/// The longest wait for a delivery, measured only while no disruption was active. If this wait met its deadline, so did
+/// all others.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(super) struct LongestWait(pub(super) Option<(Moment, SimTime)>);
 
@@ -69,11 +70,11 @@ impl LongestWait {
         }
     }
 
-    /// Returns the start of the wait and its status, if it missed its deadline.
+    /// Returns the start and the status of the wait if it missed its deadline, and `None` otherwise.
     pub(super) fn late(&self, end: &RunEnd) -> Option<(Moment, ObligationStatus)> {
         let (since, until) = self.0?;
-        let fate = end.obligation_status(since.at, Some(until));
-        (fate != ObligationStatus::Discharged).then_some((since, fate))
+        let status = end.obligation_status(since.at, Some(until));
+        (status != ObligationStatus::Discharged).then_some((since, status))
     }
 }
 
@@ -92,13 +93,13 @@ pub(super) struct MessageLedger<M, T = MessageEntry> {
     /// The number of repairs so far. A repair is a recovery, a join or the end of a temporary fault.
     pub(super) repairs: u32,
     pub(super) disruptions: Disruptions,
-    pub(super) pages: BTreeMap<Transmission<M>, T>,
+    pub(super) entries: BTreeMap<Transmission<M>, T>,
 }
 
 /// Skips the overlay, which is constant and shared with the engine.
 impl<M: core::hash::Hash, T: core::hash::Hash> core::hash::Hash for MessageLedger<M, T> {
     fn hash<H: core::hash::Hasher>(&self, hasher: &mut H) {
-        (&self.failures, &self.pages).hash(hasher);
+        (&self.failures, &self.entries).hash(hasher);
     }
 }
 
@@ -109,30 +110,30 @@ impl<M: Payload, T> MessageLedger<M, T> {
             failures: FailurePattern::new(),
             repairs: 0,
             disruptions: Disruptions::new(),
-            pages: BTreeMap::new(),
+            entries: BTreeMap::new(),
         }
     }
 
-    /// Records any fault in an observation and returns the sends or the delivery that the observation represents.
-    /// Deliveries at a Byzantine or excluded node are ignored.
-    pub(super) fn steps(
+    /// Updates the fault state, and returns the link events that `observation` represents: one send per receiver, or
+    /// one delivery. Deliveries at a Byzantine or excluded node are ignored.
+    pub(super) fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<M>>,
-    ) -> Vec<(Transmission<M>, Step)> {
-        self.failures.observe(moment, fact);
-        match *fact {
+        observation: &Observation<'_, Port<M>>,
+    ) -> Vec<(Transmission<M>, LinkEvent)> {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Requested(from, transmit) => {
-                let trip = |to| {
+                let transmission = |to| {
                     let msg = transmit.msg.clone();
-                    (Transmission { from, to, msg }, Step::Sent)
+                    (Transmission { from, to, msg }, LinkEvent::Sent)
                 };
                 let to = transmit.to.receivers(from, &self.overlay);
-                to.map(trip).collect()
+                to.map(transmission).collect()
             }
             Observation::Indicated(to, arrival) if !self.failures.is_untrusted(to) => {
                 let (from, msg) = (arrival.from, arrival.msg.clone());
-                vec![(Transmission { from, to, msg }, Step::Delivered)]
+                vec![(Transmission { from, to, msg }, LinkEvent::Delivered)]
             }
             Observation::Recovered(_) | Observation::Healed => {
                 self.repairs += 1;
@@ -148,37 +149,41 @@ impl<M: Payload, T> MessageLedger<M, T> {
 
     /// Combines the obligations of all entries into the result of the run.
     ///
-    /// `status` returns the start and the status of a message's obligation, or `None` if it has no obligation.
-    /// `describe` returns the text that follows the [`Transmission`] in a violation. `discharged` and `pending` are the
-    /// phrases that follow the message count in the other results.
-    pub(super) fn settle(
+    /// `status` returns the start and the status of a message's obligation, or `None` if the message has no obligation.
+    /// `describe` returns the text that follows the [`Transmission`] in a violation. `discharged` follows the message
+    /// count if the property held, and `pending` follows it if the result is pending.
+    pub(super) fn finish(
         &self,
         [discharged, pending]: [&str; 2],
-        fate: impl Fn(&Transmission<M>, &T) -> Option<(Moment, ObligationStatus)>,
-        told: impl Fn(&T, ObligationStatus) -> String,
+        status: impl Fn(&Transmission<M>, &T) -> Option<(Moment, ObligationStatus)>,
+        describe: impl Fn(&T, ObligationStatus) -> String,
     ) -> CheckResult {
-        let mut settlement = ObligationSummary::default();
-        for (trip, page) in &self.pages {
-            if let Some((since, fate)) = fate(trip, page) {
-                let what = || format!("{trip}{}", told(page, fate));
-                settlement.add(since, fate, &[trip.to], &what);
+        let mut obligations = ObligationSummary::default();
+        for (transmission, entry) in &self.entries {
+            if let Some((since, status)) = status(transmission, entry) {
+                let description = || format!("{transmission}{}", describe(entry, status));
+                obligations.add(since, status, &[transmission.to], &description);
             }
         }
-        let (count, open) = (settlement.count, settlement.pending);
-        match settlement.into_result(
+        let (count, pending_count) = (obligations.count, obligations.pending);
+        match obligations.into_result(
             "message",
             format!("{} {discharged}", pluralize(count, "message")),
         ) {
             CheckResult::Pending(_) => {
-                CheckResult::Pending(format!("{} {pending}", pluralize(open, "message")))
+                CheckResult::Pending(format!("{} {pending}", pluralize(pending_count, "message")))
             }
-            finding => finding,
+            result => result,
         }
     }
 
     /// Returns whether the sender and the receiver are both correct and have been members since `moment`.
-    pub(super) fn is_bound_since(&self, trip: &Transmission<M>, moment: Moment) -> bool {
-        let mut ends = [trip.from, trip.to].into_iter();
-        ends.all(|node| self.failures.is_correct_member_since(node, moment))
+    pub(super) fn has_correct_members_since(
+        &self,
+        transmission: &Transmission<M>,
+        moment: Moment,
+    ) -> bool {
+        let mut endpoints = [transmission.from, transmission.to].into_iter();
+        endpoints.all(|node| self.failures.is_correct_member_since(node, moment))
     }
 }

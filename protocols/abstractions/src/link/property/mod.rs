@@ -41,9 +41,9 @@ use stubborn_delivery::StubbornDelivery;
 type Port<M> = Link<M, Perfect>;
 
 /// The properties that make up a link guarantee.
-pub trait Promises: Guarantee {
+pub trait Guarantees: Guarantee {
     /// The guaranteed properties, with their labels in the literature.
-    const PROMISED: &'static [PropertyInfo];
+    const GUARANTEED: &'static [PropertyInfo];
     /// The senders whose messages must be delivered.
     const SENDERS: Senders = Senders::Correct;
 }
@@ -124,25 +124,25 @@ const ALL: &[PropertyInfo] = &[
     AUTHENTICITY,
 ];
 
-impl Promises for FairLoss {
-    const PROMISED: &'static [PropertyInfo] =
+impl Guarantees for FairLoss {
+    const GUARANTEED: &'static [PropertyInfo] =
         &[FAIR_LOSS, FINITE_DUPLICATION, NO_CREATION.numbered("FLL3")];
 }
 
-impl Promises for AuthenticFairLoss {
-    const PROMISED: &'static [PropertyInfo] = &[FAIR_LOSS, FINITE_DUPLICATION, AUTHENTICITY];
+impl Guarantees for AuthenticFairLoss {
+    const GUARANTEED: &'static [PropertyInfo] = &[FAIR_LOSS, FINITE_DUPLICATION, AUTHENTICITY];
 }
 
-impl Promises for Stubborn {
-    const PROMISED: &'static [PropertyInfo] = &[STUBBORN_DELIVERY, NO_CREATION.numbered("SL2")];
+impl Guarantees for Stubborn {
+    const GUARANTEED: &'static [PropertyInfo] = &[STUBBORN_DELIVERY, NO_CREATION.numbered("SL2")];
 }
 
-impl Promises for Perfect {
-    const PROMISED: &'static [PropertyInfo] = &[RELIABLE_DELIVERY, NO_DUPLICATION, NO_CREATION];
+impl Guarantees for Perfect {
+    const GUARANTEED: &'static [PropertyInfo] = &[RELIABLE_DELIVERY, NO_DUPLICATION, NO_CREATION];
 }
 
-impl Promises for Logged {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for Logged {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         PropertyInfo {
             description: "If a process that never crashes sends a message to a correct process, the receiver eventually delivers it.",
             ..RELIABLE_DELIVERY.numbered("LPL1")
@@ -153,8 +153,8 @@ impl Promises for Logged {
     const SENDERS: Senders = Senders::NeverCrashed;
 }
 
-impl Promises for Fifo {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for Fifo {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         RELIABLE_DELIVERY.numbered("FPL1"),
         NO_DUPLICATION.numbered("FPL2"),
         NO_CREATION.numbered("FPL3"),
@@ -162,8 +162,8 @@ impl Promises for Fifo {
     ];
 }
 
-impl Promises for Authenticated {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for Authenticated {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         RELIABLE_DELIVERY.numbered("AL1"),
         NO_DUPLICATION.numbered("AL2"),
         AUTHENTICITY,
@@ -171,34 +171,34 @@ impl Promises for Authenticated {
 }
 
 /// Returns the properties that a scenario can assert for a link: first those that `Q` guarantees, then the others.
-pub fn askable<Q: Promises>() -> impl Iterator<Item = PropertyInfo> {
-    PropertyInfo::assertable(Q::PROMISED, ALL)
+pub fn assertable<Q: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
+    PropertyInfo::assertable(Q::GUARANTEED, ALL)
 }
 
 /// Returns the checker of the property `name` for the processes of `overlay`, or `None` if the name is unknown.
 #[must_use]
-pub fn checker<M: Payload, Q: Promises>(
+pub fn checker<M: Payload, Q: Guarantees>(
     name: &str,
     overlay: &Overlay,
 ) -> Option<Box<dyn Property<Link<M, Q>>>> {
-    let (book, deliveries) = (MessageLedger::new(overlay), 0);
+    let (ledger, deliveries) = (MessageLedger::new(overlay), 0);
     let property: Box<dyn Property<Port<M>>> = match name {
-        "fair_loss" => Box::new(FairDelivery(book)),
-        "finite_duplication" => Box::new(FiniteDuplication(book)),
+        "fair_loss" => Box::new(FairDelivery(ledger)),
+        "finite_duplication" => Box::new(FiniteDuplication(ledger)),
         "stubborn_delivery" => Box::new(StubbornDelivery(MessageLedger::new(overlay))),
         "reliable_delivery" => Box::new(ReliableDelivery {
             senders: Q::SENDERS,
-            book: MessageLedger::new(overlay),
+            ledger: MessageLedger::new(overlay),
         }),
-        "no_duplication" => Box::new(NoDuplication { book, deliveries }),
+        "no_duplication" => Box::new(NoDuplication { ledger, deliveries }),
         "no_creation" | "authenticity" => Box::new(NoCreation {
-            from_anybody: name == "no_creation",
-            book,
+            checks_untrusted_senders: name == "no_creation",
+            ledger,
             deliveries,
         }),
-        "fifo_delivery" => Box::new(FifoDelivery::new(book)),
+        "fifo_delivery" => Box::new(FifoDelivery::new(ledger)),
         _ => return None,
     };
-    let through = Adapted::new(property, |transmit| Some(transmit), |arrival| Some(arrival));
-    Some(Box::new(through))
+    let adapted = Adapted::new(property, |transmit| Some(transmit), |arrival| Some(arrival));
+    Some(Box::new(adapted))
 }

@@ -8,7 +8,7 @@ use sim_core::kernel::property::{
     CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
 };
 
-use super::ledger::{LongestWait, MessageLedger, Step};
+use super::ledger::{LinkEvent, LongestWait, MessageLedger};
 use super::{Port, Senders};
 
 /// Checker for reliable delivery (PL1, LPL1, FPL1, AL1): if a correct process sends a message to a correct process, the
@@ -19,7 +19,7 @@ use super::{Port, Senders};
 #[derive(Clone, Debug, Hash)]
 pub(super) struct ReliableDelivery<M> {
     pub(super) senders: Senders,
-    pub(super) book: MessageLedger<M, Copies>,
+    pub(super) ledger: MessageLedger<M, Copies>,
 }
 
 /// The sends and deliveries of identical messages.
@@ -32,12 +32,12 @@ pub(super) struct Copies {
     slowest: LongestWait,
     /// The number of deliveries, including duplicates.
     deliveries: u32,
-    /// The receiver's last recovery in which it reported the message, and how often it did.
+    /// The receiver's last recovery at which it delivered the message, and the number of deliveries at that recovery.
     replayed: Option<(Moment, u32)>,
 }
 
 impl Copies {
-    /// Counts a report in the instant of a recovery, and returns whether it repeats an earlier delivery.
+    /// Counts a delivery that occurs at the instant of `recovery`. Returns whether it repeats an earlier delivery.
     fn is_replay(&mut self, recovery: Moment) -> bool {
         let earlier = self.replayed.filter(|(last, _)| *last == recovery);
         let reports = earlier.map_or(1, |(_, reports)| reports + 1);
@@ -50,18 +50,20 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<M>>,
+        observation: &Observation<'_, Port<M>>,
     ) -> Result<(), Violation> {
-        for (trip, step) in self.book.steps(moment, fact) {
-            let recovery = self.book.failures.recovery_at(trip.to, moment);
-            let copies = self.book.pages.entry(trip).or_default();
-            if step == Step::Sent {
+        for (transmission, event) in self.ledger.observe(moment, observation) {
+            let recovery = self.ledger.failures.recovery_at(transmission.to, moment);
+            let copies = self.ledger.entries.entry(transmission).or_default();
+            if event == LinkEvent::Sent {
                 copies.pending.push_back(moment);
             } else if !recovery.is_some_and(|recovery| copies.is_replay(recovery)) {
                 copies.deliveries = copies.deliveries.saturating_add(1);
                 if let Some(sent) = copies.pending.pop_front() {
                     copies.discharged += 1;
-                    copies.slowest.add(sent, moment.at, &self.book.disruptions);
+                    copies
+                        .slowest
+                        .add(sent, moment.at, &self.ledger.disruptions);
                 }
                 if copies.pending.is_empty() {
                     copies.pending.shrink_to_fit();
@@ -69,37 +71,40 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
             }
         }
         // Messages sent to or by a process before it joined need not be delivered.
-        if let Observation::Recovered(node) = *fact
-            && self.book.failures.last_join(node) == Some(moment)
+        if let Observation::Recovered(node) = *observation
+            && self.ledger.failures.last_join(node) == Some(moment)
         {
-            let pages = &mut self.book.pages;
-            pages.retain(|trip, _| trip.from != node && trip.to != node);
+            let entries = &mut self.ledger.entries;
+            entries.retain(|transmission, _| transmission.from != node && transmission.to != node);
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let (book, senders) = (&self.book, self.senders);
-        book.settle(
+        let (ledger, senders) = (&self.ledger, self.senders);
+        ledger.finish(
             ["arrived", "had not arrived when the run ended"],
-            |trip, copies| {
+            |transmission, copies| {
                 let pending = copies
                     .pending
                     .front()
                     .map(|sent| (*sent, end.obligation_status(sent.at, None)));
-                let broken = pending.filter(|(_, fate)| *fate == ObligationStatus::Violated);
+                let violated = pending.filter(|(_, status)| *status == ObligationStatus::Violated);
                 let discharged = copies
                     .slowest
                     .0
                     .map(|(sent, _)| (sent, ObligationStatus::Discharged));
-                let worst = broken
+                let worst = violated
                     .or(copies.slowest.late(end))
                     .or(pending)
                     .or(discharged);
-                let may_send = senders == Senders::Correct || !book.failures.has_crashed(trip.from);
-                worst.filter(|(sent, _)| may_send && book.is_bound_since(trip, *sent))
+                let is_sender_covered =
+                    senders == Senders::Correct || !ledger.failures.has_crashed(transmission.from);
+                worst.filter(|(sent, _)| {
+                    is_sender_covered && ledger.has_correct_members_since(transmission, *sent)
+                })
             },
-            |copies, fate| match (fate, copies.discharged + copies.pending.len()) {
+            |copies, status| match (status, copies.discharged + copies.pending.len()) {
                 (ObligationStatus::Late(at), _) => format!(", which delivered it only at {at}ms"),
                 (_, 1) => ", which never delivered it".into(),
                 (_, sent) => format!(

@@ -8,7 +8,7 @@ use sim_core::kernel::property::{
 };
 
 use super::Port;
-use super::ledger::{LongestWait, MessageLedger, Step};
+use super::ledger::{LinkEvent, LongestWait, MessageLedger};
 
 /// Checker for stubborn delivery (SL1): if a correct process sends a message once to a correct process, the receiver
 /// delivers it infinitely often.
@@ -24,7 +24,7 @@ pub(super) struct StubbornDelivery<M>(pub(super) MessageLedger<M, Deliveries>);
 pub(super) struct Deliveries {
     sent: Moment,
     count: u32,
-    /// The last delivery, or the send if there was none.
+    /// The moment of the last delivery. Until the first delivery, this is the moment of the send.
     last: Moment,
     longest_gap: LongestWait,
 }
@@ -33,56 +33,58 @@ impl<M: Payload> Property<Port<M>> for StubbornDelivery<M> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<M>>,
+        observation: &Observation<'_, Port<M>>,
     ) -> Result<(), Violation> {
-        for (trip, step) in self.0.steps(moment, fact) {
+        for (transmission, event) in self.0.observe(moment, observation) {
             let MessageLedger {
-                pages,
+                entries,
                 failures,
                 disruptions,
                 ..
             } = &mut self.0;
-            match (step, pages.get_mut(&trip)) {
-                (Step::Sent, Some(known)) if trip.has_members_since(failures, known.sent) => (),
-                (Step::Sent, _) => {
+            match (event, entries.get_mut(&transmission)) {
+                (LinkEvent::Sent, Some(entry))
+                    if transmission.has_members_since(failures, entry.sent) => {}
+                (LinkEvent::Sent, _) => {
                     let deliveries = Deliveries {
                         sent: moment,
                         count: 0,
                         last: moment,
                         longest_gap: LongestWait::default(),
                     };
-                    pages.insert(trip, deliveries);
+                    entries.insert(transmission, deliveries);
                 }
-                (Step::Delivered, Some(known)) => {
-                    known.longest_gap.add(known.last, moment.at, disruptions);
-                    (known.count, known.last) = (known.count.saturating_add(1), moment);
+                (LinkEvent::Delivered, Some(entry)) => {
+                    entry.longest_gap.add(entry.last, moment.at, disruptions);
+                    (entry.count, entry.last) = (entry.count.saturating_add(1), moment);
                 }
-                (Step::Delivered, None) => (),
+                (LinkEvent::Delivered, None) => (),
             }
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let book = &self.0;
-        book.settle(
+        let ledger = &self.0;
+        ledger.finish(
             [
                 "kept arriving",
                 "had not arrived often enough when the run ended",
             ],
-            |trip, known| {
-                let fate = match known.longest_gap.late(end) {
-                    _ if end.is_final(known.last.at) => ObligationStatus::Violated,
+            |transmission, entry| {
+                let status = match entry.longest_gap.late(end) {
+                    _ if end.is_final(entry.last.at) => ObligationStatus::Violated,
                     Some((_, late)) => late,
-                    None if known.count > 1 && end.is_final(known.sent.at) => {
+                    None if entry.count > 1 && end.is_final(entry.sent.at) => {
                         ObligationStatus::Discharged
                     }
                     None => ObligationStatus::Pending,
                 };
-                book.is_bound_since(trip, known.sent)
-                    .then_some((known.sent, fate))
+                ledger
+                    .has_correct_members_since(transmission, entry.sent)
+                    .then_some((entry.sent, status))
             },
-            |known, fate| match (fate, known.count) {
+            |entry, status| match (status, entry.count) {
                 (ObligationStatus::Late(at), _) => {
                     format!(", which went too long without a copy before {at}ms")
                 }
@@ -90,7 +92,7 @@ impl<M: Payload> Property<Port<M>> for StubbornDelivery<M> {
                 (_, 1) => ", which delivered it only once".into(),
                 _ => format!(
                     ", which delivered it for the last time at {}ms",
-                    known.last.at
+                    entry.last.at
                 ),
             },
         )

@@ -24,8 +24,11 @@ const DELIVER: Observation<'_, Net<u8>> = Observation::Indicated(
     },
 );
 
-fn is_unreliable(facts: &[(u64, Observation<'_, Net<u8>>)]) -> bool {
-    is_violated(checker("reliable_delivery", &Overlay::complete(2)), facts)
+fn is_unreliable(observations: &[(u64, Observation<'_, Net<u8>>)]) -> bool {
+    is_violated(
+        checker("reliable_delivery", &Overlay::complete(2)),
+        observations,
+    )
 }
 
 #[test]
@@ -56,7 +59,7 @@ fn a_replayed_delivery_discharges_no_send() {
         Observation::Crashed(NodeId(1)),
         Observation::Recovered(NodeId(1)),
     );
-    let facts = [
+    let observations = [
         (0, SEND),
         (1, DELIVER),
         (2, SEND),
@@ -65,13 +68,13 @@ fn a_replayed_delivery_discharges_no_send() {
         (4, DELIVER),
         (4, DELIVER),
     ];
-    assert!(is_unreliable(&facts[..6]));
-    assert!(!is_unreliable(&facts));
+    assert!(is_unreliable(&observations[..6]));
+    assert!(!is_unreliable(&observations));
 }
 
 #[test]
 fn stubborn_delivery_checks_every_gap() {
-    let finding = |times: &[u64]| {
+    let result = |times: &[u64]| {
         let mut checker = checker("stubborn_delivery", &Overlay::complete(2))
             .expect("`stubborn_delivery` is a link property");
         let moment = |ms| Moment {
@@ -88,7 +91,7 @@ fn stubborn_delivery_checks_every_gap() {
             ..run_end()
         })
     };
-    assert!(matches!(finding(&[10, 100, 170]), CheckResult::Held(_)));
-    assert!(matches!(finding(&[10, 160, 170]), CheckResult::Violated(_)));
-    assert!(matches!(finding(&[90]), CheckResult::Pending(_)));
+    assert!(matches!(result(&[10, 100, 170]), CheckResult::Held(_)));
+    assert!(matches!(result(&[10, 160, 170]), CheckResult::Violated(_)));
+    assert!(matches!(result(&[90]), CheckResult::Pending(_)));
 }

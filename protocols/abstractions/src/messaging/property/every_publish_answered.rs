@@ -23,15 +23,15 @@ impl Property<Messaging> for EveryPublishAnswered {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
             Observation::Indicated(node, MessageEvent::Published(id)) => {
                 self.published.add(*id, moment, node, ());
             }
-            Observation::Indicated(_, MessageEvent::Accepted(id) | MessageEvent::Refused(id)) => {
+            Observation::Indicated(_, MessageEvent::Accepted(id) | MessageEvent::Rejected(id)) => {
                 self.answered += u64::from(self.published.discharge(id, moment));
             }
             Observation::Crashed(node)
@@ -45,16 +45,17 @@ impl Property<Messaging> for EveryPublishAnswered {
             | Observation::Indicated(..)
             | Observation::Recovered(_)
             | Observation::Healed
-            | Observation::Away(_) => (),
+            | Observation::Absent(_) => (),
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.answered, "message");
-        self.published.finish(end, "message", held, |id, _, fate| {
-            let fate = fate.describe("was answered", "was not answered");
-            format!("{id} was published and {fate}")
-        })
+        self.published
+            .finish(end, "message", held, |id, _, status| {
+                let status = status.describe("was answered", "was not answered");
+                format!("{id} was published and {status}")
+            })
     }
 }

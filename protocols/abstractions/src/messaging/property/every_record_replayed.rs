@@ -21,13 +21,13 @@ use crate::seen::SeenSet;
 pub struct EveryRecordReplayed {
     failures: FailurePattern,
     /// The records that have been accepted and not removed.
-    kept: BTreeSet<MessageId>,
+    retained: BTreeSet<MessageId>,
     /// The removed records. A record can be removed before its producer receives the confirmation.
-    ended: SeenSet<ProducerId>,
-    /// The consumer groups that read the log, if there are several.
+    removed: SeenSet<ProducerId>,
+    /// The consumer groups that read the log. Empty if there is only one group.
     groups: Vec<u8>,
     /// The records that must be processed again, with one copy per consumer group.
-    owed: Obligations<MessageId>,
+    obligations: Obligations<MessageId>,
     replayed: u64,
 }
 
@@ -38,10 +38,10 @@ impl EveryRecordReplayed {
         } else {
             &self.groups
         };
-        for id in &self.kept {
+        for id in &self.retained {
             let copies = groups.iter().map(|group| id.in_queue(*group));
             for copy in copies.filter(|copy| replay.applies_to(copy.producer.group())) {
-                self.owed.add(copy, moment, broker, ());
+                self.obligations.add(copy, moment, broker, ());
             }
         }
     }
@@ -51,39 +51,39 @@ impl Property<Messaging> for EveryRecordReplayed {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
-            Observation::Indicated(node, said) => match said {
-                MessageEvent::Accepted(id) if !self.ended.contains_from(id.producer, id.seq) => {
-                    self.kept.insert(*id);
+            Observation::Indicated(node, event) => match event {
+                MessageEvent::Accepted(id) if !self.removed.contains_from(id.producer, id.seq) => {
+                    self.retained.insert(*id);
                 }
                 MessageEvent::Routed { queues, .. } => self.groups.clone_from(queues),
-                MessageEvent::Replayed(replay) if replay.from == 0 => {
+                MessageEvent::Replayed(replay) if replay.start_offset == 0 => {
                     self.on_replay(*replay, node, moment);
                 }
                 MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. } => {
-                    self.replayed += u64::from(self.owed.discharge(id, moment));
+                    self.replayed += u64::from(self.obligations.discharge(id, moment));
                 }
-                MessageEvent::Ended { id, .. } => {
-                    self.ended.insert_from(id.producer, id.seq);
-                    self.kept.remove(id);
+                MessageEvent::Removed { id, .. } => {
+                    self.removed.insert_from(id.producer, id.seq);
+                    self.retained.remove(id);
                     for group in self.groups.iter().copied().chain([0]) {
-                        self.owed.discharge(&id.in_queue(group), moment);
+                        self.obligations.discharge(&id.in_queue(group), moment);
                     }
                 }
                 _ => (),
             },
             Observation::Byzantine(node) | Observation::Excluded(node) => {
-                self.owed.cancel_for_node(node)
+                self.obligations.cancel_for_node(node)
             }
-            Observation::Disrupted(until) => self.owed.suspend(moment, until),
+            Observation::Disrupted(until) => self.obligations.suspend(moment, until),
             Observation::Omitted(_)
             | Observation::Recovered(_)
             | Observation::Healed
-            | Observation::Away(_)
+            | Observation::Absent(_)
             | Observation::Crashed(_)
             | Observation::Requested(..) => (),
         }
@@ -92,9 +92,10 @@ impl Property<Messaging> for EveryRecordReplayed {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.replayed, "record");
-        self.owed.finish(end, "record", held, |id, _, fate| {
-            let fate = fate.describe("was processed again", "was not processed again");
-            format!("{id} was still in the log at the replay and {fate}")
-        })
+        self.obligations
+            .finish(end, "record", held, |id, _, status| {
+                let status = status.describe("was processed again", "was not processed again");
+                format!("{id} was still in the log at the replay and {status}")
+            })
     }
 }

@@ -24,10 +24,10 @@ impl Property<Messaging> for EveryReplyReceived {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
             Observation::Indicated(node, MessageEvent::Requested(id)) => {
                 self.requested.add(*id, moment, node, ());
@@ -35,7 +35,7 @@ impl Property<Messaging> for EveryReplyReceived {
             Observation::Indicated(_, MessageEvent::Replied(id)) => {
                 self.replied += u64::from(self.requested.discharge(id, moment));
             }
-            Observation::Indicated(_, MessageEvent::Refused(id)) => {
+            Observation::Indicated(_, MessageEvent::Rejected(id)) => {
                 self.requested.discharge(id, moment);
             }
             Observation::Byzantine(node) | Observation::Excluded(node) => {
@@ -47,7 +47,7 @@ impl Property<Messaging> for EveryReplyReceived {
             | Observation::Indicated(..)
             | Observation::Recovered(_)
             | Observation::Healed
-            | Observation::Away(_)
+            | Observation::Absent(_)
             | Observation::Crashed(_) => (),
         }
         Ok(())
@@ -56,12 +56,12 @@ impl Property<Messaging> for EveryReplyReceived {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let failures = &self.failures;
         self.requested
-            .retain(|_, owed| failures.is_correct(owed.node));
+            .retain(|_, obligation| failures.is_correct(obligation.node));
         let held = CheckResult::held(self.replied, "request");
         self.requested
-            .finish(end, "request", held, |id, node, fate| {
-                let fate = fate.describe("received the reply", "did not receive a reply");
-                format!("{id} was a request, and node {} {fate}", node.node.0)
+            .finish(end, "request", held, |id, node, status| {
+                let status = status.describe("received the reply", "did not receive a reply");
+                format!("{id} was a request, and node {} {status}", node.node.0)
             })
     }
 }

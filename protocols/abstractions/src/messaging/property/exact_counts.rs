@@ -9,38 +9,39 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::text::Text;
 
-use super::repeats::Repeats;
+use super::repeat_tracker::RepeatTracker;
 use crate::messaging::port::{MessageEvent, Messaging, MessagingRequest};
 use crate::messaging::{MAX_QUEUES, MessageId};
 
 /// Checks that a stream processor that counts records by key eventually counts each record exactly once.
 ///
-/// The count of a key is the sum over all nodes, separately for each consumer group. It is exact if it is at least the
-/// number of accepted records and at most the number of published records. An inexact count must become exact within
-/// the time limit, which restarts with each accepted record of that key. A takeover discards all earlier counts.
+/// For each consumer group, the count of a key is the sum of the counts that the nodes report. The sum is exact if it
+/// is at least the number of accepted records and at most the number of published records. An inexact count must become
+/// exact within the time limit, which restarts with each accepted record of that key. A takeover
+/// (`MessageEvent::TookOver`) discards all earlier counts.
 ///
 /// The property is not exercised if no node reports a count.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct ExactCounts {
-    repeats: Repeats,
+    repeat_tracker: RepeatTracker,
     /// The key of each producer's latest publish request.
-    asked: BTreeMap<NodeId, Text>,
+    requested_keys: BTreeMap<NodeId, Text>,
     /// The key of each message that has been published but not accepted.
     published: BTreeMap<MessageId, Text>,
     keys: BTreeMap<Text, Counts>,
     /// The consumer groups, each of which counts the entire log. Empty if there is only one group.
     groups: BTreeSet<u8>,
     /// The keys and groups whose counts are currently inexact.
-    wrong: Obligations<(Text, u8)>,
-    counted: bool,
+    inexact: Obligations<(Text, u8)>,
+    has_counts: bool,
 }
 
 #[derive(Clone, Debug, Default, Hash)]
 struct Counts {
     accepted: u64,
-    /// The number of records that were published but not accepted. The log may contain them, because it may have stored
-    /// a duplicate of a rejected record.
-    open: u64,
+    /// The number of records that were published but not accepted. The log may contain even the rejected ones, because
+    /// the broker can reject one transmission of a record and store another.
+    unconfirmed: u64,
     /// The latest count of each consumer group and node.
     counted: BTreeMap<(u8, NodeId), u64>,
 }
@@ -54,20 +55,20 @@ impl Counts {
     }
 
     fn are_exact(&self, group: u8) -> bool {
-        (self.accepted..=self.accepted + self.open).contains(&self.sum(group))
+        (self.accepted..=self.accepted + self.unconfirmed).contains(&self.sum(group))
     }
 }
 
 impl ExactCounts {
     /// Adds or discharges the obligations for `key` after one of its counts changed at `node`.
-    fn compare(&mut self, key: &Text, node: NodeId, moment: Moment) {
-        let alone = self.groups.is_empty().then_some(0);
-        for group in self.groups.iter().copied().chain(alone) {
+    fn update_obligations(&mut self, key: &Text, node: NodeId, moment: Moment) {
+        let default_group = self.groups.is_empty().then_some(0);
+        for group in self.groups.iter().copied().chain(default_group) {
             let (counts, name) = (self.keys.get(key), (key.clone(), group));
             if counts.is_none_or(|counts| counts.are_exact(group)) {
-                self.wrong.discharge(&name, moment);
+                self.inexact.discharge(&name, moment);
             } else {
-                self.wrong.add(name, moment, node, ());
+                self.inexact.add(name, moment, node, ());
             }
         }
     }
@@ -75,10 +76,10 @@ impl ExactCounts {
     fn on_accepted(&mut self, id: MessageId, node: NodeId, moment: Moment) {
         if let Some(key) = self.published.remove(&id) {
             let counts = self.keys.entry(key.clone()).or_default();
-            (counts.open, counts.accepted) = (counts.open - 1, counts.accepted + 1);
+            (counts.unconfirmed, counts.accepted) = (counts.unconfirmed - 1, counts.accepted + 1);
             // Each accepted record restarts the deadline of its key.
-            self.wrong.retain(|(wrong, _), _| *wrong != key);
-            self.compare(&key, node, moment);
+            self.inexact.retain(|(inexact, _), _| *inexact != key);
+            self.update_obligations(&key, node, moment);
         }
     }
 }
@@ -87,63 +88,63 @@ impl Property<Messaging> for ExactCounts {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.repeats.see(moment, fact);
-        match *fact {
+        self.repeat_tracker.observe(moment, observation);
+        match *observation {
             Observation::Requested(
                 node,
                 MessagingRequest::Publish(publish) | MessagingRequest::Change(publish),
             ) => {
-                self.asked.insert(node, publish.key.clone());
+                self.requested_keys.insert(node, publish.key.clone());
             }
-            Observation::Indicated(node, _) if self.repeats.has_failed(node) => (),
-            Observation::Indicated(node, said) => match said {
+            Observation::Indicated(node, _) if self.repeat_tracker.is_untrusted(node) => (),
+            Observation::Indicated(node, event) => match event {
                 MessageEvent::Published(id) => {
-                    if let Some(key) = self.asked.remove(&node) {
-                        self.keys.entry(key.clone()).or_default().open += 1;
-                        self.compare(&key, node, moment);
+                    if let Some(key) = self.requested_keys.remove(&node) {
+                        self.keys.entry(key.clone()).or_default().unconfirmed += 1;
+                        self.update_obligations(&key, node, moment);
                         self.published.insert(*id, key);
                     }
                 }
                 MessageEvent::Accepted(id) => self.on_accepted(*id, node, moment),
-                MessageEvent::Counted { .. } if self.repeats.is_replaced(node) => (),
+                MessageEvent::Counted { .. } if self.repeat_tracker.is_replaced(node) => (),
                 MessageEvent::Counted { key, count, group } => {
-                    self.counted = true;
+                    self.has_counts = true;
                     let counts = self.keys.entry(key.clone()).or_default();
                     counts.counted.insert((*group, node), *count);
-                    self.compare(key, node, moment);
+                    self.update_obligations(key, node, moment);
                 }
                 MessageEvent::Routed { queues, .. } => {
                     let groups = queues.iter().filter_map(|it| it.checked_sub(MAX_QUEUES));
                     self.groups.extend(groups.filter(|group| *group > 0));
                 }
-                MessageEvent::TookOver(_) if !self.repeats.is_replaced(node) => {
+                MessageEvent::TookOver(_) if !self.repeat_tracker.is_replaced(node) => {
                     for counts in self.keys.values_mut() {
                         counts.counted.clear();
                     }
                     for key in self.keys.keys().cloned().collect::<alloc::vec::Vec<_>>() {
-                        self.compare(&key, node, moment);
+                        self.update_obligations(&key, node, moment);
                     }
                 }
                 _ => (),
             },
-            Observation::Disrupted(until) => self.wrong.suspend(moment, until),
+            Observation::Disrupted(until) => self.inexact.suspend(moment, until),
             Observation::Byzantine(node) | Observation::Excluded(node) => {
-                self.wrong.cancel_for_node(node)
+                self.inexact.cancel_for_node(node)
             }
             Observation::Requested(..)
             | Observation::Omitted(_)
             | Observation::Recovered(_)
             | Observation::Healed
-            | Observation::Away(_)
+            | Observation::Absent(_)
             | Observation::Crashed(_) => (),
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        if !self.counted {
+        if !self.has_counts {
             return CheckResult::NotExercised;
         }
         let counts = self
@@ -151,21 +152,21 @@ impl Property<Messaging> for ExactCounts {
             .values()
             .flat_map(|counts| counts.counted.values());
         let held = CheckResult::held(counts.sum(), "record");
-        self.wrong
-            .finish(end, "key", held, |(key, group), _, fate| {
+        self.inexact
+            .finish(end, "key", held, |(key, group), _, status| {
                 let (sum, accepted) = self
                     .keys
                     .get(key)
                     .map_or((0, 0), |counts| (counts.sum(*group), counts.accepted));
-                let whose = match group {
+                let subject = match group {
                     0 => format!("of {key}"),
                     group => format!("of {key} for group {group}"),
                 };
-                match fate {
+                match status {
                     ObligationStatus::Late(at) => {
-                        format!("the count {whose} was correct only at {at}ms")
+                        format!("the count {subject} was correct only at {at}ms")
                     }
-                    _ => format!("the count {whose} is {sum}, and there were {accepted} records"),
+                    _ => format!("the count {subject} is {sum}, and there were {accepted} records"),
                 }
             })
     }

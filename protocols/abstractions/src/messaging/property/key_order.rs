@@ -32,10 +32,10 @@ impl Property<Messaging> for KeyOrder {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        let (node, id, key) = match fact {
+        self.failures.observe(moment, observation);
+        let (node, id, key) = match observation {
             Observation::Indicated(
                 node,
                 MessageEvent::Processed { id, key, .. } | MessageEvent::Read { id, key, .. },
@@ -56,14 +56,14 @@ impl Property<Messaging> for KeyOrder {
         let (last, since) = last.or_insert((*id, moment));
         if *last > *id {
             let (node, last) = (*node, *last);
-            let what = format!(
+            let description = format!(
                 "node {} processed {id} after {last}, a later message with the same producer and key",
                 node.0
             );
             return Err(Violation {
                 conflicts_with: Some(*since),
                 origin: self.published.get(&id.in_queue(0)).copied(),
-                ..Violation::new(moment, &[node], what)
+                ..Violation::new(moment, &[node], description)
             });
         }
         (*last, *since) = (*id, moment);

@@ -2,26 +2,27 @@
 //!
 //! Checkers identify messages by their IDs. They ignore indications from Byzantine and excluded nodes.
 //!
-//! The checkers assume a well-formed history: a producer reports `Published` once, before any other event of that message, and `Announced`
-//! before the change is committed or its event is processed. A rejected message is not accepted later.
+//! The checkers assume a well-formed history. A producer reports `Published` once, before any other event of that
+//! message. It reports `Announced` before the change is committed and before the change's event is processed. A
+//! rejected message is not accepted later.
 //!
-//! An obligation is canceled when the producer of its message, or the broker that started its replay, becomes
-//! Byzantine.
+//! An obligation is canceled if the producer of the message becomes Byzantine. An obligation to replay a record is
+//! canceled if the broker that started the replay becomes Byzantine.
 
-mod acceptance;
-mod change_and_event;
+mod acceptance_metrics;
+mod dual_write;
 mod every_publish_answered;
 mod every_record_replayed;
 mod every_reply_received;
 mod exact_counts;
 mod key_order;
-mod measures;
+mod message_metrics;
 mod no_duplicate_effect;
 mod no_early_event;
 mod no_leaked_field;
 mod no_lost_message;
 mod partition_order;
-mod repeats;
+mod repeat_tracker;
 #[cfg(test)]
 mod tests;
 
@@ -30,14 +31,14 @@ use alloc::boxed::Box;
 use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::Messaging;
-pub use acceptance::Acceptance;
-pub use change_and_event::{ChangeAndEvent, Missing};
+pub use acceptance_metrics::AcceptanceMetrics;
+pub use dual_write::{DualWrite, DualWritePart};
 pub use every_publish_answered::EveryPublishAnswered;
 pub use every_record_replayed::EveryRecordReplayed;
 pub use every_reply_received::EveryReplyReceived;
 pub use exact_counts::ExactCounts;
 pub use key_order::KeyOrder;
-pub use measures::Measures;
+pub use message_metrics::MessageMetrics;
 pub use no_duplicate_effect::NoDuplicateEffect;
 pub use no_early_event::NoEarlyEvent;
 pub use no_leaked_field::NoLeakedField;
@@ -45,7 +46,7 @@ pub use no_lost_message::NoLostMessage;
 pub use partition_order::PartitionOrder;
 
 /// The properties that a scenario can assert for a queue or a log.
-pub const ASKABLE: &[PropertyInfo] = &[
+pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo::new(
         "no_lost_message",
         PropertyKind::Liveness,
@@ -95,7 +96,7 @@ pub const ASKABLE: &[PropertyInfo] = &[
     PropertyInfo::new(
         "no_leaked_field",
         PropertyKind::Safety,
-        "No consumer receives a field that its queue is not permitted to see (`may_know`).",
+        "No consumer receives a field that its queue is not permitted to see (`allowed_fields`).",
     ),
     PropertyInfo::new(
         "every_record_replayed",
@@ -119,8 +120,8 @@ pub fn checker(name: &str) -> Option<Box<dyn Property<Messaging>>> {
         "partition_order" => Box::new(PartitionOrder::default()),
         "every_publish_answered" => Box::new(EveryPublishAnswered::default()),
         "every_reply_received" => Box::new(EveryReplyReceived::default()),
-        "no_lost_event" => Box::new(ChangeAndEvent::new(Missing::Event)),
-        "no_ghost_event" => Box::new(ChangeAndEvent::new(Missing::Change)),
+        "no_lost_event" => Box::new(DualWrite::new(DualWritePart::Event)),
+        "no_ghost_event" => Box::new(DualWrite::new(DualWritePart::Change)),
         "no_early_event" => Box::new(NoEarlyEvent::default()),
         "no_leaked_field" => Box::new(NoLeakedField::default()),
         "every_record_replayed" => Box::new(EveryRecordReplayed::default()),

@@ -6,25 +6,26 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
-use super::repeats::Repeats;
+use super::repeat_tracker::RepeatTracker;
 use crate::messaging::port::{MessageEvent, Messaging, MessagingRequest};
 use crate::messaging::{MessageId, Replay};
 
 /// Checks that each message is processed at most once per queue or consumer group.
 ///
-/// Each replay allows one more effect of the messages that were published before it. A node may also repeat an earlier
-/// result at the instant at which it recovers or takes over, and at any time after it has been replaced.
+/// After a replay, each message published before it may be processed once more. A node may also report an earlier
+/// result again at the moment it recovers or becomes leader, or at any time after another node replaces it as leader.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct NoDuplicateEffect {
-    repeats: Repeats,
-    /// The last moment at which each message was processed, and its number of effects.
+    repeat_tracker: RepeatTracker,
+    /// For each message, the last moment at which it was processed and the number of times that it was processed.
     processed: BTreeMap<MessageId, (Moment, usize)>,
     /// The replays that have started.
     replays: Vec<Replay>,
-    /// Replays that were requested but not reported as started. They also allow another effect, because a leader can
-    /// crash after it persists a replay and before it reports it.
-    asked: Vec<Replay>,
-    /// The number of replays that had started when each message was published. Absent if the number is 0.
+    /// Replays that were requested but not reported as started. The checker treats them as started, because a leader
+    /// can persist a replay and then crash before reporting it.
+    requested_replays: Vec<Replay>,
+    /// The number of replays that had started when each message was published. Messages that precede all replays have
+    /// no entry.
     replays_before: BTreeMap<MessageId, usize>,
 }
 
@@ -32,20 +33,24 @@ impl Property<Messaging> for NoDuplicateEffect {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.repeats.see(moment, fact);
-        if let Observation::Requested(_, MessagingRequest::Replay(replay)) = fact {
-            self.asked.push(*replay);
+        self.repeat_tracker.observe(moment, observation);
+        if let Observation::Requested(_, MessagingRequest::Replay(replay)) = observation {
+            self.requested_replays.push(*replay);
         }
-        let Observation::Indicated(node, said) = *fact else {
+        let Observation::Indicated(node, event) = *observation else {
             return Ok(());
         };
-        match said {
-            _ if self.repeats.has_failed(node) => Ok(()),
+        match event {
+            _ if self.repeat_tracker.is_untrusted(node) => Ok(()),
             MessageEvent::Replayed(replay) => {
-                if let Some(place) = self.asked.iter().position(|asked| asked == replay) {
-                    self.asked.remove(place);
+                if let Some(index) = self
+                    .requested_replays
+                    .iter()
+                    .position(|requested| requested == replay)
+                {
+                    self.requested_replays.remove(index);
                 }
                 self.replays.push(*replay);
                 Ok(())
@@ -58,14 +63,14 @@ impl Property<Messaging> for NoDuplicateEffect {
             }
             MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. } => {
                 let known = self.processed.get(id).copied();
-                if known.is_some() && self.repeats.may_repeat(node, moment) {
+                if known.is_some() && self.repeat_tracker.may_repeat(node, moment) {
                     return Ok(());
                 }
                 let times = known.map_or(0, |(_, times)| times) + 1;
                 self.processed.insert(*id, (moment, times));
                 let before = self.replays_before.get(&id.in_queue(0));
                 let since = self.replays.iter().skip(before.copied().unwrap_or(0));
-                let since = since.chain(&self.asked);
+                let since = since.chain(&self.requested_replays);
                 if times
                     <= 1 + since
                         .filter(|it| it.applies_to(id.producer.group()))
@@ -73,13 +78,13 @@ impl Property<Messaging> for NoDuplicateEffect {
                 {
                     return Ok(());
                 }
-                let what = format!(
+                let description = format!(
                     "node {} processed {id}, which had already been processed",
                     node.0
                 );
                 Err(Violation {
                     conflicts_with: known.map(|(before, _)| before),
-                    ..Violation::new(moment, &[node], what)
+                    ..Violation::new(moment, &[node], description)
                 })
             }
             _ => Ok(()),

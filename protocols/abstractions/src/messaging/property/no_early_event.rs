@@ -10,7 +10,7 @@ use crate::messaging::port::{MessageEvent, Messaging};
 use crate::messaging::{MessageId, ProducerId};
 use crate::seen::SeenSet;
 
-/// Checks that an event is processed only after its producer has committed the state change that it announces. A
+/// Checks that an event is processed only after the state change that the event announces has been committed. A
 /// consumer that receives the event can therefore read the change.
 ///
 /// Events from Byzantine producers are ignored.
@@ -18,45 +18,45 @@ use crate::seen::SeenSet;
 pub struct NoEarlyEvent {
     failures: FailurePattern,
     /// The events that announce a state change.
-    telling: SeenSet<ProducerId>,
+    announced: SeenSet<ProducerId>,
     committed: SeenSet<ProducerId>,
-    heard: u64,
+    processed: u64,
 }
 
 impl Property<Messaging> for NoEarlyEvent {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        let Observation::Indicated(node, said) = *fact else {
+        self.failures.observe(moment, observation);
+        let Observation::Indicated(node, event) = *observation else {
             return Ok(());
         };
         // Copies in different queues belong to the same event.
-        let name = |id: &MessageId| (id.in_queue(0).producer, id.seq);
-        match said {
+        let event_key = |id: &MessageId| (id.in_queue(0).producer, id.seq);
+        match event {
             _ if self.failures.is_untrusted(node) => (),
             MessageEvent::Announced(id) => {
-                let (producer, number) = name(id);
-                self.telling.insert_from(producer, number);
+                let (producer, seq) = event_key(id);
+                self.announced.insert_from(producer, seq);
             }
             MessageEvent::Committed(id) => {
-                let (producer, number) = name(id);
-                self.committed.insert_from(producer, number);
+                let (producer, seq) = event_key(id);
+                self.committed.insert_from(producer, seq);
             }
             MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. }
-                if self.telling.contains_from(name(id).0, id.seq)
+                if self.announced.contains_from(event_key(id).0, id.seq)
                     && !self.failures.is_untrusted(id.producer.node) =>
             {
-                self.heard += 1;
-                if !self.committed.contains_from(name(id).0, id.seq) {
+                self.processed += 1;
+                if !self.committed.contains_from(event_key(id).0, id.seq) {
                     let producer = id.producer.node;
-                    let what = format!(
+                    let description = format!(
                         "node {} processed {id} before node {} had committed its state change",
                         node.0, producer.0
                     );
-                    return Err(Violation::new(moment, &[node, producer], what));
+                    return Err(Violation::new(moment, &[node, producer], description));
                 }
             }
             _ => (),
@@ -65,6 +65,6 @@ impl Property<Messaging> for NoEarlyEvent {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.heard, "event")
+        CheckResult::held(self.processed, "event")
     }
 }

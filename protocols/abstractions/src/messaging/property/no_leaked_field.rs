@@ -14,34 +14,45 @@ use crate::messaging::port::{MessageEvent, Messaging};
 #[derive(Clone, Debug, Default, Hash)]
 pub struct NoLeakedField {
     failures: FailurePattern,
-    learned: u64,
+    received: u64,
 }
 
 impl Property<Messaging> for NoLeakedField {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        let Observation::Indicated(node, MessageEvent::Learned { id, forbidden }) = *fact else {
+        self.failures.observe(moment, observation);
+        let Observation::Indicated(
+            node,
+            MessageEvent::Disclosed {
+                id,
+                forbidden_field,
+            },
+        ) = *observation
+        else {
             return Ok(());
         };
         if self.failures.is_untrusted(node) {
             return Ok(());
         }
-        self.learned += 1;
-        let Some(field) = forbidden else {
+        self.received += 1;
+        let Some(field) = forbidden_field else {
             return Ok(());
         };
-        let what = format!(
+        let description = format!(
             "node {} received the field {field} in {id}, which it is not permitted to see",
             node.0
         );
-        Err(Violation::new(moment, &[node, id.producer.node], what))
+        Err(Violation::new(
+            moment,
+            &[node, id.producer.node],
+            description,
+        ))
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.learned, "message")
+        CheckResult::held(self.received, "message")
     }
 }

@@ -10,7 +10,7 @@ use sim_core::kernel::property::{
 
 use crate::messaging::MessageId;
 use crate::messaging::ProducerId;
-use crate::messaging::port::{MessageEvent, Messaging, RemovalReason as Ending};
+use crate::messaging::port::{MessageEvent, Messaging, RemovalReason};
 use crate::seen::SeenSet;
 
 /// Checks that every message that a producer reports as accepted is eventually processed, expired, dropped or
@@ -20,29 +20,32 @@ use crate::seen::SeenSet;
 #[derive(Clone, Debug, Default, Hash)]
 pub struct NoLostMessage {
     failures: FailurePattern,
-    /// The copies that are published but neither accepted nor completed, by message ID and queue number.
+    /// The copies that are published but neither accepted nor completed, by message ID and queue number. A copy is
+    /// completed when it is processed, expired, dropped or dead-lettered.
     published: BTreeSet<(MessageId, u8)>,
     /// The copies that are accepted but not completed.
     accepted: Obligations<MessageId>,
     /// The numbers of all queues to which messages have been routed.
     queues: BTreeSet<u8>,
-    /// Copies that a consumer has processed. An inbox silently drops a second arrival in the same queue.
+    /// Copies that a consumer has processed. If such a copy is routed to the same queue again, the consumer's inbox
+    /// drops it silently.
     processed: SeenSet<ProducerId>,
     /// The queues to which each dead-lettered copy moved.
     moved: BTreeMap<MessageId, Vec<u8>>,
-    done: u64,
+    completed: u64,
 }
 
 impl NoLostMessage {
-    /// Moves the obligations of a message to `queues`. If `id` identifies a copy, only that copy moves. Otherwise,
-    /// `queues` replaces all copies of the message.
+    /// Moves the obligations of a message to `queues`. If `id` identifies a copy, only that copy moves. If `id`
+    /// identifies the message itself, the copies in `queues` replace all existing copies.
     fn on_route(&mut self, id: MessageId, queues: &[u8], moment: Moment) {
         self.queues.extend(queues);
         let from: Vec<u8> = match id.producer.queue {
             0 => self.queues.iter().copied().chain([0]).collect(),
             queue => Vec::from([queue]),
         };
-        // A deposed leader may repeat a routing event. Do not reopen a copy that has been completed since.
+        // A deposed leader may repeat a `Routed` event. Do not reopen a copy that was completed after the original
+        // event.
         let mut is_open = |queue: u8| {
             let id = id.in_queue(queue);
             self.published.contains(&copy(id)) || self.accepted.data_mut(&id).is_some()
@@ -78,8 +81,8 @@ impl NoLostMessage {
                 self.published.insert(copy(id));
             }
         }
-        // Every destination has already processed the message. Discharge the obligation so that its deadline is still
-        // checked.
+        // If every destination has already processed the message, add the obligation and discharge it immediately.
+        // Simply dropping it would skip the check of its deadline.
         if let Some(since) = accepted_since.filter(|_| !is_pending) {
             self.accepted.add(id, since, id.producer.node, ());
             self.accepted.discharge(&id, moment);
@@ -102,7 +105,7 @@ impl NoLostMessage {
     }
 
     /// Removes all copies of a message from `published` and returns their IDs.
-    fn answer(&mut self, id: MessageId) -> Vec<MessageId> {
+    fn take_published(&mut self, id: MessageId) -> Vec<MessageId> {
         let mut copies = Vec::new();
         while let Some(copy) = self
             .published
@@ -125,35 +128,36 @@ impl Property<Messaging> for NoLostMessage {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
-            Observation::Indicated(node, said) => match said {
+            Observation::Indicated(node, event) => match event {
                 MessageEvent::Published(id) => {
                     self.published.insert(copy(*id));
                 }
-                // A copy can be processed before the producer receives the confirmation. It then needs no obligation.
+                // A copy that was processed before the producer received the confirmation is no longer in `published`,
+                // so it gets no obligation.
                 MessageEvent::Accepted(id) => {
-                    for copy in self.answer(*id) {
+                    for copy in self.take_published(*id) {
                         self.accepted.add(copy, moment, node, ());
                     }
                 }
-                MessageEvent::Refused(id) => {
-                    self.answer(*id);
+                MessageEvent::Rejected(id) => {
+                    self.take_published(*id);
                 }
                 MessageEvent::Routed { id, queues } => self.on_route(*id, queues, moment),
                 // A log deletes old records even if they are unread, so a deletion does not discharge the obligation.
-                MessageEvent::Ended {
-                    reason: Ending::Deleted | Ending::Replaced,
+                MessageEvent::Removed {
+                    reason: RemovalReason::Deleted | RemovalReason::Compacted,
                     ..
                 } => (),
                 MessageEvent::Processed { id, .. }
                 | MessageEvent::Read { id, .. }
-                | MessageEvent::Ended { id, .. } => {
-                    self.done += u64::from(self.complete(*id, moment));
-                    if !matches!(said, MessageEvent::Ended { .. }) {
+                | MessageEvent::Removed { id, .. } => {
+                    self.completed += u64::from(self.complete(*id, moment));
+                    if !matches!(event, MessageEvent::Removed { .. }) {
                         self.processed.insert_from(id.producer, id.seq);
                     }
                 }
@@ -163,7 +167,7 @@ impl Property<Messaging> for NoLostMessage {
                 | MessageEvent::Requested(_)
                 | MessageEvent::Replied(_)
                 | MessageEvent::Counted { .. }
-                | MessageEvent::Learned { .. }
+                | MessageEvent::Disclosed { .. }
                 | MessageEvent::TookOver(_) => (),
             },
             Observation::Byzantine(node) | Observation::Excluded(node) => {
@@ -175,7 +179,7 @@ impl Property<Messaging> for NoLostMessage {
             Observation::Omitted(_)
             | Observation::Recovered(_)
             | Observation::Healed
-            | Observation::Away(_)
+            | Observation::Absent(_)
             | Observation::Crashed(_)
             | Observation::Requested(..) => (),
         }
@@ -183,10 +187,10 @@ impl Property<Messaging> for NoLostMessage {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let held = CheckResult::held(self.done, "message");
-        self.accepted.finish(end, "message", held, |id, _, fate| {
-            let fate = fate.describe("was settled", "was not processed");
-            format!("{id} was accepted and {fate}")
+        let held = CheckResult::held(self.completed, "message");
+        self.accepted.finish(end, "message", held, |id, _, status| {
+            let status = status.describe("was settled", "was not processed");
+            format!("{id} was accepted and {status}")
         })
     }
 }

@@ -14,8 +14,8 @@ use crate::seen::SeenSet;
 /// Checks that the records of a partition, or the messages of a queue, are processed in order of increasing offset.
 /// Each consumer group is checked separately.
 ///
-/// Only the first processing of a record counts. A record that reuses an already processed offset is not out of order
-/// either: it shows that the log lost the earlier record.
+/// Only the first processing of a record counts. A new record at an already processed offset is not a violation: it
+/// means that the log lost the earlier record, not that the records were reordered.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct PartitionOrder {
     failures: FailurePattern,
@@ -31,10 +31,10 @@ impl Property<Messaging> for PartitionOrder {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Messaging>,
+        observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        let (node, id, partition, queue_position) = match fact {
+        self.failures.observe(moment, observation);
+        let (node, id, partition, queue_position) = match observation {
             Observation::Indicated(node, MessageEvent::Read { id, position, .. }) => {
                 (node, id, position.partition, position.offset)
             }
@@ -54,17 +54,18 @@ impl Property<Messaging> for PartitionOrder {
         let offset = u32::try_from(queue_position).unwrap_or(u32::MAX);
         let is_new = self.offsets.insert_from(reader, offset);
         let last = self.last.insert(reader, (queue_position, *id, moment));
-        let Some((behind, last, since)) = last.filter(|last| is_new && last.0 > queue_position)
+        let Some((last_offset, last, since)) =
+            last.filter(|last| is_new && last.0 > queue_position)
         else {
             return Ok(());
         };
-        let what = format!(
-            "node {} processed {id} (offset {queue_position}) after {last} (offset {behind})",
+        let description = format!(
+            "node {} processed {id} (offset {queue_position}) after {last} (offset {last_offset})",
             node.0
         );
         Err(Violation {
             conflicts_with: Some(since),
-            ..Violation::new(moment, &[*node], what)
+            ..Violation::new(moment, &[*node], description)
         })
     }
 

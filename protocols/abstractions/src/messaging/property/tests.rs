@@ -7,7 +7,7 @@ use sim_core::kernel::property::{CheckResult, MeasuredValue, Moment, Observation
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::{SimDuration, SimTime};
 
-use super::{ASKABLE, Measures, NoDuplicateEffect, checker};
+use super::{ASSERTABLE, MessageMetrics, NoDuplicateEffect, checker};
 use crate::messaging::port::{
     MessageEvent, Messaging, MessagingRequest, Publish, RemovalReason, Replay,
 };
@@ -17,12 +17,12 @@ use crate::test_support::{run_end, violated_properties};
 /// The producer. Nodes 1 and 2 are consumers.
 const PRODUCER: NodeId = NodeId(3);
 
-const fn id(number: u32) -> MessageId {
-    MessageId::in_first_incarnation(PRODUCER, number)
+const fn id(seq: u32) -> MessageId {
+    MessageId::in_first_incarnation(PRODUCER, seq)
 }
 
 /// The first message of the producer's second incarnation.
-const NEXT_LIFE: MessageId = MessageId {
+const SECOND_INCARNATION_ID: MessageId = MessageId {
     producer: ProducerId {
         node: PRODUCER,
         incarnation: 1,
@@ -31,33 +31,33 @@ const NEXT_LIFE: MessageId = MessageId {
     seq: 0,
 };
 
-const fn published(number: u32) -> (NodeId, MessageEvent) {
-    (PRODUCER, MessageEvent::Published(id(number)))
+const fn published(seq: u32) -> (NodeId, MessageEvent) {
+    (PRODUCER, MessageEvent::Published(id(seq)))
 }
 
-const fn accepted(number: u32) -> (NodeId, MessageEvent) {
-    (PRODUCER, MessageEvent::Accepted(id(number)))
+const fn accepted(seq: u32) -> (NodeId, MessageEvent) {
+    (PRODUCER, MessageEvent::Accepted(id(seq)))
 }
 
-fn processes(node: u32, id: MessageId) -> (NodeId, MessageEvent) {
-    let said = MessageEvent::Processed {
+fn processed_id(node: u32, id: MessageId) -> (NodeId, MessageEvent) {
+    let indication = MessageEvent::Processed {
         id,
         key: Text::from("ann"),
         attempt: 1,
         queue_position: 0,
     };
-    (NodeId(node), said)
+    (NodeId(node), indication)
 }
 
-fn processed(node: u32, number: u32) -> (NodeId, MessageEvent) {
-    processes(node, id(number))
+fn processed(node: u32, seq: u32) -> (NodeId, MessageEvent) {
+    processed_id(node, id(seq))
 }
 
-const fn ended(number: u32, reason: RemovalReason) -> (NodeId, MessageEvent) {
-    let (id, failures) = (id(number), 3);
+const fn ended(seq: u32, reason: RemovalReason) -> (NodeId, MessageEvent) {
+    let (id, failures) = (id(seq), 3);
     (
         NodeId(0),
-        MessageEvent::Ended {
+        MessageEvent::Removed {
             id,
             reason,
             failures,
@@ -65,18 +65,19 @@ const fn ended(number: u32, reason: RemovalReason) -> (NodeId, MessageEvent) {
     )
 }
 
-fn facts(told: &[(NodeId, MessageEvent)]) -> Vec<Observation<'_, Messaging>> {
-    told.iter()
-        .map(|(node, said)| Observation::Indicated(*node, said))
+fn observations(history: &[(NodeId, MessageEvent)]) -> Vec<Observation<'_, Messaging>> {
+    history
+        .iter()
+        .map(|(node, indication)| Observation::Indicated(*node, indication))
         .collect()
 }
 
-fn violated(told: &[(NodeId, MessageEvent)]) -> Vec<&'static str> {
-    violated_properties(ASKABLE, checker, &facts(told))
+fn violated(history: &[(NodeId, MessageEvent)]) -> Vec<&'static str> {
+    violated_properties(ASSERTABLE, checker, &observations(history))
 }
 
 #[test]
-fn each_broken_promise_is_seen_by_its_checker_alone() {
+fn each_violation_is_detected_only_by_its_checker() {
     let both = [published(0), published(1), accepted(0), accepted(1)];
     let with = |rest: &[(NodeId, MessageEvent)]| violated(&[&both[..], rest].concat());
     assert_eq!(with(&[processed(1, 0), processed(2, 1)]), [""; 0]);
@@ -95,12 +96,12 @@ fn each_broken_promise_is_seen_by_its_checker_alone() {
         processed(1, 1),
     ];
     assert_eq!(violated(&unanswered), ["every_publish_answered"]);
-    let refused = (PRODUCER, MessageEvent::Refused(id(0)));
+    let refused = (PRODUCER, MessageEvent::Rejected(id(0)));
     assert_eq!(violated(&[published(0), refused]), [""; 0]);
 }
 
 #[test]
-fn a_request_needs_a_reply_that_its_producer_knows() {
+fn request_requires_correlated_reply() {
     let requested = (PRODUCER, MessageEvent::Requested(id(0)));
     let replied = (PRODUCER, MessageEvent::Replied(id(0)));
     assert_eq!(violated(&[requested.clone(), replied]), [""; 0]);
@@ -109,9 +110,9 @@ fn a_request_needs_a_reply_that_its_producer_knows() {
 
 /// The producer's outbox survives the crash, and its messages are published after the restart.
 #[test]
-fn what_a_producer_publishes_after_a_crash_is_not_to_be_lost() {
-    let told = [published(0), accepted(0)];
-    let mut all = facts(&told);
+fn message_accepted_after_producer_restart_must_not_be_lost() {
+    let history = [published(0), accepted(0)];
+    let mut all = observations(&history);
     all.splice(
         1..1,
         [
@@ -120,14 +121,15 @@ fn what_a_producer_publishes_after_a_crash_is_not_to_be_lost() {
         ],
     );
     assert_eq!(
-        violated_properties(ASKABLE, checker, &all),
+        violated_properties(ASSERTABLE, checker, &all),
         ["no_lost_message"]
     );
 }
 
-/// Reporting an expired event satisfies `no_lost_message`, but no consumer has learned of the change.
+/// An expired event satisfies `no_lost_message` but violates `no_lost_event`, because no consumer has learned of the
+/// change.
 #[test]
-fn an_event_is_heard_of_when_it_is_processed() {
+fn event_counts_only_when_processed() {
     let announced = (PRODUCER, MessageEvent::Announced(id(0)));
     let committed = (PRODUCER, MessageEvent::Committed(id(0)));
     let expired = ended(0, RemovalReason::Expired);
@@ -138,72 +140,83 @@ fn an_event_is_heard_of_when_it_is_processed() {
     assert_eq!(violated(&ghost), ["no_ghost_event", "no_early_event"]);
     let early = [announced.clone(), processed(1, 0), committed.clone()];
     assert_eq!(violated(&early), ["no_early_event"]);
-    let told = [announced, committed, processed(1, 0)];
-    assert_eq!(violated(&told), [""; 0]);
+    let history = [announced, committed, processed(1, 0)];
+    assert_eq!(violated(&history), [""; 0]);
 }
 
 #[test]
-fn a_leak_is_seen() {
-    let learned = |forbidden: Option<&str>| {
-        let (id, forbidden) = (id(0), forbidden.map(Text::from));
-        (NodeId(1), MessageEvent::Learned { id, forbidden })
+fn detects_leaked_field() {
+    let learned = |forbidden_field: Option<&str>| {
+        let (id, forbidden_field) = (id(0), forbidden_field.map(Text::from));
+        (
+            NodeId(1),
+            MessageEvent::Disclosed {
+                id,
+                forbidden_field,
+            },
+        )
     };
     assert_eq!(violated(&[learned(None)]), [""; 0]);
     assert_eq!(violated(&[learned(Some("card"))]), ["no_leaked_field"]);
 }
 
 #[test]
-fn order_by_key_outlives_a_crash_of_the_producer() {
-    let in_order = [processed(1, 0), processes(1, NEXT_LIFE)];
+fn key_order_spans_producer_incarnations() {
+    let in_order = [processed(1, 0), processed_id(1, SECOND_INCARNATION_ID)];
     assert_eq!(violated(&in_order), [""; 0]);
-    let late = [processes(1, NEXT_LIFE), processed(1, 0)];
+    let late = [processed_id(1, SECOND_INCARNATION_ID), processed(1, 0)];
     assert_eq!(violated(&late), ["key_order"]);
     // An indication from a Byzantine node does not hide a violation by other nodes.
-    let told = [processed(2, 0), processed(1, 1), processed(1, 0)];
-    let mut all = facts(&told);
+    let history = [processed(2, 0), processed(1, 1), processed(1, 0)];
+    let mut all = observations(&history);
     all.insert(0, Observation::Byzantine(NodeId(2)));
-    assert_eq!(violated_properties(ASKABLE, checker, &all), ["key_order"]);
+    assert_eq!(
+        violated_properties(ASSERTABLE, checker, &all),
+        ["key_order"]
+    );
 }
 
-fn read(node: u32, number: u32, partition: u32, offset: u64) -> (NodeId, MessageEvent) {
-    let (id, key) = (id(number), Text::from(""));
+fn read(node: u32, seq: u32, partition: u32, offset: u64) -> (NodeId, MessageEvent) {
+    let (id, key) = (id(seq), Text::from(""));
     let position = PartitionOffset { partition, offset };
     (NodeId(node), MessageEvent::Read { id, key, position })
 }
 
 #[test]
-fn a_partition_has_an_order_of_its_own() {
+fn partitions_are_ordered_independently() {
     let in_order = [read(1, 0, 0, 7), read(2, 1, 1, 0), read(1, 2, 0, 8)];
     assert_eq!(violated(&in_order), [""; 0]);
     let late = [read(1, 0, 0, 8), read(2, 1, 0, 7)];
     assert_eq!(violated(&late), ["partition_order"]);
     // The broker lost its in-memory log and restarts at offset 0.
-    let anew = [read(1, 0, 0, 0), read(1, 1, 0, 1), read(1, 2, 0, 0)];
-    assert_eq!(violated(&anew), [""; 0]);
+    let after_restart = [read(1, 0, 0, 0), read(1, 1, 0, 1), read(1, 2, 0, 0)];
+    assert_eq!(violated(&after_restart), [""; 0]);
 }
 
 /// A new leader repeats the last result because it cannot know whether that result was already reported.
 #[test]
-fn what_the_next_leader_finds_to_be_done_is_no_duplicate() {
+fn result_repeated_at_takeover_is_not_a_duplicate() {
     let mut checker = NoDuplicateEffect::default();
-    let mut is_fine = |ms, (node, said): (NodeId, MessageEvent)| {
+    let mut is_allowed = |ms, (node, indication): (NodeId, MessageEvent)| {
         let at = SimTime::ZERO.after(SimDuration::from_millis(ms));
-        let fact = Observation::Indicated(node, &said);
-        checker.observe(Moment { at, event: ms }, &fact).is_ok()
+        let observation = Observation::Indicated(node, &indication);
+        checker
+            .observe(Moment { at, event: ms }, &observation)
+            .is_ok()
     };
-    assert!(is_fine(1, read(1, 0, 0, 0)));
-    assert!(is_fine(2, (NodeId(1), MessageEvent::TookOver(1))));
-    assert!(is_fine(3, (NodeId(2), MessageEvent::TookOver(2))));
-    assert!(is_fine(3, read(2, 0, 0, 0)));
+    assert!(is_allowed(1, read(1, 0, 0, 0)));
+    assert!(is_allowed(2, (NodeId(1), MessageEvent::TookOver(1))));
+    assert!(is_allowed(3, (NodeId(2), MessageEvent::TookOver(2))));
+    assert!(is_allowed(3, read(2, 0, 0, 0)));
     assert!(
-        is_fine(4, read(1, 0, 0, 0)),
+        is_allowed(4, read(1, 0, 0, 0)),
         "a replaced leader may report a result late"
     );
-    assert!(!is_fine(5, read(2, 0, 0, 0)));
+    assert!(!is_allowed(5, read(2, 0, 0, 0)));
 }
 
 #[test]
-fn a_replay_allows_for_another_effect_of_what_was_published_before_it() {
+fn replay_allows_another_effect_of_earlier_messages() {
     let replayed = (NodeId(0), MessageEvent::Replayed(Replay::for_all_groups(0)));
     let twice = [processed(1, 0), processed(1, 0)];
     let with = |first: [(NodeId, MessageEvent); 2]| {
@@ -214,7 +227,7 @@ fn a_replay_allows_for_another_effect_of_what_was_published_before_it() {
 }
 
 #[test]
-fn a_log_that_is_replayed_has_what_it_did_not_delete() {
+fn replay_must_process_all_retained_records() {
     let both = [accepted(0), accepted(1), processed(1, 0), processed(1, 1)];
     let replayed = (NodeId(0), MessageEvent::Replayed(Replay::for_all_groups(0)));
     let with = |rest: &[(NodeId, MessageEvent)]| violated(&[&both[..], rest].concat());
@@ -232,45 +245,45 @@ fn a_log_that_is_replayed_has_what_it_did_not_delete() {
 }
 
 #[test]
-fn counts_add_up_to_the_records_that_there_are() {
-    let demand = MessagingRequest::Publish(Publish::with_key("ann"));
+fn counts_must_sum_to_number_of_records() {
+    let request = MessagingRequest::Publish(Publish::with_key("ann"));
     let with = |counts: [u64; 2]| {
         let counted = (1..).zip(counts).map(|(node, count)| {
             let (key, group) = (Text::from("ann"), 0);
             (NodeId(node), MessageEvent::Counted { key, count, group })
         });
         let both = [published(0), published(1), accepted(0), accepted(1)];
-        let told: Vec<_> = both
+        let history: Vec<_> = both
             .into_iter()
             .chain([processed(1, 0), processed(1, 1)])
             .chain(counted)
             .collect();
-        let mut all = facts(&told);
-        for place in [1, 0] {
-            all.insert(place, Observation::Requested(PRODUCER, &demand));
+        let mut all = observations(&history);
+        for index in [1, 0] {
+            all.insert(index, Observation::Requested(PRODUCER, &request));
         }
-        violated_properties(ASKABLE, checker, &all)
+        violated_properties(ASSERTABLE, checker, &all)
     };
     assert_eq!(with([1, 1]), [""; 0]);
     assert_eq!(with([2, 1]), ["exact_counts"]);
     assert_eq!(with([1, 0]), ["exact_counts"]);
 }
 
-/// A rejected message can still be in the queue if it was sent twice.
+/// If a message was sent twice, the broker can reject one transmission and enqueue the other.
 #[test]
-fn a_refused_message_has_no_latency() {
-    let refused = (PRODUCER, MessageEvent::Refused(id(0)));
-    let told = [published(0), refused, processed(1, 0)];
-    let mut measures = Measures::default();
-    for (fact, event) in facts(&told).iter().zip(1..) {
+fn rejected_message_has_no_latency() {
+    let refused = (PRODUCER, MessageEvent::Rejected(id(0)));
+    let history = [published(0), refused, processed(1, 0)];
+    let mut observer = MessageMetrics::default();
+    for (observation, event) in observations(&history).iter().zip(1..) {
         let at = SimTime::ZERO.after(SimDuration::from_millis(event));
-        let seen = measures.observe(Moment { at, event }, fact);
-        assert!(seen.is_ok(), "an observer never reports a violation");
+        let result = observer.observe(Moment { at, event }, observation);
+        assert!(result.is_ok(), "an observer never reports a violation");
     }
-    let CheckResult::Measured(found) = measures.finish(&run_end()) else {
+    let CheckResult::Measured(measurements) = observer.finish(&run_end()) else {
         panic!("expected measurements");
     };
-    let MeasuredValue::Durations(latency) = &found[0].value else {
+    let MeasuredValue::Durations(latency) = &measurements[0].value else {
         panic!("expected the latency as the first measurement");
     };
     assert_eq!(latency.count(), 0);
@@ -279,13 +292,13 @@ fn a_refused_message_has_no_latency() {
 #[test]
 fn a_byzantine_producer_need_not_commit_its_change() {
     let history = [(PRODUCER, MessageEvent::Announced(id(0))), processed(1, 0)];
-    let mut facts = facts(&history);
+    let mut facts = observations(&history);
     assert_eq!(
-        violated_properties(ASKABLE, checker, &facts),
+        violated_properties(ASSERTABLE, checker, &facts),
         ["no_ghost_event", "no_early_event"]
     );
     facts.insert(1, Observation::Byzantine(PRODUCER));
-    assert_eq!(violated_properties(ASKABLE, checker, &facts), [""; 0]);
+    assert_eq!(violated_properties(ASSERTABLE, checker, &facts), [""; 0]);
 }
 
 #[test]
@@ -299,8 +312,8 @@ fn counts_that_a_takeover_loses_are_not_exact() {
         counted,
         (NodeId(1), MessageEvent::TookOver(1)),
     ];
-    let mut facts = facts(&history);
+    let mut facts = observations(&history);
     facts.insert(0, Observation::Requested(PRODUCER, &request));
-    assert!(!violated_properties(ASKABLE, checker, &facts[..4]).contains(&"exact_counts"));
-    assert!(violated_properties(ASKABLE, checker, &facts).contains(&"exact_counts"));
+    assert!(!violated_properties(ASSERTABLE, checker, &facts[..4]).contains(&"exact_counts"));
+    assert!(violated_properties(ASSERTABLE, checker, &facts).contains(&"exact_counts"));
 }

@@ -3,8 +3,8 @@
 //! Both orders require a process to deliver each sender's broadcasts in order and without gaps. In causal order, a
 //! broadcast also depends on every message that its sender had delivered. Checking stops at the first violation, so the
 //! messages that a process has delivered always include all their causal predecessors. One counter per sender therefore
-//! describes them, as in a vector clock. A broadcast records only the counters that changed since its sender's previous
-//! broadcast, which covers the remaining dependencies.
+//! describes the delivered messages, as in a vector clock. A broadcast records only the counters that changed since its
+//! sender's previous broadcast. The unchanged counters are checked when that previous broadcast is delivered.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -15,8 +15,8 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
-use super::broadcast_queue::{BroadcastQueues, Cause, Position};
-use super::{Port, kept};
+use super::broadcast_queue::{BroadcastQueues, Dependency, QueuePosition};
+use super::{Port, order_held};
 use crate::multicast::port::{Broadcast, Deliver};
 
 /// Checks FIFO or causal delivery order.
@@ -32,10 +32,10 @@ pub(super) struct BroadcastOrder<P> {
     causal: bool,
     queues: BroadcastQueues<P>,
     /// For each process, the senders whose messages it has delivered since its last broadcast.
-    heard: BTreeMap<NodeId, BTreeSet<NodeId>>,
+    recent_senders: BTreeMap<NodeId, BTreeSet<NodeId>>,
     deliveries: u64,
     /// Whether any delivery had a predecessor that had to be delivered first.
-    bound: bool,
+    is_exercised: bool,
 }
 
 impl<P: Payload> BroadcastOrder<P> {
@@ -43,9 +43,9 @@ impl<P: Payload> BroadcastOrder<P> {
         BroadcastOrder {
             causal: false,
             queues: BroadcastQueues::new(nodes),
-            heard: BTreeMap::new(),
+            recent_senders: BTreeMap::new(),
             deliveries: 0,
-            bound: false,
+            is_exercised: false,
         }
     }
 
@@ -56,30 +56,30 @@ impl<P: Payload> BroadcastOrder<P> {
     }
 
     fn on_broadcast(&mut self, node: NodeId, payload: &P) {
-        let heard = self.heard.remove(&node).unwrap_or_default();
-        let cause = |origin| Cause {
+        let recent_senders = self.recent_senders.remove(&node).unwrap_or_default();
+        let cause = |origin| Dependency {
             origin,
             count: self.queues.delivered(node, origin),
         };
-        let causes = heard.into_iter().map(cause).collect();
-        self.queues.cast(node, payload.clone(), causes);
+        let causes = recent_senders.into_iter().map(cause).collect();
+        self.queues.broadcast(node, payload.clone(), causes);
     }
 
     /// Records a delivery. If `node` has not delivered a predecessor of the message, returns that predecessor and its
     /// sender.
     fn on_delivery(&mut self, node: NodeId, origin: NodeId, payload: &P) -> Option<(P, NodeId)> {
-        let causes: Vec<Cause> = match self.queues.deliver(node, origin, payload) {
-            Position::Nowhere => return None,
-            Position::Early(missing) => return Some((missing, origin)),
-            Position::Next(causes) => causes,
+        let causes: Vec<Dependency> = match self.queues.deliver(node, origin, payload) {
+            QueuePosition::Unchecked => return None,
+            QueuePosition::OutOfOrder(missing) => return Some((missing, origin)),
+            QueuePosition::Next(causes) => causes,
         };
         self.deliveries += 1;
-        self.bound |= !causes.is_empty() || self.queues.delivered(node, origin) > 1;
+        self.is_exercised |= !causes.is_empty() || self.queues.delivered(node, origin) > 1;
         if self.causal {
-            self.heard.entry(node).or_default().insert(origin);
+            self.recent_senders.entry(node).or_default().insert(origin);
         }
-        causes.into_iter().find_map(|Cause { origin, count }| {
-            let missing = self.queues.lacks(node, origin, count)?;
+        causes.into_iter().find_map(|Dependency { origin, count }| {
+            let missing = self.queues.first_missing(node, origin, count)?;
             Some((missing.clone(), origin))
         })
     }
@@ -89,32 +89,35 @@ impl<P: Payload> Property<Port<P>> for BroadcastOrder<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<P>>,
+        observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
-        match *fact {
+        match *observation {
             Observation::Requested(node, Broadcast(payload)) => self.on_broadcast(node, payload),
             Observation::Indicated(node, Deliver { origin, payload }) => {
-                if let Some((missing, of)) = self.on_delivery(node, *origin, payload) {
+                if let Some((missing, sender)) = self.on_delivery(node, *origin, payload) {
                     let missing = match (summary(&missing), self.causal) {
                         (missing, false) => format!("{missing}, which was broadcast earlier"),
                         (missing, true) => {
-                            format!("{missing} from node {}, which causally precedes it", of.0)
+                            format!(
+                                "{missing} from node {}, which causally precedes it",
+                                sender.0
+                            )
                         }
                     };
-                    let (who, payload, origin) = (node.0, summary(payload), origin.0);
-                    let what = format!(
-                        "node {who} delivered {payload} from node {origin} before {missing}"
+                    let (receiver, payload, origin) = (node.0, summary(payload), origin.0);
+                    let description = format!(
+                        "node {receiver} delivered {payload} from node {origin} before {missing}"
                     );
-                    return Err(Violation::new(moment, &[node], what));
+                    return Err(Violation::new(moment, &[node], description));
                 }
             }
-            _ => self.queues.see(moment, fact),
+            _ => self.queues.observe(moment, observation),
         }
         Ok(())
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        kept(self.deliveries, self.bound)
+        order_held(self.deliveries, self.is_exercised)
     }
 }
 
@@ -132,13 +135,13 @@ mod tests {
     }
 
     #[test]
-    fn each_caster_has_a_line_of_its_own() {
+    fn fifo_order_is_per_sender() {
         let mut harness = fifo();
         for (node, payload) in [(0, 1), (0, 2), (1, 7)] {
-            harness.cast(node, payload);
+            harness.broadcast(node, payload);
         }
-        harness.delivers(0, &[(0, 1), (1, 7), (0, 2)]);
-        harness.delivers(1, &[(1, 7), (0, 1), (0, 2)]);
+        harness.deliver_all(0, &[(0, 1), (1, 7), (0, 2)]);
+        harness.deliver_all(1, &[(1, 7), (0, 1), (0, 2)]);
         assert_eq!(
             harness.deliver(2, 0, 2),
             Err("node 2 delivered 2 from node 0 before 1, which was broadcast earlier".into())
@@ -148,69 +151,69 @@ mod tests {
     /// Identical broadcasts are interchangeable. Duplicates and messages that were never broadcast do not violate the
     /// order.
     #[test]
-    fn what_looks_alike_may_change_places() {
+    fn identical_messages_are_interchangeable() {
         let mut harness = fifo();
         for payload in [1, 1, 2] {
-            harness.cast(0, payload);
+            harness.broadcast(0, payload);
         }
-        harness.delivers(1, &[(0, 1), (0, 9), (0, 1), (0, 1), (0, 2), (0, 2)]);
+        harness.deliver_all(1, &[(0, 1), (0, 9), (0, 1), (0, 1), (0, 2), (0, 2)]);
     }
 
     /// A crashed process may skip messages, even after it recovers. A Byzantine process is not checked at all.
     #[test]
-    fn whoever_crashed_or_failed_is_exempt() {
+    fn crashed_and_byzantine_processes_are_exempt() {
         let mut harness = fifo();
         for (node, payload) in [(0, 1), (0, 2), (1, 1), (1, 2)] {
-            harness.cast(node, payload);
+            harness.broadcast(node, payload);
         }
-        for fact in [
+        for observation in [
             Observation::Crashed(NodeId(2)),
             Observation::Recovered(NodeId(2)),
             Observation::Byzantine(NodeId(1)),
         ] {
-            assert_eq!(harness.fact(&fact), Ok(()));
+            assert_eq!(harness.observe(&observation), Ok(()));
         }
-        harness.delivers(2, &[(0, 2)]);
-        harness.delivers(1, &[(0, 2)]);
-        harness.delivers(0, &[(1, 2), (0, 1)]);
+        harness.deliver_all(2, &[(0, 2)]);
+        harness.deliver_all(1, &[(0, 2)]);
+        harness.deliver_all(0, &[(1, 2), (0, 1)]);
     }
 
     /// A sender restarts its sequence numbers when it recovers, so its broadcasts are no longer ordered.
     #[test]
-    fn a_later_life_has_no_place_in_the_line() {
+    fn broadcasts_of_recovered_sender_are_unordered() {
         let mut harness = fifo();
-        harness.cast(0, 1);
-        harness.cast(0, 2);
-        for fact in [
+        harness.broadcast(0, 1);
+        harness.broadcast(0, 2);
+        for observation in [
             Observation::Crashed(NodeId(0)),
             Observation::Recovered(NodeId(0)),
         ] {
-            assert_eq!(harness.fact(&fact), Ok(()));
+            assert_eq!(harness.observe(&observation), Ok(()));
         }
-        harness.cast(0, 2);
-        harness.delivers(1, &[(0, 2)]);
+        harness.broadcast(0, 2);
+        harness.deliver_all(1, &[(0, 2)]);
     }
 
     /// With one message per sender, every delivery order is FIFO.
     #[test]
-    fn a_single_message_of_a_caster_leaves_nothing_to_judge() {
+    fn one_message_per_sender_does_not_exercise_fifo_order() {
         let mut harness = fifo();
-        harness.cast(0, 1);
-        harness.cast(1, 1);
-        harness.delivers(2, &[(1, 1), (0, 1)]);
+        harness.broadcast(0, 1);
+        harness.broadcast(1, 1);
+        harness.deliver_all(2, &[(1, 1), (0, 1)]);
         assert_eq!(harness.finish(), CheckResult::NotExercised);
-        harness.cast(0, 2);
+        harness.broadcast(0, 2);
         assert_eq!(harness.finish(), CheckResult::NotExercised);
-        harness.delivers(2, &[(0, 2)]);
+        harness.deliver_all(2, &[(0, 2)]);
         assert_eq!(harness.finish(), CheckResult::Held("3 deliveries".into()));
     }
 
     #[test]
-    fn an_answer_must_not_come_before_its_question() {
+    fn reply_must_not_precede_its_cause() {
         let mut harness = causal();
-        harness.cast(0, 1);
-        harness.delivers(1, &[(0, 1)]);
-        harness.cast(1, 2);
+        harness.broadcast(0, 1);
+        harness.deliver_all(1, &[(0, 1)]);
+        harness.broadcast(1, 2);
         assert_eq!(
             harness.deliver(2, 1, 2),
             Err(
@@ -222,38 +225,38 @@ mod tests {
 
     /// The causal chain spans three processes. Message 3 inherits its dependency on message 1 from message 2.
     #[test]
-    fn causes_have_causes() {
+    fn causal_order_is_transitive() {
         let mut harness = causal();
-        harness.cast(0, 1);
-        harness.delivers(1, &[(0, 1)]);
-        harness.cast(1, 2);
-        harness.cast(1, 3);
-        harness.delivers(2, &[(0, 1), (1, 2), (1, 3)]);
-        harness.cast(2, 4);
-        let what = harness
+        harness.broadcast(0, 1);
+        harness.deliver_all(1, &[(0, 1)]);
+        harness.broadcast(1, 2);
+        harness.broadcast(1, 3);
+        harness.deliver_all(2, &[(0, 1), (1, 2), (1, 3)]);
+        harness.broadcast(2, 4);
+        let description = harness
             .deliver(3, 2, 4)
             .expect_err("node 3 has not delivered the predecessors");
         assert!(
-            what.starts_with("node 3 delivered 4 from node 2 before "),
-            "{what}"
+            description.starts_with("node 3 delivered 4 from node 2 before "),
+            "{description}"
         );
-        let mut kept = causal();
-        kept.cast(0, 1);
-        kept.delivers(1, &[(0, 1)]);
-        kept.cast(1, 2);
-        kept.delivers(3, &[(0, 1), (1, 2)]);
+        let mut in_order = causal();
+        in_order.broadcast(0, 1);
+        in_order.deliver_all(1, &[(0, 1)]);
+        in_order.broadcast(1, 2);
+        in_order.deliver_all(3, &[(0, 1), (1, 2)]);
     }
 
     /// Concurrent messages may be delivered in any order, and a process may deliver its own broadcasts late.
     #[test]
-    fn what_is_concurrent_may_come_in_any_order() {
+    fn concurrent_messages_are_unordered() {
         let mut harness = causal();
-        harness.cast(0, 1);
-        harness.cast(1, 2);
-        harness.delivers(2, &[(0, 1), (1, 2)]);
-        harness.delivers(3, &[(1, 2), (0, 1)]);
-        harness.delivers(0, &[(1, 2)]);
-        harness.cast(0, 3);
+        harness.broadcast(0, 1);
+        harness.broadcast(1, 2);
+        harness.deliver_all(2, &[(0, 1), (1, 2)]);
+        harness.deliver_all(3, &[(1, 2), (0, 1)]);
+        harness.deliver_all(0, &[(1, 2)]);
+        harness.broadcast(0, 3);
         assert!(harness.deliver(2, 0, 3).is_ok());
         assert!(
             harness.deliver(0, 0, 3).is_err(),
@@ -262,29 +265,34 @@ mod tests {
     }
 
     #[test]
-    fn without_a_cause_there_is_nothing_to_judge() {
+    fn independent_messages_do_not_exercise_causal_order() {
         let mut harness = causal();
-        harness.cast(0, 1);
-        harness.cast(1, 2);
-        harness.delivers(2, &[(0, 1), (1, 2)]);
-        harness.delivers(3, &[(1, 2)]);
+        harness.broadcast(0, 1);
+        harness.broadcast(1, 2);
+        harness.deliver_all(2, &[(0, 1), (1, 2)]);
+        harness.deliver_all(3, &[(1, 2)]);
         assert_eq!(harness.finish(), CheckResult::NotExercised);
-        harness.cast(3, 3);
+        harness.broadcast(3, 3);
         assert_eq!(harness.finish(), CheckResult::NotExercised);
-        harness.delivers(2, &[(3, 3)]);
+        harness.deliver_all(2, &[(3, 3)]);
         assert_eq!(harness.finish(), CheckResult::Held("4 deliveries".into()));
     }
 
     #[test]
-    fn forgets_what_everybody_has_delivered() {
-        for (checker, most) in [
+    fn discards_stable_messages() {
+        for (checker, limit) in [
             (BroadcastOrder::fifo(4), 40),
             (BroadcastOrder::causal(4), 60),
         ] {
-            let held = |checker: &BroadcastOrder<u32>| {
-                checker.queues.open() + checker.heard.values().map(BTreeSet::len).sum::<usize>()
+            let size = |checker: &BroadcastOrder<u32>| {
+                checker.queues.stored_count()
+                    + checker
+                        .recent_senders
+                        .values()
+                        .map(BTreeSet::len)
+                        .sum::<usize>()
             };
-            assert!(Harness::new(checker).a_million_deliveries(held) <= most);
+            assert!(Harness::new(checker).peak_size_in_long_run(size) <= limit);
         }
     }
 }

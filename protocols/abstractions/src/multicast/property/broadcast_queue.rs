@@ -1,7 +1,7 @@
 //! Per-sender queues of the broadcasts that some correct process has not delivered yet.
 //!
-//! While a process delivers each sender's broadcasts in order, one counter per sender identifies the messages that it
-//! has delivered. A broadcast is *stable* once all correct processes have delivered it, and is then discarded. If
+//! As long as a process delivers each sender's broadcasts in order, one counter per sender identifies the messages that
+//! it has delivered. A broadcast is *stable* once all correct processes have delivered it, and is then discarded. If
 //! several broadcasts are identical, a delivery is matched to the first one that the process has not delivered. Other
 //! properties check for duplicates and for messages that were never broadcast.
 
@@ -25,7 +25,7 @@ pub(super) struct BroadcastQueues<P> {
 
 /// A causal dependency on the first `count` broadcasts of `origin`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Cause {
+pub(super) struct Dependency {
     pub(super) origin: NodeId,
     pub(super) count: u64,
 }
@@ -34,24 +34,24 @@ pub(super) struct Cause {
 #[derive(Clone, Debug, Hash)]
 struct BroadcastQueue<P> {
     /// The number of broadcasts that all correct processes have delivered. These have been discarded.
-    settled: u64,
-    open: VecDeque<(P, Vec<Cause>)>,
+    stable: u64,
+    unstable: VecDeque<(P, Vec<Dependency>)>,
     /// The number of broadcasts that each process has delivered.
     delivered: Vec<u64>,
-    /// The number of correct processes that have delivered only the stable broadcasts.
-    behind: usize,
+    /// The number of correct processes that have not delivered any unstable broadcast.
+    lagging: usize,
 }
 
 /// The position of a delivered message in its sender's queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Position<P> {
+pub(super) enum QueuePosition<P> {
     /// The message is the next one in order. Holds its causal dependencies.
-    Next(Vec<Cause>),
+    Next(Vec<Dependency>),
     /// The message is out of order. Holds the earliest broadcast that the process has not delivered.
-    Early(P),
+    OutOfOrder(P),
     /// The delivery is not checked: the message was never broadcast or is a duplicate, or its sender or receiver is
     /// exempt.
-    Nowhere,
+    Unchecked,
 }
 
 impl<P: Payload> BroadcastQueues<P> {
@@ -65,49 +65,54 @@ impl<P: Payload> BroadcastQueues<P> {
     }
 
     /// Appends a broadcast to the queue of `origin`.
-    pub(super) fn cast(&mut self, origin: NodeId, payload: P, causes: Vec<Cause>) {
-        if !casts_count(&self.failures, origin) {
+    pub(super) fn broadcast(&mut self, origin: NodeId, payload: P, dependencies: Vec<Dependency>) {
+        if !is_ordered_sender(&self.failures, origin) {
             return;
         }
         let queue = self.queues.entry(origin).or_insert_with(|| {
             let mut queue = BroadcastQueue {
-                settled: 0,
-                open: VecDeque::new(),
+                stable: 0,
+                unstable: VecDeque::new(),
                 delivered: vec![0; self.nodes as usize],
-                behind: 0,
+                lagging: 0,
             };
-            queue.settle(&self.failures);
+            queue.discard_stable(&self.failures);
             queue
         });
-        queue.open.push_back((payload, causes));
+        queue.unstable.push_back((payload, dependencies));
     }
 
     /// Returns the position of a message that `node` delivers. Records the delivery only if it is the next one in
     /// order.
-    pub(super) fn deliver(&mut self, node: NodeId, origin: NodeId, payload: &P) -> Position<P> {
+    pub(super) fn deliver(
+        &mut self,
+        node: NodeId,
+        origin: NodeId,
+        payload: &P,
+    ) -> QueuePosition<P> {
         let queue = self.queues.get_mut(&origin);
         let Some(queue) = queue.filter(|_| is_checked(&self.failures, node)) else {
-            return Position::Nowhere;
+            return QueuePosition::Unchecked;
         };
-        let place = queue.place(node, payload);
-        if matches!(place, Position::Next(_)) {
+        let position = queue.position(node, payload);
+        if matches!(position, QueuePosition::Next(_)) {
             queue.delivered[node.index()] += 1;
-            queue.behind -= usize::from(queue.delivered[node.index()] == queue.settled + 1);
-            if queue.behind == 0 {
-                queue.settle(&self.failures);
+            queue.lagging -= usize::from(queue.delivered[node.index()] == queue.stable + 1);
+            if queue.lagging == 0 {
+                queue.discard_stable(&self.failures);
             }
         }
-        place
+        position
     }
 
     /// Updates the failure pattern, and discards the broadcasts that no longer need to be checked.
-    pub(super) fn see(&mut self, moment: Moment, fact: &Observation<'_, Port<P>>) {
-        if self.failures.observe(moment, fact) {
+    pub(super) fn observe(&mut self, moment: Moment, observation: &Observation<'_, Port<P>>) {
+        if self.failures.observe(moment, observation) {
             let failures = &self.failures;
             self.queues
-                .retain(|origin, _| casts_count(failures, *origin));
+                .retain(|origin, _| is_ordered_sender(failures, *origin));
             for queue in self.queues.values_mut() {
-                queue.settle(failures);
+                queue.discard_stable(failures);
             }
         }
     }
@@ -119,61 +124,63 @@ impl<P: Payload> BroadcastQueues<P> {
     }
 
     /// Returns the earliest of the first `count` broadcasts from `origin` that `node` has not delivered, if any.
-    pub(super) fn lacks(&self, node: NodeId, origin: NodeId, count: u64) -> Option<&P> {
+    pub(super) fn first_missing(&self, node: NodeId, origin: NodeId, count: u64) -> Option<&P> {
         let queue = self.queues.get(&origin)?;
         let delivered = queue.delivered[node.index()];
-        let (payload, _) = queue.ahead(node).next()?;
+        let (payload, _) = queue.undelivered(node).next()?;
         (delivered < count).then_some(payload)
     }
 
     /// Returns the number of stored broadcasts.
     #[cfg(test)]
-    pub(super) fn open(&self) -> usize {
-        self.queues.values().map(|queue| queue.open.len()).sum()
+    pub(super) fn stored_count(&self) -> usize {
+        self.queues.values().map(|queue| queue.unstable.len()).sum()
     }
 }
 
 impl<P: Payload> BroadcastQueue<P> {
     /// Returns the broadcasts that `node` has not delivered, in order.
-    fn ahead(&self, node: NodeId) -> impl Iterator<Item = &(P, Vec<Cause>)> {
-        let known = self.delivered[node.index()].saturating_sub(self.settled);
+    fn undelivered(&self, node: NodeId) -> impl Iterator<Item = &(P, Vec<Dependency>)> {
+        let known = self.delivered[node.index()].saturating_sub(self.stable);
         let known = usize::try_from(known).unwrap_or(usize::MAX);
-        self.open.iter().skip(known)
+        self.unstable.iter().skip(known)
     }
 
-    fn place(&self, node: NodeId, payload: &P) -> Position<P> {
-        let mut ahead = self.ahead(node);
-        match ahead.next() {
-            Some((next, causes)) if next == payload => Position::Next(causes.clone()),
-            Some((next, _)) if ahead.any(|(later, _)| later == payload) => {
-                Position::Early(next.clone())
+    fn position(&self, node: NodeId, payload: &P) -> QueuePosition<P> {
+        let mut undelivered = self.undelivered(node);
+        match undelivered.next() {
+            Some((next, dependencies)) if next == payload => {
+                QueuePosition::Next(dependencies.clone())
             }
-            _ => Position::Nowhere,
+            Some((next, _)) if undelivered.any(|(later, _)| later == payload) => {
+                QueuePosition::OutOfOrder(next.clone())
+            }
+            _ => QueuePosition::Unchecked,
         }
     }
 
     /// Discards the broadcasts that all correct processes have delivered.
-    fn settle(&mut self, failures: &FailurePattern) {
-        let judged = |(_, node): &(_, NodeId)| is_checked(failures, *node);
-        let judged = || self.delivered.iter().zip((0..).map(NodeId)).filter(judged);
-        let settled = judged().map(|(delivered, _)| *delivered).min();
-        let settled = settled.unwrap_or(self.settled);
-        self.behind = judged()
-            .filter(|(delivered, _)| **delivered == settled)
+    fn discard_stable(&mut self, failures: &FailurePattern) {
+        let checked = |(_, node): &(_, NodeId)| is_checked(failures, *node);
+        let checked = || self.delivered.iter().zip((0..).map(NodeId)).filter(checked);
+        let stable = checked().map(|(delivered, _)| *delivered).min();
+        let stable = stable.unwrap_or(self.stable);
+        self.lagging = checked()
+            .filter(|(delivered, _)| **delivered == stable)
             .count();
-        let more = usize::try_from(settled - self.settled).unwrap_or(usize::MAX);
-        self.open.drain(..more);
-        self.settled = settled;
+        let newly_stable = usize::try_from(stable - self.stable).unwrap_or(usize::MAX);
+        self.unstable.drain(..newly_stable);
+        self.stable = stable;
     }
 }
 
-/// Returns whether a node's delivery order is checked. Omitting messages does not excuse reordering.
+/// Returns whether the delivery order of `node` is checked. A node that omits messages is still checked.
 fn is_checked(failures: &FailurePattern, node: NodeId) -> bool {
-    failures.is_up_and_honest(node) && casts_count(failures, node)
+    failures.is_up_and_honest(node) && is_ordered_sender(failures, node)
 }
 
 /// Returns whether the node's broadcasts must be delivered in order. A recovered node restarts its sequence, and the
 /// order of a Byzantine node's broadcasts is undefined.
-fn casts_count(failures: &FailurePattern, node: NodeId) -> bool {
+fn is_ordered_sender(failures: &FailurePattern, node: NodeId) -> bool {
     !failures.has_recovered(node) && !failures.is_untrusted(node)
 }

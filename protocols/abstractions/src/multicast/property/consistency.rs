@@ -18,18 +18,20 @@ use crate::multicast::port::Deliver;
 /// Checks that no two correct processes deliver different messages for the same broadcast.
 ///
 /// Cachin, Guerraoui and Rodrigues use a separate instance for each broadcast. The port has no instance IDs, so this
-/// checker counts instead. The number of distinct payloads that correct processes deliver from a sender must not exceed
-/// the number of its broadcasts so far, or 1 if it has not broadcast.
+/// checker counts payloads instead. The number of distinct payloads that correct processes deliver from a sender must
+/// not exceed the number of that sender's broadcasts so far. If the sender has not broadcast anything, one payload is
+/// allowed.
 ///
 /// The check is sound: a consistent run has at most one payload per broadcast. It is not complete: it misses a sender
 /// that equivocates in one broadcast and uses one of the conflicting payloads for the next.
 ///
-/// A broadcast is a request at the sender, even if the sender is Byzantine. Such a sender may substitute other
-/// payloads, but if it starts unrequested broadcasts, they count as equivocation in the requested ones.
+/// The checker counts one broadcast per `Broadcast` request, even if the sender is Byzantine. A Byzantine sender may
+/// replace the requested payloads. If it starts additional broadcasts, their payloads exceed the limit and are reported
+/// as equivocation.
 ///
-/// A process counts as correct until it crashes, because the run could have continued without the crash and would have
-/// been equally inconsistent. When a process becomes Byzantine, its earlier deliveries are discarded. The property is
-/// checked on every prefix of the run, so a later fault does not undo a violation.
+/// A delivery counts even if the process crashes later, because the same run without that crash would be inconsistent.
+/// When a process becomes Byzantine, its earlier deliveries are discarded. The property is checked on every prefix of
+/// the run, so a later fault does not undo a violation.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Consistency<P> {
     nodes: u32,
@@ -41,7 +43,7 @@ pub(super) struct Consistency<P> {
 /// The broadcast count and the delivered payloads of one sender.
 #[derive(Clone, Debug, Hash)]
 struct OriginRecord<P> {
-    casts: usize,
+    broadcast_count: usize,
     /// The processes that delivered each payload, stored as one bit per process.
     delivered: BTreeMap<P, DeliveryCounts>,
 }
@@ -60,7 +62,7 @@ impl<P: Payload> Consistency<P> {
 impl<P> Default for OriginRecord<P> {
     fn default() -> Self {
         OriginRecord {
-            casts: 0,
+            broadcast_count: 0,
             delivered: BTreeMap::new(),
         }
     }
@@ -70,15 +72,17 @@ impl<P: Payload> Property<Port<P>> for Consistency<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<P>>,
+        observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
-            Observation::Requested(node, _) => self.origins.entry(node).or_default().casts += 1,
+        self.failures.observe(moment, observation);
+        match *observation {
+            Observation::Requested(node, _) => {
+                self.origins.entry(node).or_default().broadcast_count += 1
+            }
             Observation::Byzantine(node) => {
                 for record in self.origins.values_mut() {
                     record.delivered.retain(|_, counts| {
-                        counts.forget(node);
+                        counts.remove(node);
                         counts.first().is_some()
                     });
                 }
@@ -92,8 +96,8 @@ impl<P: Payload> Property<Port<P>> for Consistency<P> {
                     counts.add(node, self.nodes);
                     return Ok(());
                 }
-                if record.delivered.len() >= record.casts.max(1) {
-                    return Err(record.contradiction(moment, node, *origin, payload));
+                if record.delivered.len() >= record.broadcast_count.max(1) {
+                    return Err(record.violation(moment, node, *origin, payload));
                 }
                 let counts = record.delivered.entry(payload.clone()).or_default();
                 counts.add(node, self.nodes);
@@ -110,14 +114,8 @@ impl<P: Payload> Property<Port<P>> for Consistency<P> {
 
 impl<P: Payload> OriginRecord<P> {
     /// Builds the violation for `node`, which delivered one distinct payload too many.
-    fn contradiction(
-        &self,
-        moment: Moment,
-        node: NodeId,
-        origin: NodeId,
-        payload: &P,
-    ) -> Violation {
-        let mut what = format!(
+    fn violation(&self, moment: Moment, node: NodeId, origin: NodeId, payload: &P) -> Violation {
+        let mut description = format!(
             "node {} delivered {} from node {}",
             node.0,
             summary(payload),
@@ -128,18 +126,18 @@ impl<P: Payload> OriginRecord<P> {
             .delivered
             .iter()
             .find_map(|(other, counts)| Some((other, counts.first()?)));
-        if let Some((other, by)) = other {
-            what.push_str(&format!(", node {} {}", by.0, summary(other)));
-            if by != node {
-                nodes.push(by);
+        if let Some((other, other_node)) = other {
+            description.push_str(&format!(", node {} {}", other_node.0, summary(other)));
+            if other_node != node {
+                nodes.push(other_node);
             }
         }
-        let casts = match self.casts {
+        let suffix = match self.broadcast_count {
             0 => ", which broadcast nothing",
             1 => ", which broadcast once",
             _ => ", which broadcast fewer messages than that",
         };
-        what.push_str(casts);
-        Violation::new(moment, &nodes, what)
+        description.push_str(suffix);
+        Violation::new(moment, &nodes, description)
     }
 }

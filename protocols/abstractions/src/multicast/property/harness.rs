@@ -29,14 +29,14 @@ impl<T: Property<Port>> Harness<T> {
     }
 
     /// Passes an observation to the checker. Returns the violation message as an error, if there is one.
-    pub(super) fn fact(&mut self, fact: &Observation<'_, Port>) -> Result<(), String> {
+    pub(super) fn observe(&mut self, observation: &Observation<'_, Port>) -> Result<(), String> {
         self.event += 1;
         let moment = Moment {
             at: self.at,
             event: self.event,
         };
-        let seen = self.checker.observe(moment, fact);
-        seen.map_err(|violation| violation.message)
+        let result = self.checker.observe(moment, observation);
+        result.map_err(|violation| violation.message)
     }
 
     /// Ends the run at the current time and returns the checker's result.
@@ -50,21 +50,21 @@ impl<T: Property<Port>> Harness<T> {
         })
     }
 
-    pub(super) fn cast(&mut self, node: u32, payload: u32) {
-        let fact = Observation::Requested(NodeId(node), &Broadcast(payload));
-        assert_eq!(self.fact(&fact), Ok(()));
+    pub(super) fn broadcast(&mut self, node: u32, payload: u32) {
+        let observation = Observation::Requested(NodeId(node), &Broadcast(payload));
+        assert_eq!(self.observe(&observation), Ok(()));
     }
 
     pub(super) fn deliver(&mut self, node: u32, origin: u32, payload: u32) -> Result<(), String> {
         let origin = NodeId(origin);
-        self.fact(&Observation::Indicated(
+        self.observe(&Observation::Indicated(
             NodeId(node),
             &Deliver { origin, payload },
         ))
     }
 
     /// Delivers each `(origin, payload)` pair at `node`, and asserts that there is no violation.
-    pub(super) fn delivers(&mut self, node: u32, messages: &[(u32, u32)]) {
+    pub(super) fn deliver_all(&mut self, node: u32, messages: &[(u32, u32)]) {
         for (origin, payload) in messages {
             assert_eq!(self.deliver(node, *origin, *payload), Ok(()));
         }
@@ -74,24 +74,24 @@ impl<T: Property<Port>> Harness<T> {
     ///
     /// The deliveries satisfy FIFO, causal and total order, and some messages are identical. Each node lags a few
     /// messages behind the previous one. Node 3 crashes halfway through.
-    pub(super) fn a_million_deliveries(&mut self, held: impl Fn(&T) -> usize) -> usize {
-        let (mut most, casts, lag) = (0, 250_000, 10);
-        for cast in 0..casts + 3 * lag {
-            if cast < casts {
-                self.cast(cast % 3, cast % 1_000);
+    pub(super) fn peak_size_in_long_run(&mut self, size: impl Fn(&T) -> usize) -> usize {
+        let (mut peak, broadcasts, lag) = (0, 250_000, 10);
+        for step in 0..broadcasts + 3 * lag {
+            if step < broadcasts {
+                self.broadcast(step % 3, step % 1_000);
             }
-            if cast == casts / 2 {
-                assert_eq!(self.fact(&Observation::Crashed(NodeId(3))), Ok(()));
+            if step == broadcasts / 2 {
+                assert_eq!(self.observe(&Observation::Crashed(NodeId(3))), Ok(()));
             }
             for node in 0..4 {
-                let crashed = node == 3 && cast >= casts / 2;
-                let due = cast.checked_sub(node * lag);
-                if let Some(due) = due.filter(|due| *due < casts && !crashed) {
-                    assert_eq!(self.deliver(node, due % 3, due % 1_000), Ok(()));
+                let crashed = node == 3 && step >= broadcasts / 2;
+                let seq = step.checked_sub(node * lag);
+                if let Some(seq) = seq.filter(|seq| *seq < broadcasts && !crashed) {
+                    assert_eq!(self.deliver(node, seq % 3, seq % 1_000), Ok(()));
                 }
             }
-            most = most.max(held(&self.checker));
+            peak = peak.max(size(&self.checker));
         }
-        most
+        peak
     }
 }

@@ -22,16 +22,16 @@ use crate::multicast::port::{Broadcast, Deliver, Multicast};
 /// Byzantine at that time. Later faults do not matter. Undelivered messages have no latency and lower `delivery_ratio`
 /// instead. For identical messages, the k-th delivery at a process is matched to the k-th broadcast.
 ///
-/// A message takes one bit per process, and is discarded once every process has delivered it.
+/// The observer stores one bit per message and process, and discards a message once every process has delivered it.
 #[derive(Clone, Debug, Hash)]
-pub struct Latency<P> {
+pub struct DeliveryLatency<P> {
     table: MessageTable<P>,
     /// For identical messages, the times of all broadcasts except the last.
     earlier: BTreeMap<(NodeId, P), Vec<SimTime>>,
-    times: Histogram,
+    latencies: Histogram,
 }
 
-impl<P: Payload> Latency<P> {
+impl<P: Payload> DeliveryLatency<P> {
     /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[Metric::durations(
         "delivery_latency",
@@ -41,55 +41,63 @@ impl<P: Payload> Latency<P> {
     /// Creates an observer for a group of `nodes` processes.
     #[must_use]
     pub fn new(nodes: u32) -> Self {
-        Latency {
+        DeliveryLatency {
             table: MessageTable::new(nodes),
             earlier: BTreeMap::new(),
-            times: Histogram::default(),
+            latencies: Histogram::default(),
         }
     }
 
     /// Saves the time of the previous identical broadcast, if any, before a new broadcast overwrites it.
-    fn keep_earlier(&mut self, node: NodeId, payload: &P) {
+    fn save_previous_broadcast(&mut self, node: NodeId, payload: &P) {
         let key = (node, payload.clone());
-        let last = self.table.records.get(&key).and_then(|record| record.cast);
+        let last = self
+            .table
+            .records
+            .get(&key)
+            .and_then(|record| record.last_broadcast);
         if let Some(last) = last {
             self.earlier.entry(key).or_default().push(last.at);
         }
     }
 }
 
-impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Latency<P> {
+impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for DeliveryLatency<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Multicast<P, G>>,
+        observation: &Observation<'_, Multicast<P, G>>,
     ) -> Result<(), Violation> {
-        if let Observation::Requested(node, Broadcast(payload)) = fact {
-            self.keep_earlier(*node, payload);
+        if let Observation::Requested(node, Broadcast(payload)) = observation {
+            self.save_previous_broadcast(*node, payload);
         }
-        let Some((record, times)) = self.table.see(moment, fact) else {
+        let Some((record, times)) = self.table.observe(moment, observation) else {
             return Ok(());
         };
-        let (casts, last, delivered) = (record.casts, record.cast, record.delivered);
-        let Observation::Indicated(node, Deliver { origin, payload }) = fact else {
+        let (broadcast_count, last, delivered) = (
+            record.broadcast_count,
+            record.last_broadcast,
+            record.delivered,
+        );
+        let Observation::Indicated(node, Deliver { origin, payload }) = observation else {
             return Ok(());
         };
         let key = (*origin, payload.clone());
-        let cast = if times == casts {
+        let broadcast_at = if times == broadcast_count {
             last.map(|last| last.at)
         } else {
             let earlier = self.earlier.get(&key);
             earlier.and_then(|earlier| earlier.get(times as usize - 1).copied())
         };
-        if let Some(cast) = cast
+        if let Some(broadcast_at) = broadcast_at
             && node != origin
             && !self.table.failures.is_untrusted(*origin)
         {
-            self.times.add(cast, moment);
+            self.latencies.add(broadcast_at, moment);
         }
-        // Discard the record if every process has delivered the message. This includes late duplicates and messages
-        // that were never broadcast.
-        if delivered >= u64::from(casts) * u64::from(self.table.nodes) {
+        // Discard the record if every process has delivered the message. Records of late duplicates and of messages
+        // that were never broadcast have a `broadcast_count` of 0, so they are discarded immediately.
+        if delivered >= u64::from(broadcast_count) * u64::from(self.table.nodes) {
             self.table.records.remove(&key);
             self.earlier.remove(&key);
         }
@@ -99,7 +107,7 @@ impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Latency<P> {
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
         CheckResult::Measured(vec![Measurement {
             name: "delivery_latency",
-            value: MeasuredValue::Durations(self.times.clone()),
+            value: MeasuredValue::Durations(self.latencies.clone()),
         }])
     }
 }
@@ -114,11 +122,11 @@ mod tests {
 
     type Port = Multicast<u32, Reliable>;
 
-    fn harness(nodes: u32) -> Harness<Latency<u32>> {
-        Harness::new(Latency::new(nodes))
+    fn harness(nodes: u32) -> Harness<DeliveryLatency<u32>> {
+        Harness::new(DeliveryLatency::new(nodes))
     }
 
-    impl Harness<Latency<u32>> {
+    impl Harness<DeliveryLatency<u32>> {
         fn at(&mut self, ms: u64) -> &mut Self {
             self.at = SimTime::ZERO.after(SimDuration::from_millis(ms));
             self
@@ -126,59 +134,59 @@ mod tests {
 
         /// Returns the sample count, the minimum and maximum latency in milliseconds, and the number of stored entries.
         fn measured(&self) -> (u64, u64, u64, usize) {
-            let times = &self.checker.times;
+            let times = &self.checker.latencies;
             let ms = |time: Option<SimDuration>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
-            let held = self.checker.table.records.len() + self.checker.earlier.len();
-            (times.count(), ms(times.min()), ms(times.max()), held)
+            let stored = self.checker.table.records.len() + self.checker.earlier.len();
+            (times.count(), ms(times.min()), ms(times.max()), stored)
         }
     }
 
     #[test]
-    fn first_deliveries_at_others_are_measured() {
+    fn measures_first_delivery_at_other_nodes() {
         let mut harness = harness(3);
-        harness.at(5).cast(0, 7);
-        harness.at(5).delivers(0, &[(0, 7)]);
-        harness.at(8).delivers(1, &[(0, 7)]);
-        harness.at(9).delivers(1, &[(0, 7)]);
+        harness.at(5).broadcast(0, 7);
+        harness.at(5).deliver_all(0, &[(0, 7)]);
+        harness.at(8).deliver_all(1, &[(0, 7)]);
+        harness.at(9).deliver_all(1, &[(0, 7)]);
         assert_eq!(harness.measured(), (1, 3, 3, 1));
-        harness.at(15).delivers(2, &[(0, 7)]);
+        harness.at(15).deliver_all(2, &[(0, 7)]);
         // Deliver a duplicate after all nodes have the message, and a message that was never broadcast.
-        harness.at(20).delivers(2, &[(0, 7), (1, 9)]);
+        harness.at(20).deliver_all(2, &[(0, 7), (1, 9)]);
         assert_eq!(harness.measured(), (2, 3, 10, 0));
     }
 
     #[test]
-    fn messages_that_look_alike_follow_each_other() {
+    fn identical_messages_are_matched_in_order() {
         let mut harness = harness(2);
-        harness.at(10).cast(0, 7);
-        harness.at(20).cast(0, 7);
-        harness.at(30).cast(0, 7);
-        harness.at(31).delivers(1, &[(0, 7)]);
-        harness.at(32).delivers(1, &[(0, 7)]);
+        harness.at(10).broadcast(0, 7);
+        harness.at(20).broadcast(0, 7);
+        harness.at(30).broadcast(0, 7);
+        harness.at(31).deliver_all(1, &[(0, 7)]);
+        harness.at(32).deliver_all(1, &[(0, 7)]);
         assert_eq!(harness.measured(), (2, 12, 21, 2));
-        harness.at(33).delivers(1, &[(0, 7)]);
-        harness.at(34).delivers(0, &[(0, 7), (0, 7), (0, 7)]);
+        harness.at(33).deliver_all(1, &[(0, 7)]);
+        harness.at(34).deliver_all(0, &[(0, 7), (0, 7), (0, 7)]);
         assert_eq!(harness.measured(), (3, 3, 21, 0));
     }
 
     #[test]
-    fn who_failed_is_not_measured_and_who_recovers_is() {
+    fn ignores_byzantine_nodes_and_measures_recovered_nodes() {
         let mut harness = harness(4);
-        harness.at(0).cast(0, 7);
-        harness.at(0).cast(1, 8);
-        let fact = |harness: &mut Harness<_>, fact: Observation<'_, Port>| {
-            assert_eq!(harness.fact(&fact), Ok(()))
+        harness.at(0).broadcast(0, 7);
+        harness.at(0).broadcast(1, 8);
+        let observe = |harness: &mut Harness<_>, observation: Observation<'_, Port>| {
+            assert_eq!(harness.observe(&observation), Ok(()))
         };
-        fact(harness.at(1), Observation::Byzantine(NodeId(1)));
-        fact(harness.at(1), Observation::Crashed(NodeId(2)));
-        harness.at(2).delivers(1, &[(0, 7)]);
-        harness.at(2).delivers(3, &[(1, 8)]);
+        observe(harness.at(1), Observation::Byzantine(NodeId(1)));
+        observe(harness.at(1), Observation::Crashed(NodeId(2)));
+        harness.at(2).deliver_all(1, &[(0, 7)]);
+        harness.at(2).deliver_all(3, &[(1, 8)]);
         assert_eq!(harness.measured().0, 0);
-        fact(harness.at(50), Observation::Recovered(NodeId(2)));
-        harness.at(60).delivers(2, &[(0, 7)]);
+        observe(harness.at(50), Observation::Recovered(NodeId(2)));
+        harness.at(60).deliver_all(2, &[(0, 7)]);
         // A delivery that is replayed from the log at recovery is not a new delivery.
-        fact(harness.at(70), Observation::Recovered(NodeId(2)));
-        harness.at(70).delivers(2, &[(0, 7)]);
+        observe(harness.at(70), Observation::Recovered(NodeId(2)));
+        harness.at(70).deliver_all(2, &[(0, 7)]);
         assert_eq!(harness.measured(), (1, 60, 60, 2));
     }
 }

@@ -15,9 +15,9 @@ use sim_core::kernel::summary::{node_list, summary};
 
 use crate::multicast::port::{Broadcast, Deliver, Multicast};
 
-/// The number of first deliveries, and of last deliveries, that are stored per message. The times of the other
-/// deliveries matter only if all of the stored processes become faulty.
-pub(super) const LEADS_MAX: usize = 8;
+/// The maximum length of `Timing::first` and of `Timing::last`. The times of the deliveries in between are not stored,
+/// because they matter only if all processes in one of these lists become faulty.
+pub(super) const MAX_TIMED_DELIVERIES: usize = 8;
 
 /// A record for each message that was broadcast or delivered in a group.
 #[derive(Clone, Debug, Hash)]
@@ -34,8 +34,8 @@ pub(super) struct MessageTable<P> {
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct MessageRecord {
     /// The number of times that the message was broadcast.
-    pub(super) casts: u32,
-    pub(super) cast: Option<Moment>,
+    pub(super) broadcast_count: u32,
+    pub(super) last_broadcast: Option<Moment>,
     /// One entry per broadcast, if the table is timed. The k-th delivery at a process belongs to the k-th broadcast.
     timings: Vec<Timing>,
     /// The number of deliveries at all processes, excluding duplicates.
@@ -46,10 +46,10 @@ pub(super) struct MessageRecord {
     repeated: BTreeMap<NodeId, (Moment, u32)>,
 }
 
-/// The broadcast and delivery times of one of several identical messages.
+/// The time of one broadcast and the times of its deliveries. Identical broadcasts have separate timings.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Timing {
-    pub(super) cast: Option<Moment>,
+    pub(super) broadcast: Option<Moment>,
     /// The first deliveries.
     pub(super) first: Vec<(Moment, NodeId)>,
     /// The last deliveries, except those by processes that joined after the broadcast.
@@ -60,11 +60,11 @@ pub(super) struct Timing {
 
 impl Timing {
     fn add(&mut self, moment: Moment, node: NodeId, origin: NodeId, failures: &FailurePattern) {
-        if self.first.len() < LEADS_MAX {
+        if self.first.len() < MAX_TIMED_DELIVERIES {
             self.first.push((moment, node));
         }
-        if failures.is_member_since(node, self.cast.unwrap_or(moment)) {
-            if self.last.len() == LEADS_MAX {
+        if failures.is_member_since(node, self.broadcast.unwrap_or(moment)) {
+            if self.last.len() == MAX_TIMED_DELIVERIES {
                 self.last.pop_front();
             }
             self.last.push_back((moment, node));
@@ -106,20 +106,20 @@ impl<P: Payload> MessageTable<P> {
     ///
     /// Returns `None` for other observations, for deliveries by untrusted processes, and for deliveries that are
     /// replayed from a log.
-    pub(super) fn see<G: Guarantee>(
+    pub(super) fn observe<G: Guarantee>(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Multicast<P, G>>,
+        observation: &Observation<'_, Multicast<P, G>>,
     ) -> Option<(&MessageRecord, u32)> {
-        self.failures.observe(moment, fact);
-        match *fact {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Requested(node, Broadcast(payload)) => {
                 let record = self.records.entry((node, payload.clone())).or_default();
                 if self.is_timed {
-                    record.time_cast(moment, &self.failures, self.nodes);
+                    record.start_timing(moment, &self.failures, self.nodes);
                 }
-                record.casts += 1;
-                record.cast = Some(moment);
+                record.broadcast_count += 1;
+                record.last_broadcast = Some(moment);
                 None
             }
             Observation::Indicated(node, Deliver { origin, payload })
@@ -132,7 +132,7 @@ impl<P: Payload> MessageTable<P> {
                 }
                 let times = record.counts.add(node, self.nodes);
                 // Deliveries beyond the number of broadcasts are duplicates, which no other process has to deliver.
-                if times <= record.due() {
+                if times <= record.max_deliveries() {
                     record.delivered += 1;
                     if self.is_timed {
                         record
@@ -152,7 +152,10 @@ impl<P: Payload> MessageTable<P> {
     }
 
     /// Returns the correct processes that have been members since `moment`.
-    pub(super) fn bound_since(&self, moment: Moment) -> impl Iterator<Item = NodeId> + '_ {
+    pub(super) fn correct_members_since(
+        &self,
+        moment: Moment,
+    ) -> impl Iterator<Item = NodeId> + '_ {
         self.failures.correct_members_since(self.nodes, moment)
     }
 
@@ -166,82 +169,93 @@ impl<P: Payload> MessageTable<P> {
         last.rfind(|(_, node)| self.failures.is_correct_member_since(*node, moment))
     }
 
-    /// Checks the obligations that `obligation_for` returns. The closure is called for each broadcast with its sender,
-    /// record, number (starting at 1) and timing.
-    pub(super) fn settle(
+    /// Checks the obligations that `obligation_for` returns. The closure is called once per broadcast. Its arguments
+    /// are the sender, the message's record, the 1-based index among identical broadcasts, and the timing.
+    pub(super) fn check_deadlines(
         &self,
         end: &RunEnd,
-        owed: &dyn Fn(NodeId, &MessageRecord, u32, &Timing) -> Option<PendingDelivery>,
+        obligation_for: &dyn Fn(NodeId, &MessageRecord, u32, &Timing) -> Option<DeliveryObligation>,
     ) -> CheckResult {
-        let (mut settlement, mut one) = (ObligationSummary::default(), None);
+        let (mut outcomes, mut last_checked) = (ObligationSummary::default(), None);
         for ((origin, payload), record) in &self.records {
             for (timing, number) in record.timings.iter().zip(1..) {
-                let Some(due) = owed(*origin, record, number, timing) else {
+                let Some(obligation) = obligation_for(*origin, record, number, timing) else {
                     continue;
                 };
-                one = Some((payload, due.asked));
-                let (fate, by) = due.fate(end);
-                settlement.add(due.since, fate, &by, &|| {
+                last_checked = Some((payload, obligation.broadcast));
+                let (status, nodes) = obligation.status(end);
+                outcomes.add(obligation.since, status, &nodes, &|| {
                     let payload = match number {
                         1 => summary(payload),
                         _ => format!("{} (broadcast {number})", summary(payload)),
                     };
-                    due.describe(fate, &node_list(&by), *origin, &payload)
+                    obligation.describe(status, &node_list(&nodes), *origin, &payload)
                 });
             }
         }
         let correct = self.correct().count();
-        let held = match (settlement.count, one) {
-            (1, Some((payload, asked))) => {
-                let (payload, bound) = (summary(payload), self.bound_since(asked).count());
-                let held = format!("{bound} of {bound} correct nodes delivered {payload}");
-                match correct - bound {
+        let held = match (outcomes.count, last_checked) {
+            (1, Some((payload, broadcast))) => {
+                let (payload, members) = (
+                    summary(payload),
+                    self.correct_members_since(broadcast).count(),
+                );
+                let held = format!("{members} of {members} correct nodes delivered {payload}");
+                match correct - members {
                     0 => held,
                     later => format!("{held}; {later} joined later"),
                 }
             }
             (count, _) => format!("{count} messages, {correct} correct nodes"),
         };
-        settlement.into_result("message", held)
+        outcomes.into_result("message", held)
     }
 }
 
 /// An obligation to deliver a message.
 #[derive(Clone, Debug, Hash)]
-pub(super) struct PendingDelivery {
+pub(super) struct DeliveryObligation {
     pub(super) since: Moment,
     /// The moment of the broadcast. The obligation applies only to processes that were members at that moment.
-    pub(super) asked: Moment,
+    pub(super) broadcast: Moment,
     /// The process that triggered the obligation, and the verb for its action in the report, such as `delivered`.
-    pub(super) maker: (NodeId, &'static str),
+    pub(super) trigger: (NodeId, &'static str),
     /// The processes that have not delivered the message.
-    pub(super) by: Vec<NodeId>,
+    pub(super) missing: Vec<NodeId>,
     /// The last delivery, which may have been late.
     pub(super) last: Option<(Moment, NodeId)>,
 }
 
-impl PendingDelivery {
+impl DeliveryObligation {
     /// Returns the status of the obligation and the processes that are responsible for that status.
-    fn fate(&self, end: &RunEnd) -> (ObligationStatus, Vec<NodeId>) {
-        match (&self.by[..], self.last) {
+    fn status(&self, end: &RunEnd) -> (ObligationStatus, Vec<NodeId>) {
+        match (&self.missing[..], self.last) {
             ([], Some((at, node))) => (
                 end.obligation_status(self.since.at, Some(at.at)),
                 vec![node],
             ),
             ([], None) => (ObligationStatus::Discharged, Vec::new()),
-            (by, _) => (end.obligation_status(self.since.at, None), by.to_vec()),
+            (nodes, _) => (end.obligation_status(self.since.at, None), nodes.to_vec()),
         }
     }
 
-    fn describe(&self, fate: ObligationStatus, by: &str, origin: NodeId, payload: &str) -> String {
-        let (NodeId(who), did) = self.maker;
-        match fate {
-            ObligationStatus::Pending => format!("{by} had not delivered when the run ended"),
+    fn describe(
+        &self,
+        status: ObligationStatus,
+        nodes: &str,
+        origin: NodeId,
+        payload: &str,
+    ) -> String {
+        let (NodeId(trigger_node), verb) = self.trigger;
+        match status {
+            ObligationStatus::Pending => format!("{nodes} had not delivered when the run ended"),
             ObligationStatus::Late(at) => {
-                format!("node {who} {did} {payload}; {by} delivered {payload} only at {at}ms")
+                format!(
+                    "node {trigger_node} {verb} {payload}; {nodes} delivered {payload} only at {at}ms"
+                )
             }
             ObligationStatus::Violated | ObligationStatus::Discharged => format!(
-                "node {who} {did} {payload}; {by} never delivered {payload} from node {}",
+                "node {trigger_node} {verb} {payload}; {nodes} never delivered {payload} from node {}",
                 origin.0
             ),
         }
@@ -250,17 +264,17 @@ impl PendingDelivery {
 
 impl MessageRecord {
     /// Returns whether a delivery by `node` at the instant of `recovery` is replayed from its log. A process may replay
-    /// a message as many times as it had delivered it. Any further delivery is new.
+    /// a message once for each earlier delivery of that message. Any further delivery is new.
     fn is_repeated(&mut self, node: NodeId, recovery: Moment) -> bool {
         let (last, repeated) = self.repeated.entry(node).or_insert((recovery, 0));
         if *last != recovery {
             (*last, *repeated) = (recovery, 0);
         }
         *repeated += 1;
-        *repeated <= self.counts.times(node)
+        *repeated <= self.counts.count(node)
     }
 
-    /// Returns the timing of a broadcast by its number, starting at 1.
+    /// Returns the timing of one of the identical broadcasts. `number` is its 1-based index.
     fn timing(&mut self, number: u32) -> &mut Timing {
         let number = number as usize;
         if self.timings.len() < number {
@@ -272,12 +286,16 @@ impl MessageRecord {
     }
 
     /// Starts the timing of the next broadcast.
-    fn time_cast(&mut self, moment: Moment, failures: &FailurePattern, nodes: u32) {
-        self.timing(self.casts + 1).cast = Some(moment);
-        let Some(previous) = self.cast else { return };
+    fn start_timing(&mut self, moment: Moment, failures: &FailurePattern, nodes: u32) {
+        self.timing(self.broadcast_count + 1).broadcast = Some(moment);
+        let Some(previous) = self.last_broadcast else {
+            return;
+        };
         // A process that joined after the previous broadcast skips the earlier identical messages.
         for node in failures.correct_members_since(nodes, moment) {
-            while !failures.is_member_since(node, previous) && self.times(node) < self.casts {
+            while !failures.is_member_since(node, previous)
+                && self.delivery_count(node) < self.broadcast_count
+            {
                 self.counts.add(node, nodes);
             }
         }
@@ -285,13 +303,13 @@ impl MessageRecord {
 
     /// Returns the number of times that a process may deliver the message. The limit is 1 for a message that was never
     /// broadcast, because its first delivery is not a duplicate.
-    pub(super) fn due(&self) -> u32 {
-        self.casts.max(1)
+    pub(super) fn max_deliveries(&self) -> u32 {
+        self.broadcast_count.max(1)
     }
 
     /// Returns the number of times that `node` has delivered the message.
-    pub(super) fn times(&self, node: NodeId) -> u32 {
-        self.counts.times(node)
+    pub(super) fn delivery_count(&self, node: NodeId) -> u32 {
+        self.counts.count(node)
     }
 }
 
@@ -312,7 +330,7 @@ impl DeliveryCounts {
     }
 
     /// Removes all deliveries by `node`.
-    pub(super) fn forget(&mut self, node: NodeId) {
+    pub(super) fn remove(&mut self, node: NodeId) {
         if let Some(word) = self.once.get_mut(node.index() / 64) {
             *word &= !(1 << (node.0 % 64));
         }
@@ -321,11 +339,11 @@ impl DeliveryCounts {
 
     /// Returns the process with the lowest ID that has delivered the message.
     pub(super) fn first(&self) -> Option<NodeId> {
-        let (place, word) = (0_u32..).zip(&self.once).find(|(_, word)| **word != 0)?;
-        Some(NodeId(place * 64 + word.trailing_zeros()))
+        let (index, word) = (0_u32..).zip(&self.once).find(|(_, word)| **word != 0)?;
+        Some(NodeId(index * 64 + word.trailing_zeros()))
     }
 
-    fn times(&self, node: NodeId) -> u32 {
+    fn count(&self, node: NodeId) -> u32 {
         let word = self.once.get(node.index() / 64).copied().unwrap_or(0);
         let first = word >> (node.0 % 64) & 1;
         if first == 0 {

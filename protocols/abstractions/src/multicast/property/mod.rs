@@ -8,8 +8,8 @@
 //! recovery, a process may replay earlier deliveries from its log. These do not count as new deliveries.
 //!
 //! The ordering properties are defined for the crash-stop model. A recovered process has lost its position in the
-//! order, so it is no longer checked. A process counts as correct until it crashes, because the run could have
-//! continued without the crash and would have violated the order all the same.
+//! order, so it is no longer checked. Deliveries before a crash are checked, because the same run without that crash
+//! would violate the order.
 //!
 //! FIFO and causal order also apply to a process that omits messages. They stop applying to the broadcasts of a process
 //! once it recovers, joins or becomes Byzantine. Total order compares two processes only while neither has had any
@@ -19,13 +19,13 @@ mod agreement;
 mod broadcast_order;
 mod broadcast_queue;
 mod consistency;
+mod dissemination;
 #[cfg(test)]
 mod harness;
 mod latency;
 mod message_table;
 mod no_creation;
 mod no_duplication;
-mod spread;
 #[cfg(test)]
 mod tests;
 mod total_order;
@@ -44,14 +44,14 @@ use super::port::{
 use agreement::Agreement;
 use broadcast_order::BroadcastOrder;
 use consistency::Consistency;
-pub use latency::Latency;
+pub use dissemination::Dissemination;
+pub use latency::DeliveryLatency;
 use message_table::MessageTable;
 use no_creation::NoCreation;
 use no_duplication::NoDuplication;
-pub use spread::Dissemination;
-use total_order::SameOrder;
+use total_order::TotalOrderChecker;
 use totality::Totality;
-pub use validity::Receivers;
+pub use validity::RequiredReceivers;
 use validity::Validity;
 
 /// The port that the checkers observe. Requests and indications are the same for every guarantee, so fixing one
@@ -59,96 +59,96 @@ use validity::Validity;
 type Port<P> = Multicast<P, Reliable>;
 
 /// The properties that make up a multicast guarantee.
-pub trait Promises: Guarantee {
+pub trait Guarantees: Guarantee {
     /// The guaranteed properties, with their numbers in the literature.
-    const PROMISED: &'static [PropertyInfo];
+    const GUARANTEED: &'static [PropertyInfo];
     /// The processes that must deliver a message that a correct process broadcasts.
-    const VALIDITY: Receivers;
+    const VALIDITY: RequiredReceivers;
 }
 
-impl Promises for BestEffort {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for BestEffort {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         VALIDITY_FOR_ALL.numbered("BEB1"),
         NO_DUPLICATION.numbered("BEB2"),
         NO_CREATION.numbered("BEB3"),
     ];
-    const VALIDITY: Receivers = Receivers::Everybody;
+    const VALIDITY: RequiredReceivers = RequiredReceivers::AllCorrect;
 }
 
-impl Promises for Reliable {
-    const PROMISED: &'static [PropertyInfo] = &[VALIDITY, NO_DUPLICATION, NO_CREATION, AGREEMENT];
-    const VALIDITY: Receivers = Receivers::Caster;
+impl Guarantees for Reliable {
+    const GUARANTEED: &'static [PropertyInfo] = &[VALIDITY, NO_DUPLICATION, NO_CREATION, AGREEMENT];
+    const VALIDITY: RequiredReceivers = RequiredReceivers::Sender;
 }
 
-impl Promises for Uniform {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for Uniform {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         VALIDITY.numbered("URB1"),
         NO_DUPLICATION.numbered("URB2"),
         NO_CREATION.numbered("URB3"),
         UNIFORM_AGREEMENT,
     ];
-    const VALIDITY: Receivers = Receivers::Caster;
+    const VALIDITY: RequiredReceivers = RequiredReceivers::Sender;
 }
 
 /// Probabilistic validity (PB1) can only be evaluated over many runs. A single run reports `delivery_ratio` instead.
-impl Promises for Probabilistic {
-    const PROMISED: &'static [PropertyInfo] =
+impl Guarantees for Probabilistic {
+    const GUARANTEED: &'static [PropertyInfo] =
         &[NO_DUPLICATION.numbered("PB2"), NO_CREATION.numbered("PB3")];
-    const VALIDITY: Receivers = Receivers::Everybody;
+    const VALIDITY: RequiredReceivers = RequiredReceivers::AllCorrect;
 }
 
-impl Promises for FifoOrder {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for FifoOrder {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         VALIDITY.numbered("FRB1"),
         NO_DUPLICATION.numbered("FRB2"),
         NO_CREATION.numbered("FRB3"),
         AGREEMENT.numbered("FRB4"),
         FIFO_ORDER,
     ];
-    const VALIDITY: Receivers = Receivers::Caster;
+    const VALIDITY: RequiredReceivers = RequiredReceivers::Sender;
 }
 
-impl Promises for CausalOrder {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for CausalOrder {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         VALIDITY.numbered("CRB1"),
         NO_DUPLICATION.numbered("CRB2"),
         NO_CREATION.numbered("CRB3"),
         AGREEMENT.numbered("CRB4"),
         CAUSAL_ORDER,
     ];
-    const VALIDITY: Receivers = Receivers::Caster;
+    const VALIDITY: RequiredReceivers = RequiredReceivers::Sender;
 }
 
-impl Promises for TotalOrder {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for TotalOrder {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         VALIDITY.numbered("TOB1"),
         NO_DUPLICATION.numbered("TOB2"),
         NO_CREATION.numbered("TOB3"),
         AGREEMENT.numbered("TOB4"),
         TOTAL_ORDER,
     ];
-    const VALIDITY: Receivers = Receivers::Caster;
+    const VALIDITY: RequiredReceivers = RequiredReceivers::Sender;
 }
 
-impl Promises for Consistent {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for Consistent {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         VALIDITY_FOR_ALL.numbered("BCB1"),
         NO_DUPLICATION.numbered("BCB2"),
         INTEGRITY,
         CONSISTENCY,
     ];
-    const VALIDITY: Receivers = Receivers::Everybody;
+    const VALIDITY: RequiredReceivers = RequiredReceivers::AllCorrect;
 }
 
-impl Promises for ByzantineReliable {
-    const PROMISED: &'static [PropertyInfo] = &[
+impl Guarantees for ByzantineReliable {
+    const GUARANTEED: &'static [PropertyInfo] = &[
         VALIDITY_FOR_ALL.numbered("BRB1"),
         NO_DUPLICATION.numbered("BRB2"),
         INTEGRITY.numbered("BRB3"),
         CONSISTENCY.numbered("BRB4"),
         TOTALITY,
     ];
-    const VALIDITY: Receivers = Receivers::Everybody;
+    const VALIDITY: RequiredReceivers = RequiredReceivers::AllCorrect;
 }
 
 const VALIDITY_FOR_ALL: PropertyInfo = PropertyInfo {
@@ -237,9 +237,9 @@ const TOTALITY: PropertyInfo = PropertyInfo {
 
 /// Returns the properties that a scenario can assert for a multicast with guarantee `G`. The guaranteed properties come
 /// first.
-pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
+pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     PropertyInfo::assertable(
-        G::PROMISED,
+        G::GUARANTEED,
         &[
             VALIDITY_FOR_ALL,
             AGREEMENT,
@@ -256,13 +256,13 @@ pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
 
 /// Returns the checker for the property `name` in a group of `nodes` processes, or `None` if the name is unknown.
 #[must_use]
-pub fn checker<P: Payload, G: Promises>(
+pub fn checker<P: Payload, G: Guarantees>(
     name: &str,
     nodes: u32,
 ) -> Option<Box<dyn Property<Multicast<P, G>>>> {
     let property: Box<dyn Property<Port<P>>> = match name {
         "validity" => Box::new(Validity {
-            whom: G::VALIDITY,
+            receivers: G::VALIDITY,
             table: MessageTable::timed(nodes),
         }),
         "no_duplication" => Box::new(NoDuplication::new(MessageTable::new(nodes))),
@@ -275,16 +275,16 @@ pub fn checker<P: Payload, G: Promises>(
         "consistency" => Box::new(Consistency::new(nodes)),
         "fifo_order" => Box::new(BroadcastOrder::fifo(nodes)),
         "causal_order" => Box::new(BroadcastOrder::causal(nodes)),
-        "total_order" => Box::new(SameOrder::new(nodes)),
+        "total_order" => Box::new(TotalOrderChecker::new(nodes)),
         "totality" => Box::new(Totality::new(nodes)),
         _ => return None,
     };
-    let through = Adapted::new(property, |cast| Some(cast), |delivery| Some(delivery));
-    Some(Box::new(through))
+    let adapted = Adapted::new(property, |request| Some(request), |delivery| Some(delivery));
+    Some(Box::new(adapted))
 }
 
 /// Returns the result for an ordering property that held for `deliveries` deliveries. The property is not exercised
 /// unless some delivery was constrained by another message.
-fn kept(deliveries: u64, bound: bool) -> CheckResult {
-    CheckResult::held(if bound { deliveries } else { 0 }, "delivery")
+fn order_held(deliveries: u64, is_exercised: bool) -> CheckResult {
+    CheckResult::held(if is_exercised { deliveries } else { 0 }, "delivery")
 }

@@ -19,7 +19,7 @@ use crate::multicast::port::{Broadcast, Deliver};
 /// (integrity) applies only to correct senders and receivers.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct NoCreation<P> {
-    cast: BTreeSet<(NodeId, P)>,
+    broadcasts: BTreeSet<(NodeId, P)>,
     failures: FailurePattern,
     deliveries: u64,
 }
@@ -27,7 +27,7 @@ pub(super) struct NoCreation<P> {
 impl<P> NoCreation<P> {
     pub(super) const fn new() -> Self {
         NoCreation {
-            cast: BTreeSet::new(),
+            broadcasts: BTreeSet::new(),
             failures: FailurePattern::new(),
             deliveries: 0,
         }
@@ -38,23 +38,23 @@ impl<P: Payload> Property<Port<P>> for NoCreation<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<P>>,
+        observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Requested(node, Broadcast(payload)) => {
-                self.cast.insert((node, payload.clone()));
+                self.broadcasts.insert((node, payload.clone()));
             }
             Observation::Indicated(node, Deliver { origin, payload })
                 if !self.failures.is_untrusted(node) && !self.failures.is_untrusted(*origin) =>
             {
                 self.deliveries += 1;
-                if !self.cast.contains(&(*origin, payload.clone())) {
-                    let (who, payload, origin) = (node.0, summary(payload), origin.0);
-                    let what = format!(
-                        "node {who} delivered {payload} from node {origin}, which never broadcast it"
+                if !self.broadcasts.contains(&(*origin, payload.clone())) {
+                    let (receiver, payload, origin) = (node.0, summary(payload), origin.0);
+                    let description = format!(
+                        "node {receiver} delivered {payload} from node {origin}, which never broadcast it"
                     );
-                    return Err(Violation::new(moment, &[node], what));
+                    return Err(Violation::new(moment, &[node], description));
                 }
             }
             _ => (),

@@ -15,9 +15,9 @@ use crate::multicast::port::Deliver;
 /// Checks that no process delivers a message more often than it was broadcast. A message that was never broadcast may
 /// be delivered once.
 ///
-/// Deliveries by Byzantine processes are ignored. A Byzantine sender may substitute any payload in each requested
-/// broadcast, including the same payload twice. Its payload is therefore a duplicate only if the receiver has also
-/// delivered more messages from that sender than the sender was requested to broadcast.
+/// Deliveries by Byzantine processes are ignored. A Byzantine sender may replace the payload of each requested
+/// broadcast, and may use the same payload twice. A repeated payload from such a sender is therefore a duplicate only
+/// if the receiver has delivered more messages from that sender, in total, than the sender was requested to broadcast.
 ///
 /// At the instant of its recovery, a process may repeat each of its earlier deliveries once.
 #[derive(Clone, Debug, Hash)]
@@ -25,7 +25,7 @@ pub(super) struct NoDuplication<P> {
     table: MessageTable<P>,
     deliveries: u64,
     /// The Byzantine senders with a payload that some process delivered more often than it was requested.
-    repeaters: BTreeSet<NodeId>,
+    repeating_senders: BTreeSet<NodeId>,
 }
 
 impl<P: Payload> NoDuplication<P> {
@@ -33,20 +33,25 @@ impl<P: Payload> NoDuplication<P> {
         NoDuplication {
             table,
             deliveries: 0,
-            repeaters: BTreeSet::new(),
+            repeating_senders: BTreeSet::new(),
         }
     }
 
-    /// Returns a payload from a Byzantine sender that `node` has delivered too often. Returns `None` unless the total
-    /// number of its deliveries from that sender exceeds the number of requested broadcasts.
-    fn repeated_by(&self, traitor: NodeId, node: NodeId) -> Option<(&P, &MessageRecord)> {
+    /// Returns a payload from the Byzantine `sender` that `node` has delivered too often. Returns `None` if `node` has
+    /// delivered no more messages from `sender`, in total, than `sender` was requested to broadcast.
+    fn find_duplicate(&self, sender: NodeId, node: NodeId) -> Option<(&P, &MessageRecord)> {
         let all = self.table.records.iter();
         let mut own = all.filter_map(|((origin, payload), record)| {
-            (*origin == traitor).then_some((payload, record))
+            (*origin == sender).then_some((payload, record))
         });
-        let casts: u32 = own.clone().map(|(_, record)| record.casts).sum();
-        let delivered: u32 = own.clone().map(|(_, record)| record.times(node)).sum();
-        own.find(|(_, record)| delivered > casts && record.times(node) > record.due())
+        let broadcasts: u32 = own.clone().map(|(_, record)| record.broadcast_count).sum();
+        let delivered: u32 = own
+            .clone()
+            .map(|(_, record)| record.delivery_count(node))
+            .sum();
+        own.find(|(_, record)| {
+            delivered > broadcasts && record.delivery_count(node) > record.max_deliveries()
+        })
     }
 }
 
@@ -54,33 +59,38 @@ impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<P>>,
+        observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
-        let seen = self.table.see(moment, fact);
+        let delivery = self.table.observe(moment, observation);
         let (Some((record, times)), Observation::Indicated(node, Deliver { origin, payload })) =
-            (seen, fact)
+            (delivery, observation)
         else {
             return Ok(());
         };
         self.deliveries += 1;
-        let (mut payload, mut times, mut due) = (payload, times, record.due());
-        if times > due && self.table.failures.is_untrusted(*origin) {
-            self.repeaters.insert(*origin);
+        let (mut payload, mut times, mut limit) = (payload, times, record.max_deliveries());
+        if times > limit && self.table.failures.is_untrusted(*origin) {
+            self.repeating_senders.insert(*origin);
         }
-        if self.repeaters.contains(origin) {
-            let Some((repeated, record)) = self.repeated_by(*origin, *node) else {
+        if self.repeating_senders.contains(origin) {
+            let Some((repeated, record)) = self.find_duplicate(*origin, *node) else {
                 return Ok(());
             };
-            (payload, times, due) = (repeated, record.times(*node), record.due());
+            (payload, times, limit) = (
+                repeated,
+                record.delivery_count(*node),
+                record.max_deliveries(),
+            );
         }
-        if times <= due {
+        if times <= limit {
             return Ok(());
         }
-        let cast = if due == 1 { "once" } else { "less often" };
-        let (who, payload) = (node.0, summary(payload));
-        let what =
-            format!("node {who} delivered {payload} {times} times, but it was broadcast {cast}");
-        Err(Violation::new(moment, &[*node], what))
+        let frequency = if limit == 1 { "once" } else { "less often" };
+        let (receiver, payload) = (node.0, summary(payload));
+        let description = format!(
+            "node {receiver} delivered {payload} {times} times, but it was broadcast {frequency}"
+        );
+        Err(Violation::new(moment, &[*node], description))
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {

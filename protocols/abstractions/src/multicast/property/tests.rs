@@ -9,7 +9,7 @@ use crate::test_support::is_violated;
 
 type Port = Multicast<u8, BestEffort>;
 
-const CAST: Observation<'_, Port> = Observation::Requested(NodeId(0), &Broadcast(7));
+const BROADCAST: Observation<'_, Port> = Observation::Requested(NodeId(0), &Broadcast(7));
 
 const fn deliver(node: u32) -> Observation<'static, Port> {
     Observation::Indicated(
@@ -21,36 +21,36 @@ const fn deliver(node: u32) -> Observation<'static, Port> {
     )
 }
 
-fn violates_both(nodes: u32, facts: &[(u64, Observation<'_, Port>)]) -> bool {
+fn violates_both(nodes: u32, history: &[(u64, Observation<'_, Port>)]) -> bool {
     let [validity, agreement] =
-        ["validity", "agreement"].map(|name| is_violated(checker(name, nodes), facts));
+        ["validity", "agreement"].map(|name| is_violated(checker(name, nodes), history));
     assert_eq!(validity, agreement);
     validity
 }
 
 #[test]
-fn each_identical_cast_has_its_own_deadline() {
-    let facts = |first| {
+fn each_identical_broadcast_has_its_own_deadline() {
+    let history = |first| {
         [
-            (0, CAST),
+            (0, BROADCAST),
             (0, deliver(0)),
             (first, deliver(1)),
-            (200, CAST),
+            (200, BROADCAST),
             (200, deliver(0)),
             (210, deliver(1)),
         ]
     };
-    assert!(violates_both(2, &facts(150)));
-    assert!(!violates_both(2, &facts(50)));
+    assert!(violates_both(2, &history(150)));
+    assert!(!violates_both(2, &history(50)));
 }
 
 #[test]
-fn a_crash_of_the_last_deliverer_hides_no_late_delivery() {
+fn crash_of_last_deliverer_does_not_hide_late_delivery() {
     let crash = Observation::Crashed(NodeId(2));
     assert!(violates_both(
         3,
         &[
-            (0, CAST),
+            (0, BROADCAST),
             (0, deliver(0)),
             (150, deliver(1)),
             (160, deliver(2)),
@@ -60,19 +60,19 @@ fn a_crash_of_the_last_deliverer_hides_no_late_delivery() {
 }
 
 #[test]
-fn a_new_member_delivers_only_the_later_of_identical_casts() {
-    let facts = [
-        (0, Observation::Away(NodeId(1))),
+fn new_member_skips_identical_broadcasts_before_its_join() {
+    let history = [
+        (0, Observation::Absent(NodeId(1))),
         (0, Observation::Crashed(NodeId(1))),
-        (0, CAST),
+        (0, BROADCAST),
         (0, deliver(0)),
         (10, Observation::Recovered(NodeId(1))),
-        (20, CAST),
+        (20, BROADCAST),
         (20, deliver(0)),
         (30, deliver(1)),
     ];
-    assert!(violates_both(2, &facts[..7]));
-    assert!(!violates_both(2, &facts));
+    assert!(violates_both(2, &history[..7]));
+    assert!(!violates_both(2, &history));
 }
 
 #[test]
@@ -84,12 +84,12 @@ fn consistency_ignores_a_process_that_omits_messages() {
             payload: 8,
         },
     );
-    let facts = [
+    let history = [
         (0, Observation::Omitted(NodeId(1))),
-        (0, CAST),
+        (0, BROADCAST),
         (1, deliver(0)),
         (2, other),
     ];
-    assert!(!is_violated(checker("consistency", 2), &facts));
-    assert!(is_violated(checker("consistency", 2), &facts[1..]));
+    assert!(!is_violated(checker("consistency", 2), &history));
+    assert!(is_violated(checker("consistency", 2), &history[1..]));
 }

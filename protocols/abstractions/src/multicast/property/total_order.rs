@@ -1,7 +1,8 @@
 //! The `total_order` property (TOB5).
 //!
-//! For each pair of processes, the checker stores the highest position, in each one's delivery order, of a message that
-//! both have delivered. The next message that they have in common must have a higher position.
+//! Each process numbers its deliveries with consecutive positions. For each pair of processes, the checker stores the
+//! position at each process of the last message that both have delivered. The next message that both deliver must have
+//! a higher position at both processes.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -17,11 +18,11 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::summary::summary;
 
-use super::{Port, kept};
+use super::{Port, order_held};
 use crate::multicast::port::{Broadcast, Deliver};
 
 /// The number of recent deliveries that are stored per process, so that a violation can name the conflicting message.
-const RECENT_MAX: usize = 64;
+const MAX_RECENT_DELIVERIES: usize = 64;
 
 /// Checks that if two correct processes both deliver m1 and m2, they deliver them in the same order.
 ///
@@ -31,21 +32,21 @@ const RECENT_MAX: usize = 64;
 ///
 /// The checker stores only the messages that some fault-free process has not delivered yet.
 #[derive(Clone, Debug, Hash)]
-pub(super) struct SameOrder<P> {
+pub(super) struct TotalOrderChecker<P> {
     nodes: u32,
     failures: FailurePattern,
     /// The messages that some process has not delivered yet, by sender and payload.
-    open: BTreeMap<(NodeId, P), OpenMessage>,
+    unstable: BTreeMap<(NodeId, P), UnstableMessage>,
     orders: Vec<DeliveryLog<P>>,
     deliveries: u64,
     /// Whether two processes have delivered the same two messages.
-    bound: bool,
+    is_exercised: bool,
 }
 
 /// A message, or several identical messages, that some process has not delivered yet.
 #[derive(Clone, Debug, Default, Hash)]
-struct OpenMessage {
-    casts: usize,
+struct UnstableMessage {
+    broadcast_count: usize,
     /// For each delivered broadcast, its position in each process's delivery order. Positions start at 1, and 0 means
     /// undelivered.
     copies: Vec<Vec<u64>>,
@@ -56,36 +57,36 @@ struct OpenMessage {
 struct DeliveryLog<P> {
     /// The number of delivered messages.
     length: u64,
-    /// For each other process, the highest position in this log of a message that both have delivered.
+    /// For each other process, the position in this log of the last message that both processes have delivered.
     shared: Vec<u64>,
     /// The most recent deliveries, each with its moment.
     recent: VecDeque<(Moment, (NodeId, P))>,
 }
 
 /// A pair of messages that two processes delivered in opposite orders.
-struct Reversal {
+struct OrderConflict {
     /// The other process.
     other: NodeId,
     /// A description of the message that the other process delivered second and this process delivered first.
     later: String,
     /// The moment at which this process delivered that message, if it is still among the recent deliveries.
-    came: Option<Moment>,
+    delivered_at: Option<Moment>,
 }
 
-impl<P: Payload> SameOrder<P> {
+impl<P: Payload> TotalOrderChecker<P> {
     pub(super) fn new(nodes: u32) -> Self {
-        let nobody = DeliveryLog {
+        let empty_log = DeliveryLog {
             length: 0,
             shared: Vec::new(),
             recent: VecDeque::new(),
         };
-        SameOrder {
+        TotalOrderChecker {
             nodes,
             failures: FailurePattern::new(),
-            open: BTreeMap::new(),
-            orders: vec![nobody; nodes as usize],
+            unstable: BTreeMap::new(),
+            orders: vec![empty_log; nodes as usize],
             deliveries: 0,
-            bound: false,
+            is_exercised: false,
         }
     }
 
@@ -96,70 +97,70 @@ impl<P: Payload> SameOrder<P> {
         node: NodeId,
         origin: NodeId,
         payload: &P,
-    ) -> Option<Reversal> {
+    ) -> Option<OrderConflict> {
         let key = (origin, payload.clone());
-        let copy = self.open.get_mut(&key)?.next(node, self.nodes)?;
+        let copy = self.unstable.get_mut(&key)?.next(node, self.nodes)?;
         self.deliveries += 1;
-        let place = self.orders[node.index()].push((moment, key.clone()), self.nodes);
-        copy[node.index()] = place;
+        let position = self.orders[node.index()].push((moment, key.clone()), self.nodes);
+        copy[node.index()] = position;
         let (failures, orders) = (&self.failures, &mut self.orders);
-        for (other, there) in (0..).map(NodeId).zip(copy.iter().copied()) {
-            if other == node || there == 0 || !failures.is_fault_free(other) {
+        for (other, other_position) in (0..).map(NodeId).zip(copy.iter().copied()) {
+            if other == node || other_position == 0 || !failures.is_fault_free(other) {
                 continue;
             }
-            let before = mem::replace(&mut orders[node.index()].shared[other.index()], place);
-            self.bound |= before > 0;
+            let before = mem::replace(&mut orders[node.index()].shared[other.index()], position);
+            self.is_exercised |= before > 0;
             let order = &mut orders[other.index()];
             let shared = &mut order.shared[node.index()];
-            if there < *shared {
+            if other_position < *shared {
                 let last = *shared;
                 let last = order.at(last).map(|(_, message)| message.clone());
-                let here = orders[node.index()].recent.iter().rev();
-                let came = here
+                let recent = orders[node.index()].recent.iter().rev();
+                let delivered_at = recent
                     .filter(|(_, message)| Some(message) == last.as_ref())
                     .map(|(at, _)| *at);
-                return Some(Reversal {
+                return Some(OrderConflict {
                     other,
-                    came: came.last(),
+                    delivered_at: delivered_at.last(),
                     later: last.map_or_else(
                         || "another message".into(),
                         |(origin, payload)| format!("{} from node {}", summary(&payload), origin.0),
                     ),
                 });
             }
-            *shared = there;
+            *shared = other_position;
         }
-        if self.open[&key].is_settled(failures, self.nodes) {
-            self.open.remove(&key);
+        if self.unstable[&key].is_stable(failures, self.nodes) {
+            self.unstable.remove(&key);
         }
         None
     }
 }
 
-impl OpenMessage {
-    /// Returns the positions of the oldest identical broadcast that `node` has not delivered, or `None` if it has
-    /// delivered all of them.
+impl UnstableMessage {
+    /// Finds the oldest identical broadcast that `node` has not delivered, and returns its entry in `copies`. Returns
+    /// `None` if `node` has delivered all of them.
     fn next(&mut self, node: NodeId, nodes: u32) -> Option<&mut Vec<u64>> {
-        let place = match self.copies.iter().position(|copy| copy[node.index()] == 0) {
-            Some(place) => place,
-            None if self.copies.len() < self.casts => {
+        let position = match self.copies.iter().position(|copy| copy[node.index()] == 0) {
+            Some(position) => position,
+            None if self.copies.len() < self.broadcast_count => {
                 self.copies.push(vec![0; nodes as usize]);
                 self.copies.len() - 1
             }
             None => return None,
         };
-        Some(&mut self.copies[place])
+        Some(&mut self.copies[position])
     }
 
     /// Returns whether every fault-free process has delivered the message as often as it was broadcast.
-    fn is_settled(&self, failures: &FailurePattern, nodes: u32) -> bool {
+    fn is_stable(&self, failures: &FailurePattern, nodes: u32) -> bool {
         let by_all = |copy: &Vec<u64>| {
-            let mut judged = (0..nodes)
+            let mut checked = (0..nodes)
                 .map(NodeId)
                 .filter(|n| failures.is_fault_free(*n));
-            judged.all(|node| copy[node.index()] > 0)
+            checked.all(|node| copy[node.index()] > 0)
         };
-        self.copies.len() == self.casts && self.copies.iter().all(by_all)
+        self.copies.len() == self.broadcast_count && self.copies.iter().all(by_all)
     }
 }
 
@@ -168,36 +169,43 @@ impl<P: Payload> DeliveryLog<P> {
     fn push(&mut self, message: (Moment, (NodeId, P)), nodes: u32) -> u64 {
         self.length += 1;
         self.shared.resize(nodes as usize, 0);
-        if self.recent.len() == RECENT_MAX {
+        if self.recent.len() == MAX_RECENT_DELIVERIES {
             self.recent.pop_front();
         }
         self.recent.push_back(message);
         self.length
     }
 
-    /// Returns the delivery at a position, if it is among the recent deliveries.
-    fn at(&self, place: u64) -> Option<&(Moment, (NodeId, P))> {
-        let back = usize::try_from(self.length - place).ok()?;
+    /// Returns the delivery at `position`, or `None` if it is no longer among the recent deliveries.
+    fn at(&self, position: u64) -> Option<&(Moment, (NodeId, P))> {
+        let back = usize::try_from(self.length - position).ok()?;
         self.recent.iter().rev().nth(back)
     }
 }
 
-impl<P: Payload> Property<Port<P>> for SameOrder<P> {
+impl<P: Payload> Property<Port<P>> for TotalOrderChecker<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<P>>,
+        observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
-        match *fact {
+        match *observation {
             Observation::Requested(node, Broadcast(payload)) => {
-                self.open.entry((node, payload.clone())).or_default().casts += 1;
+                self.unstable
+                    .entry((node, payload.clone()))
+                    .or_default()
+                    .broadcast_count += 1;
             }
             Observation::Indicated(node, Deliver { origin, payload }) => {
                 if self.failures.is_fault_free(node)
-                    && let Some(reversal) = self.on_delivery(moment, node, *origin, payload)
+                    && let Some(conflict) = self.on_delivery(moment, node, *origin, payload)
                 {
-                    let Reversal { other, later, came } = reversal;
-                    let what = format!(
+                    let OrderConflict {
+                        other,
+                        later,
+                        delivered_at,
+                    } = conflict;
+                    let description = format!(
                         "node {} delivered {} from node {} before {later}, but node {} delivered them in the opposite order",
                         other.0,
                         summary(payload),
@@ -205,16 +213,16 @@ impl<P: Payload> Property<Port<P>> for SameOrder<P> {
                         node.0
                     );
                     return Err(Violation {
-                        conflicts_with: came,
-                        ..Violation::new(moment, &[other, node], what)
+                        conflicts_with: delivered_at,
+                        ..Violation::new(moment, &[other, node], description)
                     });
                 }
             }
             _ => {
-                if self.failures.observe(moment, fact) {
+                if self.failures.observe(moment, observation) {
                     let (failures, nodes) = (&self.failures, self.nodes);
-                    self.open
-                        .retain(|_, message| !message.is_settled(failures, nodes));
+                    self.unstable
+                        .retain(|_, message| !message.is_stable(failures, nodes));
                 }
             }
         }
@@ -222,7 +230,7 @@ impl<P: Payload> Property<Port<P>> for SameOrder<P> {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        kept(self.deliveries, self.bound)
+        order_held(self.deliveries, self.is_exercised)
     }
 }
 
@@ -231,19 +239,19 @@ mod tests {
     use super::super::harness::Harness;
     use super::*;
 
-    fn harness() -> Harness<SameOrder<u32>> {
-        let mut harness = Harness::new(SameOrder::new(4));
+    fn harness() -> Harness<TotalOrderChecker<u32>> {
+        let mut harness = Harness::new(TotalOrderChecker::new(4));
         for payload in 1..=4 {
-            harness.cast(0, payload);
+            harness.broadcast(0, payload);
         }
         harness
     }
 
     #[test]
-    fn two_processes_must_not_differ() {
+    fn detects_opposite_delivery_orders() {
         let mut harness = harness();
-        harness.delivers(1, &[(0, 1), (0, 2)]);
-        harness.delivers(2, &[(0, 2)]);
+        harness.deliver_all(1, &[(0, 1), (0, 2)]);
+        harness.deliver_all(2, &[(0, 2)]);
         assert_eq!(
             harness.deliver(2, 0, 1),
             Err(
@@ -256,11 +264,11 @@ mod tests {
     /// The order may differ from the broadcast order and may have gaps. A cycle across three processes is allowed if no
     /// pair disagrees.
     #[test]
-    fn nothing_is_asked_of_what_only_one_of_two_delivers() {
+    fn only_common_messages_are_compared() {
         let mut harness = harness();
-        harness.delivers(1, &[(0, 2), (0, 1)]);
-        harness.delivers(2, &[(0, 1), (0, 3)]);
-        harness.delivers(3, &[(0, 3), (0, 2)]);
+        harness.deliver_all(1, &[(0, 2), (0, 1)]);
+        harness.deliver_all(2, &[(0, 1), (0, 3)]);
+        harness.deliver_all(3, &[(0, 3), (0, 2)]);
         assert!(
             harness.deliver(3, 0, 1).is_err(),
             "node 2 delivered 1 before 3"
@@ -269,62 +277,62 @@ mod tests {
 
     /// A reversed pair is a violation regardless of the distance between the two deliveries.
     #[test]
-    fn a_message_that_comes_much_too_late_is_caught() {
-        let mut harness = Harness::new(SameOrder::new(4));
+    fn detects_conflict_between_distant_deliveries() {
+        let mut harness = Harness::new(TotalOrderChecker::new(4));
         let all = (0..100).map(|payload| (0, payload)).collect::<Vec<_>>();
         for (origin, payload) in &all {
-            harness.cast(*origin, *payload);
+            harness.broadcast(*origin, *payload);
         }
-        harness.delivers(0, &all);
-        harness.delivers(1, &all[1..]);
-        let what = harness
+        harness.deliver_all(0, &all);
+        harness.deliver_all(1, &all[1..]);
+        let description = harness
             .deliver(1, 0, 0)
             .expect_err("node 1 delivered the first message last");
         assert!(
-            what.contains("0 from node 0 before 99 from node 0"),
-            "{what}"
+            description.contains("0 from node 0 before 99 from node 0"),
+            "{description}"
         );
     }
 
     /// Identical messages are matched in delivery order, and duplicates are ignored.
     #[test]
-    fn what_looks_alike_may_change_places() {
+    fn identical_messages_are_matched_in_order() {
         let mut harness = harness();
-        harness.cast(0, 1);
-        harness.delivers(1, &[(0, 1), (0, 2), (0, 1)]);
-        harness.delivers(2, &[(0, 1), (0, 2), (0, 1), (0, 1), (0, 2)]);
+        harness.broadcast(0, 1);
+        harness.deliver_all(1, &[(0, 1), (0, 2), (0, 1)]);
+        harness.deliver_all(2, &[(0, 1), (0, 2), (0, 1), (0, 1), (0, 2)]);
         let mut twice = self::harness();
-        twice.delivers(1, &[(0, 1), (0, 1), (0, 2)]);
-        twice.delivers(2, &[(0, 1), (0, 2), (0, 1)]);
+        twice.deliver_all(1, &[(0, 1), (0, 1), (0, 2)]);
+        twice.deliver_all(2, &[(0, 1), (0, 2), (0, 1)]);
     }
 
     #[test]
-    fn whoever_crashed_or_failed_is_exempt() {
+    fn crashed_and_byzantine_processes_are_exempt() {
         for exempt in [
             Observation::Crashed(NodeId(1)),
             Observation::Byzantine(NodeId(2)),
         ] {
             let mut harness = harness();
-            harness.delivers(1, &[(0, 1), (0, 2)]);
-            assert_eq!(harness.fact(&exempt), Ok(()));
-            harness.delivers(2, &[(0, 2), (0, 1)]);
+            harness.deliver_all(1, &[(0, 1), (0, 2)]);
+            assert_eq!(harness.observe(&exempt), Ok(()));
+            harness.deliver_all(2, &[(0, 2), (0, 1)]);
         }
     }
 
     #[test]
-    fn unless_two_processes_share_two_messages_there_is_nothing_to_judge() {
+    fn not_exercised_without_two_common_messages() {
         let mut harness = harness();
-        harness.delivers(1, &[(0, 2), (0, 1)]);
-        harness.delivers(2, &[(0, 3), (0, 1)]);
+        harness.deliver_all(1, &[(0, 2), (0, 1)]);
+        harness.deliver_all(2, &[(0, 3), (0, 1)]);
         assert_eq!(harness.finish(), CheckResult::NotExercised);
-        harness.delivers(3, &[(0, 2), (0, 1)]);
+        harness.deliver_all(3, &[(0, 2), (0, 1)]);
         assert_eq!(harness.finish(), CheckResult::Held("6 deliveries".into()));
     }
 
     #[test]
-    fn forgets_what_everybody_has_delivered() {
-        let mut harness = Harness::new(SameOrder::new(4));
-        let held = |checker: &SameOrder<u32>| checker.open.len();
-        assert!(harness.a_million_deliveries(held) <= 40);
+    fn discards_stable_messages() {
+        let mut harness = Harness::new(TotalOrderChecker::new(4));
+        let size = |checker: &TotalOrderChecker<u32>| checker.unstable.len();
+        assert!(harness.peak_size_in_long_run(size) <= 40);
     }
 }

@@ -13,7 +13,7 @@ use super::{Agreement, Port};
 use crate::multicast::port::Deliver;
 
 /// Checks that if a correct process delivers a message for a broadcast, every correct process eventually delivers a
-/// message for that broadcast. The messages need not be equal, which is the separate consistency property.
+/// message for that broadcast. The messages need not be equal; the `consistency` property checks that separately.
 ///
 /// Cachin, Guerraoui and Rodrigues use a separate instance for each broadcast. The port has no instance IDs, so this
 /// checker applies agreement to delivery counts: if a correct process delivers k messages from a sender, every correct
@@ -30,7 +30,7 @@ pub(super) struct Totality<P> {
     table: MessageTable<P>,
     /// The number of delivered messages, by receiver and sender.
     delivered: BTreeMap<(NodeId, NodeId), u32>,
-    numbers: Agreement<Nth>,
+    count_agreement: Agreement<Nth>,
 }
 
 /// The position of a delivery among the deliveries from the same sender, starting at 1.
@@ -48,7 +48,7 @@ impl<P: Payload> Totality<P> {
         Totality {
             table: MessageTable::new(nodes),
             delivered: BTreeMap::new(),
-            numbers: Agreement {
+            count_agreement: Agreement {
                 uniform: false,
                 table: MessageTable::timed(nodes),
             },
@@ -60,12 +60,12 @@ impl<P: Payload> Property<Port<P>> for Totality<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<P>>,
+        observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
-        let seen = self.table.see(moment, fact);
-        let counts = seen.is_some_and(|(record, times)| times <= record.due());
+        let delivery = self.table.observe(moment, observation);
+        let counts = delivery.is_some_and(|(record, times)| times <= record.max_deliveries());
         let nth;
-        let fact = match *fact {
+        let observation = match *observation {
             Observation::Indicated(node, Deliver { origin, .. }) if counts => {
                 let (count, origin) = (self.delivered.entry((node, *origin)).or_insert(0), *origin);
                 *count += 1;
@@ -76,12 +76,14 @@ impl<P: Payload> Property<Port<P>> for Totality<P> {
             Observation::Recovered(node) if self.table.failures.last_join(node) == Some(moment) => {
                 Some(Observation::Excluded(node))
             }
-            _ => fact.project(|_| None, |_| None),
+            _ => observation.project(|_| None, |_| None),
         };
-        fact.map_or(Ok(()), |fact| self.numbers.observe(moment, &fact))
+        observation.map_or(Ok(()), |observation| {
+            self.count_agreement.observe(moment, &observation)
+        })
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        self.numbers.finish(end)
+        self.count_agreement.finish(end)
     }
 }

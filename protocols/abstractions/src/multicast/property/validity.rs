@@ -4,15 +4,15 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
 use super::Port;
-use super::message_table::{MessageTable, PendingDelivery};
+use super::message_table::{DeliveryObligation, MessageTable};
 
 /// The processes that must deliver a message that a correct process broadcasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Receivers {
+pub enum RequiredReceivers {
     /// Every correct process, as in best-effort broadcast.
-    Everybody,
+    AllCorrect,
     /// Only the sender, as in reliable broadcast. Agreement then extends the delivery to the other processes.
-    Caster,
+    Sender,
 }
 
 /// Checks that if a correct process broadcasts a message, the required receivers eventually deliver it. Depending on
@@ -23,7 +23,7 @@ pub enum Receivers {
 /// Processes that joined after the broadcast are exempt.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Validity<P> {
-    pub(super) whom: Receivers,
+    pub(super) receivers: RequiredReceivers,
     pub(super) table: MessageTable<P>,
 }
 
@@ -31,38 +31,45 @@ impl<P: Payload> Property<Port<P>> for Validity<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Port<P>>,
+        observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
-        self.table.see(moment, fact);
+        self.table.observe(moment, observation);
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let table = &self.table;
-        let finding = table.settle(end, &|origin, record, number, timing| {
-            let is_bound = |cast: &_| table.failures.is_correct_member_since(origin, *cast);
-            let since = timing.cast.filter(is_bound)?;
-            let owes = |node: &_| record.times(*node) < number;
-            let (by, last) = match self.whom {
-                Receivers::Everybody => (
-                    table.bound_since(since).filter(owes).collect(),
+        let result = table.check_deadlines(end, &|origin, record, number, timing| {
+            let is_sender_correct =
+                |broadcast: &_| table.failures.is_correct_member_since(origin, *broadcast);
+            let since = timing.broadcast.filter(is_sender_correct)?;
+            let is_missing = |node: &_| record.delivery_count(*node) < number;
+            let (missing, last) = match self.receivers {
+                RequiredReceivers::AllCorrect => (
+                    table
+                        .correct_members_since(since)
+                        .filter(is_missing)
+                        .collect(),
                     table.last_delivery(timing, since),
                 ),
-                Receivers::Caster => ([origin].into_iter().filter(owes).collect(), timing.own),
+                RequiredReceivers::Sender => (
+                    [origin].into_iter().filter(is_missing).collect(),
+                    timing.own,
+                ),
             };
-            Some(PendingDelivery {
+            Some(DeliveryObligation {
                 since,
-                asked: since,
-                maker: (origin, "cast"),
-                by,
+                broadcast: since,
+                trigger: (origin, "broadcast"),
+                missing,
                 last,
             })
         });
-        match (self.whom, finding) {
-            (Receivers::Caster, CheckResult::Held(_)) => {
+        match (self.receivers, result) {
+            (RequiredReceivers::Sender, CheckResult::Held(_)) => {
                 CheckResult::Held("senders delivered their own messages".into())
             }
-            (_, finding) => finding,
+            (_, result) => result,
         }
     }
 }

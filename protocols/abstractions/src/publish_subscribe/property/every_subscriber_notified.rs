@@ -1,4 +1,4 @@
-//! The `every_subscriber_notified` and `every_miss_told` properties.
+//! The `every_subscriber_notified` and `every_miss_reported` properties.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -15,75 +15,83 @@ use crate::publish_subscribe::{Topic, TopicFilter};
 /// Checks that a correct client that is subscribed to a topic when an event is published on it eventually receives the
 /// event.
 ///
-/// A subscription starts with `Subscribed` and survives crashes of its client. It ends with the request to unsubscribe,
-/// which also waives the notifications in flight. An event requires no notification if the broker rejects it, or if its
-/// publisher crashes before it is accepted. A Byzantine publisher counts as crashed, and a Byzantine subscriber as
-/// unsubscribed.
+/// A subscription starts with `Subscribed` and survives crashes of its client. It ends with the request to unsubscribe.
+/// Notifications that are still in flight at that time need not arrive. An event requires no notification if the broker
+/// rejects it, or if its publisher crashes before the event is accepted. A Byzantine publisher counts as crashed, and a
+/// Byzantine subscriber as unsubscribed.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct EverySubscriberNotified {
     /// Whether reporting a missed notification to the publisher also discharges the obligation.
-    or_told: bool,
+    allows_reported_miss: bool,
     failures: FailurePattern,
     subscriptions: BTreeMap<NodeId, BTreeSet<TopicFilter>>,
     /// The number of pending unsubscribe requests per client and filter. While one is pending, a `Subscribed`
     /// indication is stale.
-    leaving: BTreeMap<(NodeId, TopicFilter), u32>,
+    pending_unsubscribes: BTreeMap<(NodeId, TopicFilter), u32>,
     /// The pending notifications by event and subscriber, each with its topic.
-    owed: Obligations<(MessageId, NodeId), Topic>,
+    obligations: Obligations<(MessageId, NodeId), Topic>,
     /// The events whose publishers have not received a confirmation or rejection yet.
-    unanswered: BTreeSet<MessageId>,
+    unconfirmed: BTreeSet<MessageId>,
     notified: u64,
 }
 
 impl EverySubscriberNotified {
-    /// Creates the checker for `every_miss_told`: either the subscriber eventually receives the event, or the publisher
+    /// Creates the checker for `every_miss_reported`: either the subscriber eventually receives the event, or the publisher
     /// is notified of the miss. The property applies only to the events of correct publishers, but it includes
     /// subscribers that crash permanently.
     #[must_use]
-    pub fn or_publisher_told() -> Self {
+    pub fn allowing_reported_misses() -> Self {
         EverySubscriberNotified {
-            or_told: true,
+            allows_reported_miss: true,
             ..Self::default()
         }
     }
 
-    fn on_notice(&mut self, node: NodeId, said: &Indication, moment: Moment) {
-        match said {
-            Indication::Subscribed(pattern) => {
-                if !self.leaving.contains_key(&(node, pattern.clone())) {
+    fn on_indication(&mut self, node: NodeId, indication: &Indication, moment: Moment) {
+        match indication {
+            Indication::Subscribed(filter) => {
+                if !self
+                    .pending_unsubscribes
+                    .contains_key(&(node, filter.clone()))
+                {
                     let own = self.subscriptions.entry(node).or_default();
-                    own.insert(pattern.clone());
+                    own.insert(filter.clone());
                 }
             }
-            Indication::Unsubscribed(pattern) => {
-                let name = (node, pattern.clone());
-                if let Some(open) = self.leaving.remove(&name).filter(|open| *open > 1) {
-                    self.leaving.insert(name, open - 1);
+            Indication::Unsubscribed(filter) => {
+                let key = (node, filter.clone());
+                if let Some(pending) = self
+                    .pending_unsubscribes
+                    .remove(&key)
+                    .filter(|pending| *pending > 1)
+                {
+                    self.pending_unsubscribes.insert(key, pending - 1);
                 }
             }
             Indication::Published { id, topic } => {
-                self.unanswered.insert(*id);
-                for (subscriber, patterns) in &self.subscriptions {
-                    if patterns.iter().any(|pattern| pattern.matches(topic)) {
-                        let name = (*id, *subscriber);
-                        self.owed.add(name, moment, *subscriber, topic.clone());
+                self.unconfirmed.insert(*id);
+                for (subscriber, filters) in &self.subscriptions {
+                    if filters.iter().any(|filter| filter.matches(topic)) {
+                        let key = (*id, *subscriber);
+                        self.obligations
+                            .add(key, moment, *subscriber, topic.clone());
                     }
                 }
             }
             Indication::Accepted(id) => {
-                self.unanswered.remove(id);
+                self.unconfirmed.remove(id);
             }
             Indication::Notified { id, .. } => {
-                self.notified += u64::from(self.owed.discharge(&(*id, node), moment));
+                self.notified += u64::from(self.obligations.discharge(&(*id, node), moment));
             }
             Indication::Missed { id, node } => {
-                if self.or_told {
-                    self.notified += u64::from(self.owed.discharge(&(*id, *node), moment));
+                if self.allows_reported_miss {
+                    self.notified += u64::from(self.obligations.discharge(&(*id, *node), moment));
                 }
             }
-            Indication::Refused(refused) => {
-                self.unanswered.remove(refused);
-                self.owed.retain(|(id, _), _| id != refused);
+            Indication::Rejected(refused) => {
+                self.unconfirmed.remove(refused);
+                self.obligations.retain(|(id, _), _| id != refused);
             }
             Indication::Watching(_) => (),
         }
@@ -91,62 +99,73 @@ impl EverySubscriberNotified {
 
     /// Ends a subscription and cancels its pending notifications, unless another subscription of the client also
     /// matches them.
-    fn on_leave(&mut self, node: NodeId, pattern: &TopicFilter) {
-        *self.leaving.entry((node, pattern.clone())).or_default() += 1;
+    fn on_unsubscribe(&mut self, node: NodeId, filter: &TopicFilter) {
+        *self
+            .pending_unsubscribes
+            .entry((node, filter.clone()))
+            .or_default() += 1;
         if let Some(own) = self.subscriptions.get_mut(&node) {
-            own.remove(pattern);
-            self.owed.retain(|_, owed| {
-                owed.node != node || own.iter().any(|pattern| pattern.matches(&owed.data))
+            own.remove(filter);
+            self.obligations.retain(|_, obligation| {
+                obligation.node != node || own.iter().any(|filter| filter.matches(&obligation.data))
             });
         }
     }
 
     /// Discards the pending unsubscribe requests and the unconfirmed events of a client that has lost its state.
-    fn forget(&mut self, client: NodeId) {
-        self.leaving.retain(|(node, _), _| *node != client);
-        let unanswered = &self.unanswered;
-        self.owed
-            .retain(|(id, _), _| id.producer.node != client || !unanswered.contains(id));
-        self.unanswered.retain(|id| id.producer.node != client);
+    fn discard_pending(&mut self, client: NodeId) {
+        self.pending_unsubscribes
+            .retain(|(node, _), _| *node != client);
+        let unconfirmed = &self.unconfirmed;
+        self.obligations
+            .retain(|(id, _), _| id.producer.node != client || !unconfirmed.contains(id));
+        self.unconfirmed.retain(|id| id.producer.node != client);
     }
 }
 
 impl Property<PubSub> for EverySubscriberNotified {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, PubSub>) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, PubSub>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
-            Observation::Indicated(node, said) => self.on_notice(node, said, moment),
-            Observation::Requested(node, Request::Unsubscribe(pattern)) => {
-                self.on_leave(node, pattern)
+            Observation::Indicated(node, indication) => {
+                self.on_indication(node, indication, moment)
             }
-            Observation::Crashed(node) => self.forget(node),
+            Observation::Requested(node, Request::Unsubscribe(filter)) => {
+                self.on_unsubscribe(node, filter)
+            }
+            Observation::Crashed(node) => self.discard_pending(node),
             Observation::Byzantine(node) | Observation::Excluded(node) => {
-                self.forget(node);
-                self.owed.cancel_for_node(node);
+                self.discard_pending(node);
+                self.obligations.cancel_for_node(node);
                 self.subscriptions.remove(&node);
             }
-            Observation::Disrupted(until) => self.owed.suspend(moment, until),
+            Observation::Disrupted(until) => self.obligations.suspend(moment, until),
             Observation::Requested(..)
             | Observation::Omitted(_)
             | Observation::Recovered(_)
             | Observation::Healed
-            | Observation::Away(_) => (),
+            | Observation::Absent(_) => (),
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let failures = &self.failures;
-        self.owed.retain(|(id, _), owed| match self.or_told {
-            true => failures.is_correct(id.producer.node),
-            false => failures.is_correct(owed.node),
-        });
-        let held = CheckResult::held(self.notified, "notice");
-        self.owed
-            .finish(end, "notice", held, |(id, node), _, fate| {
-                let fate = fate.describe("received it", "did not receive it");
-                format!("{id} was published, and node {} {fate}", node.0)
+        self.obligations
+            .retain(|(id, _), obligation| match self.allows_reported_miss {
+                true => failures.is_correct(id.producer.node),
+                false => failures.is_correct(obligation.node),
+            });
+        let held = CheckResult::held(self.notified, "notification");
+        self.obligations
+            .finish(end, "notification", held, |(id, node), _, status| {
+                let status = status.describe("received it", "did not receive it");
+                format!("{id} was published, and node {} {status}", node.0)
             })
     }
 }

@@ -16,41 +16,45 @@ use crate::publish_subscribe::port::{Indication, PubSub};
 use crate::seen::SeenSet;
 
 /// An observer that measures the time from publishing an event until each subscriber receives it. Only the first
-/// notification at each client counts. Later ones are duplicates or are replayed from its journal.
+/// notification at each client counts. Later ones are duplicates or are replayed from the client's journal.
 #[derive(Clone, Debug, Default, Hash)]
-pub struct Latency {
+pub struct NotificationLatency {
     published: BTreeMap<MessageId, SimTime>,
     /// The events that each subscriber has received from each publisher.
-    heard: SeenSet<(NodeId, ProducerId)>,
-    times: Histogram,
-    notices: u64,
+    received: SeenSet<(NodeId, ProducerId)>,
+    latencies: Histogram,
+    notifications: u64,
 }
 
-impl Latency {
+impl NotificationLatency {
     /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[
         Metric::durations(
-            "notice_latency",
+            "notification_latency",
             "time from publishing an event until a subscriber receives it",
         ),
         Metric::number(
-            "notices",
+            "notifications",
             "number of events that subscribers received, excluding duplicates",
         ),
     ];
 }
 
-impl Property<PubSub> for Latency {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, PubSub>) -> Result<(), Violation> {
-        match fact {
+impl Property<PubSub> for NotificationLatency {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, PubSub>,
+    ) -> Result<(), Violation> {
+        match observation {
             Observation::Indicated(_, Indication::Published { id, .. }) => {
                 self.published.insert(*id, moment.at);
             }
             Observation::Indicated(node, Indication::Notified { id, .. }) => {
-                let is_new = self.heard.insert_from((*node, id.producer), id.seq);
-                self.notices += u64::from(is_new);
+                let is_new = self.received.insert_from((*node, id.producer), id.seq);
+                self.notifications += u64::from(is_new);
                 if let Some(published) = self.published.get(id).filter(|_| is_new) {
-                    self.times.add(*published, moment);
+                    self.latencies.add(*published, moment);
                 }
             }
             _ => (),
@@ -61,12 +65,12 @@ impl Property<PubSub> for Latency {
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
         CheckResult::Measured(vec![
             Measurement {
-                name: "notice_latency",
-                value: MeasuredValue::Durations(self.times.clone()),
+                name: "notification_latency",
+                value: MeasuredValue::Durations(self.latencies.clone()),
             },
             Measurement {
-                name: "notices",
-                value: MeasuredValue::Count(self.notices),
+                name: "notifications",
+                value: MeasuredValue::Count(self.notifications),
             },
         ])
     }

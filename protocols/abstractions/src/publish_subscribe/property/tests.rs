@@ -7,30 +7,30 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{CheckResult, MeasuredValue, Moment, Observation, Property};
 use sim_core::kernel::time::{SimDuration, SimTime};
 
-use super::{ASKABLE, Latency, checker};
+use super::{ASSERTABLE, NotificationLatency, checker};
 use crate::messaging::MessageId;
 use crate::publish_subscribe::port::{Indication, PubSub, Request};
 use crate::publish_subscribe::{Topic, TopicFilter};
 use crate::test_support::{run_end, violated_properties};
 
 /// The properties that are violated if a subscriber misses an event and the publisher is not notified of the miss.
-const MISSED: [&str; 2] = ["every_subscriber_notified", "every_miss_told"];
+const MISSED: [&str; 2] = ["every_subscriber_notified", "every_miss_reported"];
 
 /// The publisher. Node 1 is the subscriber.
 const PUBLISHER: NodeId = NodeId(3);
 const SUBSCRIBER: NodeId = NodeId(1);
 
-fn published(number: u32, topic: &str) -> (NodeId, Indication) {
+fn published(seq: u32, topic: &str) -> (NodeId, Indication) {
     let (id, topic) = (
-        MessageId::in_first_incarnation(PUBLISHER, number),
+        MessageId::in_first_incarnation(PUBLISHER, seq),
         Topic::from(topic),
     );
     (PUBLISHER, Indication::Published { id, topic })
 }
 
-fn notified(number: u32, topic: &str) -> (NodeId, Indication) {
+fn notified(seq: u32, topic: &str) -> (NodeId, Indication) {
     let (id, topic) = (
-        MessageId::in_first_incarnation(PUBLISHER, number),
+        MessageId::in_first_incarnation(PUBLISHER, seq),
         Topic::from(topic),
     );
     (SUBSCRIBER, Indication::Notified { id, topic })
@@ -43,111 +43,111 @@ fn subscribed(pattern: &str) -> (NodeId, Indication) {
     )
 }
 
-const fn says((node, said): &(NodeId, Indication)) -> Observation<'_, PubSub> {
-    Observation::Indicated(*node, said)
+const fn indicated((node, indication): &(NodeId, Indication)) -> Observation<'_, PubSub> {
+    Observation::Indicated(*node, indication)
 }
 
-const fn asks(demand: &Request) -> Observation<'_, PubSub> {
-    Observation::Requested(SUBSCRIBER, demand)
+const fn requested(request: &Request) -> Observation<'_, PubSub> {
+    Observation::Requested(SUBSCRIBER, request)
 }
 
 /// Returns the properties that `history` violates if the subscriber has subscribed to `a/#`.
-fn violated(told: &[(NodeId, Indication)]) -> Vec<&'static str> {
-    let demand = Request::Subscribe(TopicFilter("a/#".into()));
+fn violated(history: &[(NodeId, Indication)]) -> Vec<&'static str> {
+    let request = Request::Subscribe(TopicFilter("a/#".into()));
     let subscribed = subscribed("a/#");
-    let mut all = Vec::from([asks(&demand), says(&subscribed)]);
-    all.extend(told.iter().map(says));
-    violated_properties(ASKABLE, checker, &all)
+    let mut all = Vec::from([requested(&request), indicated(&subscribed)]);
+    all.extend(history.iter().map(indicated));
+    violated_properties(ASSERTABLE, checker, &all)
 }
 
 #[test]
-fn each_broken_promise_is_seen_by_its_checker_alone() {
-    let (event, notice) = (published(0, "a/b"), notified(0, "a/b"));
-    let kept = [event.clone(), published(1, "b"), notice.clone()];
-    assert_eq!(violated(&kept), [""; 0]);
+fn each_violation_is_detected_only_by_its_checker() {
+    let (event, notification) = (published(0, "a/b"), notified(0, "a/b"));
+    let valid = [event.clone(), published(1, "b"), notification.clone()];
+    assert_eq!(violated(&valid), [""; 0]);
     let missed = violated(slice::from_ref(&event));
     assert_eq!(missed, MISSED);
-    let twice = violated(&[event, notice.clone(), notice]);
-    assert_eq!(twice, ["no_duplicate_notice"]);
+    let twice = violated(&[event, notification.clone(), notification]);
+    assert_eq!(twice, ["no_duplicate_notification"]);
     let unwanted = violated(&[published(1, "b"), notified(1, "b")]);
-    assert_eq!(unwanted, ["no_unwanted_notice"]);
+    assert_eq!(unwanted, ["no_unwanted_notification"]);
 }
 
 #[test]
-fn a_publisher_can_be_told_who_has_not_heard_of_its_event() {
+fn reported_miss_violates_only_every_subscriber_notified() {
     let (id, node) = (MessageId::in_first_incarnation(PUBLISHER, 0), SUBSCRIBER);
-    let told = (PUBLISHER, Indication::Missed { id, node });
-    let missed = violated(&[published(0, "a/b"), told]);
+    let miss_report = (PUBLISHER, Indication::Missed { id, node });
+    let missed = violated(&[published(0, "a/b"), miss_report]);
     assert_eq!(missed, ["every_subscriber_notified"]);
 }
 
 /// Canceling one subscription does not affect the others.
 #[test]
-fn whoever_unsubscribes_may_miss_what_nothing_else_asks_for() {
-    let leaves = |pattern: &str| {
-        let demand = Request::Unsubscribe(TopicFilter(pattern.into()));
-        let told = [subscribed("a"), subscribed("b"), published(0, "a")];
-        let mut all: Vec<_> = told.iter().map(says).collect();
-        all.push(asks(&demand));
-        violated_properties(ASKABLE, checker, &all)
+fn unsubscribe_waives_only_events_without_another_subscription() {
+    let unsubscribe = |pattern: &str| {
+        let request = Request::Unsubscribe(TopicFilter(pattern.into()));
+        let history = [subscribed("a"), subscribed("b"), published(0, "a")];
+        let mut all: Vec<_> = history.iter().map(indicated).collect();
+        all.push(requested(&request));
+        violated_properties(ASSERTABLE, checker, &all)
     };
-    assert_eq!(leaves("a"), [""; 0]);
-    assert_eq!(leaves("b"), MISSED);
+    assert_eq!(unsubscribe("a"), [""; 0]);
+    assert_eq!(unsubscribe("b"), MISSED);
 }
 
 /// A client can request to unsubscribe before its subscription is confirmed.
 #[test]
-fn a_subscription_that_is_to_end_is_none() {
+fn pending_unsubscribe_overrides_late_confirmation() {
     let pattern = || TopicFilter("a".into());
-    let (comes, leaves) = (
+    let (subscribe, unsubscribe) = (
         Request::Subscribe(pattern()),
         Request::Unsubscribe(pattern()),
     );
-    let left = (SUBSCRIBER, Indication::Unsubscribed(pattern()));
-    let (there, event) = (subscribed("a"), published(0, "a"));
+    let unsubscribed = (SUBSCRIBER, Indication::Unsubscribed(pattern()));
+    let (confirmed, event) = (subscribed("a"), published(0, "a"));
     let early = [
-        asks(&comes),
-        asks(&leaves),
-        says(&there),
-        says(&event),
-        says(&left),
+        requested(&subscribe),
+        requested(&unsubscribe),
+        indicated(&confirmed),
+        indicated(&event),
+        indicated(&unsubscribed),
     ];
-    assert_eq!(violated_properties(ASKABLE, checker, &early), [""; 0]);
+    assert_eq!(violated_properties(ASSERTABLE, checker, &early), [""; 0]);
     let late = [
-        asks(&comes),
-        asks(&leaves),
-        says(&there),
-        says(&left),
-        says(&event),
+        requested(&subscribe),
+        requested(&unsubscribe),
+        indicated(&confirmed),
+        indicated(&unsubscribed),
+        indicated(&event),
     ];
-    assert_eq!(violated_properties(ASKABLE, checker, &late), [""; 0]);
+    assert_eq!(violated_properties(ASSERTABLE, checker, &late), [""; 0]);
     let again = [
-        asks(&comes),
-        asks(&leaves),
-        asks(&comes),
-        says(&there),
-        says(&left),
-        says(&there),
-        says(&event),
+        requested(&subscribe),
+        requested(&unsubscribe),
+        requested(&subscribe),
+        indicated(&confirmed),
+        indicated(&unsubscribed),
+        indicated(&confirmed),
+        indicated(&event),
     ];
-    let missed = violated_properties(ASKABLE, checker, &again);
+    let missed = violated_properties(ASSERTABLE, checker, &again);
     assert_eq!(missed, MISSED);
 }
 
 /// A notification that a client repeats at recovery adds no latency sample.
 #[test]
-fn the_latency_of_a_notice_counts_once() {
-    let told = [published(0, "a"), notified(0, "a"), notified(0, "a")];
-    let mut latency = Latency::default();
-    for (said, event) in told.iter().zip(1..) {
+fn repeated_notification_is_measured_once() {
+    let history = [published(0, "a"), notified(0, "a"), notified(0, "a")];
+    let mut latency = NotificationLatency::default();
+    for (indication, event) in history.iter().zip(1..) {
         let at = SimTime::ZERO.after(SimDuration::from_millis(event));
-        let seen = latency.observe(Moment { at, event }, &says(said));
-        assert!(seen.is_ok(), "an observer never reports a violation");
+        let result = latency.observe(Moment { at, event }, &indicated(indication));
+        assert!(result.is_ok(), "an observer never reports a violation");
     }
-    let CheckResult::Measured(found) = latency.finish(&run_end()) else {
+    let CheckResult::Measured(measurements) = latency.finish(&run_end()) else {
         panic!("expected measurements");
     };
-    let MeasuredValue::Durations(times) = &found[0].value else {
+    let MeasuredValue::Durations(times) = &measurements[0].value else {
         panic!("expected a histogram of durations");
     };
     assert_eq!(times.count(), 1);

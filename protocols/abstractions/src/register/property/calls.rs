@@ -15,11 +15,11 @@ use crate::register::port::{Register, RegisterOperation, Reply};
 /// A crash discards the pending operations of the process. Operations of Byzantine or excluded processes never
 /// complete.
 #[derive(Clone, Debug, Hash)]
-pub(super) struct Calls<V> {
+pub(super) struct OperationTracker<V> {
     failures: FailurePattern,
-    open: BTreeMap<NodeId, VecDeque<Call<V>>>,
+    pending: BTreeMap<NodeId, VecDeque<Call<V>>>,
     /// The number of operations invoked so far.
-    begun: u32,
+    invocations: u32,
 }
 
 /// An invoked read or write.
@@ -28,78 +28,85 @@ pub(super) struct Call<V> {
     /// The operation's position in the invocation order of all processes, starting at 1.
     pub(super) number: u32,
     pub(super) operation: RegisterOperation<V>,
-    pub(super) since: Moment,
+    pub(super) invoked_at: Moment,
 }
 
 /// The invocation or response that an observation represents, if any.
-pub(super) enum Step<'a, V> {
+pub(super) enum OperationEvent<'a, V> {
     Begun(Call<V>),
     Ended(Call<V>, &'a Reply<V>),
     Other,
 }
 
-impl<V> Calls<V> {
+impl<V> OperationTracker<V> {
     pub(super) const fn new() -> Self {
-        Calls {
+        OperationTracker {
             failures: FailurePattern::new(),
-            open: BTreeMap::new(),
-            begun: 0,
+            pending: BTreeMap::new(),
+            invocations: 0,
         }
     }
 }
 
-impl<V: Payload> Calls<V> {
-    pub(super) fn see<'a, G: Guarantee>(
+impl<V: Payload> OperationTracker<V> {
+    pub(super) fn observe<'a, G: Guarantee>(
         &mut self,
         moment: Moment,
-        fact: &Observation<'a, Register<V, G>>,
-    ) -> Step<'a, V> {
-        self.failures.observe(moment, fact);
-        match fact {
-            Observation::Requested(node, RegisterOperation::Read) if self.has_failed(*node) => {
-                Step::Other
+        observation: &Observation<'a, Register<V, G>>,
+    ) -> OperationEvent<'a, V> {
+        self.failures.observe(moment, observation);
+        match observation {
+            Observation::Requested(node, RegisterOperation::Read) if self.is_untrusted(*node) => {
+                OperationEvent::Other
             }
             Observation::Requested(node, operation) => {
-                self.begun += 1;
+                self.invocations += 1;
                 let call = Call {
-                    number: self.begun,
+                    number: self.invocations,
                     operation: (*operation).clone(),
-                    since: moment,
+                    invoked_at: moment,
                 };
                 // A write by a Byzantine process may take effect, but its response cannot be trusted.
-                if !self.has_failed(*node) {
-                    self.open.entry(*node).or_default().push_back(call.clone());
+                if !self.is_untrusted(*node) {
+                    self.pending
+                        .entry(*node)
+                        .or_default()
+                        .push_back(call.clone());
                 }
-                Step::Begun(call)
+                OperationEvent::Begun(call)
             }
             Observation::Indicated(node, reply) => {
-                let answers = |call: &Call<V>| match (&call.operation, *reply) {
-                    (RegisterOperation::Write(asked), Reply::Wrote(value)) => asked == value,
+                let is_match = |call: &Call<V>| match (&call.operation, *reply) {
+                    (RegisterOperation::Write(requested), Reply::Wrote(value)) => {
+                        requested == value
+                    }
                     (RegisterOperation::Read, Reply::Value(_)) => true,
                     _ => false,
                 };
-                let open = self.open.get_mut(node);
-                let call = open.and_then(|calls| calls.remove(calls.iter().position(answers)?));
-                call.map_or(Step::Other, |call| Step::Ended(call, *reply))
+                let pending = self.pending.get_mut(node);
+                let call = pending.and_then(|calls| calls.remove(calls.iter().position(is_match)?));
+                call.map_or(OperationEvent::Other, |call| {
+                    OperationEvent::Ended(call, *reply)
+                })
             }
             Observation::Crashed(node)
             | Observation::Byzantine(node)
             | Observation::Excluded(node) => {
-                self.open.remove(node);
-                Step::Other
+                self.pending.remove(node);
+                OperationEvent::Other
             }
-            _ => Step::Other,
+            _ => OperationEvent::Other,
         }
     }
 
     /// Returns whether the process is Byzantine or excluded. Its operations never complete.
-    pub(super) fn has_failed(&self, node: NodeId) -> bool {
+    pub(super) fn is_untrusted(&self, node: NodeId) -> bool {
         self.failures.is_untrusted(node)
     }
 
-    /// Returns the invocation time of the oldest pending operation, or `now` if none is pending.
-    pub(super) fn oldest(&self, now: Moment) -> Moment {
-        let first = |calls: &VecDeque<Call<V>>| calls.front().map(|call| call.since);
-        self.open.values().filter_map(first).min().unwrap_or(now)
+    /// Returns the invocation time of the oldest pending operation. Returns `now` if no operation is pending.
+    pub(super) fn oldest_invocation(&self, now: Moment) -> Moment {
+        let first = |calls: &VecDeque<Call<V>>| calls.front().map(|call| call.invoked_at);
+        self.pending.values().filter_map(first).min().unwrap_or(now)
     }
 }

@@ -12,7 +12,7 @@ use sim_core::kernel::property::{
 use sim_core::kernel::summary::node_list;
 use sim_core::kernel::time::SimTime;
 
-use super::shown;
+use super::format_content;
 use crate::register::port::{Register, RegisterOperation, Reply};
 
 /// A checker for convergence: after the last write request, all correct processes eventually hold the same content.
@@ -48,35 +48,36 @@ impl<V: Payload> Convergence<V> {
     }
 
     /// Returns the processes that must converge: the correct ones that have been members since the last write request.
-    fn bound(&self) -> impl Iterator<Item = NodeId> + '_ {
+    fn required_nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
         let since = self.last_write.into_iter();
         since.flat_map(|since| self.failures.correct_members_since(self.nodes, since))
     }
 
     /// Groups the processes that must converge by content. Larger groups come first, and the lowest node ID breaks
     /// ties.
-    fn camps(&self) -> Vec<(&[V], Vec<NodeId>)> {
-        let mut camps = BTreeMap::<&[V], Vec<NodeId>>::new();
-        for node in self.bound() {
+    fn groups_by_content(&self) -> Vec<(&[V], Vec<NodeId>)> {
+        let mut groups = BTreeMap::<&[V], Vec<NodeId>>::new();
+        for node in self.required_nodes() {
             let content = self.contents.get(&node).map_or(&[][..], |(shown, _)| shown);
-            camps.entry(content).or_default().push(node);
+            groups.entry(content).or_default().push(node);
         }
-        let mut camps: Vec<_> = camps.into_iter().collect();
-        camps.sort_by(|(_, one), (_, two)| two.len().cmp(&one.len()).then(one.cmp(two)));
-        camps
+        let mut groups: Vec<_> = groups.into_iter().collect();
+        groups.sort_by(|(_, one), (_, two)| two.len().cmp(&one.len()).then(one.cmp(two)));
+        groups
     }
 
-    /// Returns the start of a node's deadline: the last write request or the node's last recovery, whichever is later.
-    fn start(&self, node: NodeId, write: Moment) -> SimTime {
+    /// Returns the time from which the deadline of `node` is measured: the later of the last write request (`write`)
+    /// and the node's last recovery.
+    fn deadline_start(&self, node: NodeId, write: Moment) -> SimTime {
         let recovered = self.failures.last_recovery(node);
         recovered.map_or(write.at, |recovered| recovered.at.max(write.at))
     }
 
     /// Returns the latest content change that occurred after the deadline of its node, if any.
     fn late_change(&self, end: &RunEnd, write: Moment) -> Option<(Moment, NodeId)> {
-        self.bound()
+        self.required_nodes()
             .filter_map(|node| Some((self.contents.get(&node)?.1, node)))
-            .filter(|(changed, node)| changed.at > end.deadline(self.start(*node, write)))
+            .filter(|(changed, node)| changed.at > end.deadline(self.deadline_start(*node, write)))
             .max()
     }
 }
@@ -85,10 +86,10 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Convergence<V> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Register<V, G>>,
+        observation: &Observation<'_, Register<V, G>>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match fact {
+        self.failures.observe(moment, observation);
+        match observation {
             Observation::Requested(_, RegisterOperation::Write(_)) => {
                 self.last_write = Some(moment)
             }
@@ -104,34 +105,42 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Convergence<V> {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let camps = self.camps();
-        let (Some(since), Some(((content, most), others))) = (self.last_write, camps.split_first())
+        let groups = self.groups_by_content();
+        let (Some(since), Some(((content, largest_group), others))) =
+            (self.last_write, groups.split_first())
         else {
             return CheckResult::NotExercised;
         };
-        let content = shown(content);
-        let Some((different, by)) = others.first() else {
+        let content = format_content(content);
+        let Some((different, other_group)) = others.first() else {
             return match self.late_change(end, since) {
                 Some((Moment { at, .. }, node)) => {
-                    let what = format!("node {} showed {content} only at {at}ms", node.0);
-                    CheckResult::Violated(Violation::new(since, &[node], what))
+                    let message = format!("node {} showed {content} only at {at}ms", node.0);
+                    CheckResult::Violated(Violation::new(since, &[node], message))
                 }
-                _ => CheckResult::Held(format!("{} correct nodes show {content}", most.len())),
+                _ => CheckResult::Held(format!(
+                    "{} correct nodes show {content}",
+                    largest_group.len()
+                )),
             };
         };
-        let what = format!(
+        let message = format!(
             "{} still showed {content} and {} {}",
-            node_list(most),
-            node_list(by),
-            shown(different)
+            node_list(largest_group),
+            node_list(other_group),
+            format_content(different)
         );
         if !self
-            .bound()
-            .all(|node| end.is_final(self.start(node, since)))
+            .required_nodes()
+            .all(|node| end.is_final(self.deadline_start(node, since)))
         {
-            return CheckResult::Pending(format!("{what} when the run ended"));
+            return CheckResult::Pending(format!("{message} when the run ended"));
         }
-        let nodes: Vec<_> = others.iter().flat_map(|(_, camp)| camp).copied().collect();
-        CheckResult::Violated(Violation::new(since, &nodes, what))
+        let nodes: Vec<_> = others
+            .iter()
+            .flat_map(|(_, group)| group)
+            .copied()
+            .collect();
+        CheckResult::Violated(Violation::new(since, &nodes, message))
     }
 }

@@ -15,41 +15,41 @@ use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::time::LocalTime;
 
-use super::calls::{Calls, Step};
+use super::calls::{OperationEvent, OperationTracker};
 use crate::register::port::{Register, RegisterOperation, Reply};
 use crate::rpc::property::Linearizability as OfCalls;
 use crate::rpc::{CallEvent, CallOutcome, IdempotencyKey, Rpc, Service};
 
 /// The sequential specification of a register: a read returns the last value written.
 #[derive(Debug)]
-pub struct Cell<V>(PhantomData<fn() -> V>);
+pub struct SequentialRegister<V>(PhantomData<fn() -> V>);
 
 // These traits are implemented by hand because deriving them would add bounds on `V`.
-impl<V> Clone for Cell<V> {
+impl<V> Clone for SequentialRegister<V> {
     fn clone(&self) -> Self {
-        Cell(PhantomData)
+        SequentialRegister(PhantomData)
     }
 }
 
-impl<V> Default for Cell<V> {
+impl<V> Default for SequentialRegister<V> {
     fn default() -> Self {
-        Cell(PhantomData)
+        SequentialRegister(PhantomData)
     }
 }
 
-impl<V> PartialEq for Cell<V> {
+impl<V> PartialEq for SequentialRegister<V> {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl<V> Eq for Cell<V> {}
+impl<V> Eq for SequentialRegister<V> {}
 
-impl<V> core::hash::Hash for Cell<V> {
+impl<V> core::hash::Hash for SequentialRegister<V> {
     fn hash<H: core::hash::Hasher>(&self, _: &mut H) {}
 }
 
-impl<V: Payload> Service for Cell<V> {
+impl<V: Payload> Service for SequentialRegister<V> {
     type Request = RegisterOperation<V>;
     type Reply = Reply<V>;
     type State = Vec<V>;
@@ -75,16 +75,16 @@ impl<V: Payload> Service for Cell<V> {
 /// A write that never completes may take effect at any time after its invocation, or not at all.
 #[derive(Clone, Debug, Hash)]
 pub struct Linearizability<V: Payload> {
-    calls: Calls<V>,
-    checker: OfCalls<Cell<V>>,
-    /// The last completed write. For each pending read, `written_before_read` holds the value that this field had when
-    /// the read was invoked. A violation cites that write as the conflicting event.
-    written: Option<Written<V>>,
-    known: BTreeMap<(NodeId, u32), Written<V>>,
+    calls: OperationTracker<V>,
+    checker: OfCalls<SequentialRegister<V>>,
+    /// The last completed write. When a read is invoked, this field is copied into `written_before_read`. If that read
+    /// causes a violation, the report cites the copied write as the conflicting event.
+    last_write: Option<CompletedWrite<V>>,
+    written_before_read: BTreeMap<(NodeId, u32), CompletedWrite<V>>,
 }
 
 /// The completion time and the value of a write.
-type Written<V> = (Moment, V);
+type CompletedWrite<V> = (Moment, V);
 
 impl<V: Payload> Default for Linearizability<V> {
     fn default() -> Self {
@@ -97,22 +97,22 @@ impl<V: Payload> Linearizability<V> {
     #[must_use]
     pub const fn new() -> Self {
         Linearizability {
-            calls: Calls::new(),
+            calls: OperationTracker::new(),
             checker: OfCalls::new(),
-            written: None,
-            known: BTreeMap::new(),
+            last_write: None,
+            written_before_read: BTreeMap::new(),
         }
     }
 
-    fn say(
+    fn forward(
         &mut self,
         moment: Moment,
         node: NodeId,
-        progress: CallEvent<RegisterOperation<V>, Reply<V>>,
+        event: CallEvent<RegisterOperation<V>, Reply<V>>,
     ) -> Result<(), Violation> {
-        let said = Either::Left(progress);
-        let fact = Observation::<Rpc<Cell<V>>>::Indicated(node, &said);
-        self.checker.observe(moment, &fact)
+        let indication = Either::Left(event);
+        let observation = Observation::<Rpc<SequentialRegister<V>>>::Indicated(node, &indication);
+        self.checker.observe(moment, &observation)
     }
 }
 
@@ -120,64 +120,70 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Register<V, G>>,
+        observation: &Observation<'_, Register<V, G>>,
     ) -> Result<(), Violation> {
         let key = |client, seq| IdempotencyKey {
             client,
             incarnation: 0,
             seq,
-            part: 0,
+            subcall: 0,
         };
-        let step = self.calls.see(moment, fact);
-        let (Observation::Requested(node, _) | Observation::Indicated(node, _)) = *fact else {
-            // The RPC checker would ignore a Byzantine client, but its later writes may still take effect. Report a
-            // crash instead.
-            let fault = match *fact {
+        let operation_event = self.calls.observe(moment, observation);
+        let (Observation::Requested(node, _) | Observation::Indicated(node, _)) = *observation
+        else {
+            // The RPC checker ignores all calls of a Byzantine client, but here such a client's later writes may still
+            // take effect. Report the fault as a crash instead, so that the checker treats those writes as pending.
+            let fault = match *observation {
                 Observation::Byzantine(node) | Observation::Excluded(node) => {
                     Some(Observation::Crashed(node))
                 }
-                _ => fact.project(|_| None, |_| None),
+                _ => observation.project(|_| None, |_| None),
             };
             return fault.map_or(Ok(()), |fault| self.checker.observe(moment, &fault));
         };
-        let (progress, missed) = match step {
-            Step::Begun(call) => {
-                if let (RegisterOperation::Read, Some(written)) = (&call.operation, &self.written) {
-                    self.known.insert((node, call.number), written.clone());
+        let (event, missed) = match operation_event {
+            OperationEvent::Begun(call) => {
+                if let (RegisterOperation::Read, Some(written)) =
+                    (&call.operation, &self.last_write)
+                {
+                    self.written_before_read
+                        .insert((node, call.number), written.clone());
                 }
-                let progress = CallEvent::Begun {
+                let event = CallEvent::Started {
                     key: key(node, call.number),
                     request: call.operation,
                     deadline: None,
                 };
-                (progress, None)
+                (event, None)
             }
-            Step::Ended(call, reply) => {
-                let known = self.known.remove(&(node, call.number));
+            OperationEvent::Ended(call, reply) => {
+                let prior_write = self.written_before_read.remove(&(node, call.number));
                 let missed = match reply {
                     Reply::Wrote(value) => {
-                        self.written = Some((moment, value.clone()));
+                        self.last_write = Some((moment, value.clone()));
                         None
                     }
-                    Reply::Value(content) => known.filter(|(_, value)| !content.contains(value)),
+                    Reply::Value(content) => {
+                        prior_write.filter(|(_, value)| !content.contains(value))
+                    }
                     Reply::Changed(_) => None,
                 };
-                let progress = CallEvent::Ended {
+                let event = CallEvent::Finished {
                     key: key(node, call.number),
                     outcome: CallOutcome::Success(reply.clone()),
                     attempts: 1,
                 };
-                (progress, missed.map(|(at, _)| at))
+                (event, missed.map(|(at, _)| at))
             }
-            Step::Other => return Ok(()),
+            OperationEvent::Other => return Ok(()),
         };
-        let mut judged = self.say(moment, node, progress);
-        if self.calls.has_failed(node) {
+        let mut result = self.forward(moment, node, event);
+        if self.calls.is_untrusted(node) {
             // This operation will never complete, so treat it like one that a crash interrupted.
-            judged =
-                judged.and_then(|()| self.checker.observe(moment, &Observation::Crashed(node)));
+            result =
+                result.and_then(|()| self.checker.observe(moment, &Observation::Crashed(node)));
         }
-        judged.map_err(|violation| Violation {
+        result.map_err(|violation| Violation {
             conflicts_with: violation.conflicts_with.or(missed),
             ..violation
         })

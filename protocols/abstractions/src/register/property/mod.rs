@@ -1,14 +1,15 @@
 //! Properties of replicated registers, and their checkers.
 //!
 //! The checkers observe only requests and indications, so they identify a write by its value. If a value was written
-//! more than once, they do not report a violation that depends on which of those writes a process observed.
+//! more than once, the checkers cannot determine which of those writes a process observed, and do not report violations
+//! that depend on this.
 //!
 //! A write that is requested at a Byzantine process never completes, and may take effect at any later time.
 
 mod calls;
 mod convergence;
 mod linearizability;
-mod measures;
+mod metrics;
 mod no_lost_update;
 mod read_order;
 mod regularity;
@@ -26,25 +27,25 @@ use sim_core::kernel::summary::summary;
 
 use super::port::{Atomic, EventuallyConsistent, Register};
 pub use convergence::Convergence;
-pub use linearizability::{Cell, Linearizability};
-pub use measures::Measures;
+pub use linearizability::{Linearizability, SequentialRegister};
+pub use metrics::RegisterMetrics;
 pub use no_lost_update::{NoLostUpdate, WriteScope};
 pub use read_order::ReadOrder;
 pub use regularity::Regularity;
 pub use termination::Termination;
 
 /// A register guarantee, defined by a list of properties.
-pub trait Promises: Guarantee {
+pub trait Guarantees: Guarantee {
     /// The properties that the guarantee consists of.
-    const PROMISED: &'static [PropertyInfo];
+    const GUARANTEED: &'static [PropertyInfo];
 }
 
-impl Promises for EventuallyConsistent {
-    const PROMISED: &'static [PropertyInfo] = ASKABLE;
+impl Guarantees for EventuallyConsistent {
+    const GUARANTEED: &'static [PropertyInfo] = ASSERTABLE;
 }
 
-impl Promises for Atomic {
-    const PROMISED: &'static [PropertyInfo] = &[TERMINATION.numbered("NNAR1"), LINEARIZABILITY];
+impl Guarantees for Atomic {
+    const GUARANTEED: &'static [PropertyInfo] = &[TERMINATION.numbered("NNAR1"), LINEARIZABILITY];
 }
 
 const TERMINATION: PropertyInfo = PropertyInfo {
@@ -77,18 +78,18 @@ const LINEARIZABILITY: PropertyInfo = PropertyInfo {
 
 /// Returns all properties that a scenario can assert for a register with the guarantee `G`. The guaranteed properties
 /// come first.
-pub fn askable<G: Promises>() -> impl Iterator<Item = PropertyInfo> {
+pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     const OTHERS: &[PropertyInfo] = &[TERMINATION, REGULARITY, READ_ORDER, LINEARIZABILITY];
     let is_known = |name| {
-        let known = G::PROMISED.iter().chain(OTHERS);
-        known.into_iter().any(|about| about.name == name)
+        let known = G::GUARANTEED.iter().chain(OTHERS);
+        known.into_iter().any(|info| info.name == name)
     };
-    let converging = ASKABLE.iter().filter(move |about| !is_known(about.name));
-    PropertyInfo::assertable(G::PROMISED, OTHERS).chain(converging.copied())
+    let converging = ASSERTABLE.iter().filter(move |info| !is_known(info.name));
+    PropertyInfo::assertable(G::GUARANTEED, OTHERS).chain(converging.copied())
 }
 
 /// The properties of an eventually consistent register.
-pub const ASKABLE: &[PropertyInfo] = &[
+pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo {
         name: "no_lost_update",
         number: "",
@@ -120,7 +121,7 @@ pub fn checker<V: Payload, G: Guarantee>(
         "regularity" => Box::new(Regularity::<V>::new()),
         "read_order" => Box::new(ReadOrder::<V>::new()),
         "linearizability" => Box::new(Linearizability::<V>::new()),
-        "no_lost_update" => Box::new(NoLostUpdate::new(WriteScope::Anybody)),
+        "no_lost_update" => Box::new(NoLostUpdate::new(WriteScope::Any)),
         "own_writes" => Box::new(NoLostUpdate::new(WriteScope::Own)),
         "convergence" => Box::new(Convergence::new(nodes)),
         _ => return None,
@@ -128,7 +129,7 @@ pub fn checker<V: Payload, G: Guarantee>(
 }
 
 /// Formats the content of a register for a violation message.
-fn shown<V: Payload>(content: &[V]) -> String {
+fn format_content<V: Payload>(content: &[V]) -> String {
     match content {
         [] => "nothing".into(),
         content => {

@@ -11,14 +11,14 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::summary::summary;
 
-use super::shown;
+use super::format_content;
 use crate::register::port::{Register, RegisterOperation, Reply};
 
 /// The set of earlier values that must not override a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum WriteScope {
     /// All values that the writer had seen. This scope checks `no_lost_update`.
-    Anybody,
+    Any,
     /// The values that the writer had written itself. This scope checks `own_writes`.
     Own,
 }
@@ -31,24 +31,24 @@ pub enum WriteScope {
 ///
 /// 1. The write completes (`Wrote(v)`), p has not held v at any time since the request, and the content of p is empty
 ///    or has only stale values.
-/// 2. The write is the most recently requested of p's completed writes, and p reports a stale value.
+/// 2. The write has completed, no write that p requested later has completed, and p reports a stale value.
 ///
 /// If p reports a value that it had not seen before, a concurrent write has won, which is not a lost update. A value
 /// that was written more than once is never stale.
 ///
-/// With [`WriteScope::Own`], only values that p wrote itself can be stale. Empty content then is not a violation,
-/// because no earlier write has won.
+/// With [`WriteScope::Own`], only values that p wrote itself can be stale. In this scope, empty content is not a
+/// violation, because it does not show that an earlier write has won.
 ///
 /// A crash resets the seen values and the writes of a process, because only a durable register must preserve them.
 /// Byzantine and excluded processes are not checked.
 #[derive(Clone, Debug, Hash)]
 pub struct NoLostUpdate<V> {
-    whose: WriteScope,
+    scope: WriteScope,
     /// The number of write requests for each value.
     writes: BTreeMap<V, u32>,
     failures: FailurePattern,
     processes: BTreeMap<NodeId, Process<V>>,
-    judged: u64,
+    checked: u64,
 }
 
 /// The state of one process in its current incarnation.
@@ -57,19 +57,20 @@ struct Process<V> {
     content: Vec<V>,
     seen: BTreeMap<V, FirstSeen>,
     /// The number of values that the process has seen, including repetitions.
-    sightings: usize,
+    seen_count: usize,
     /// The pending writes, in request order.
     pending: VecDeque<Write<V>>,
     /// The completed write that was requested last.
-    answered: Option<Write<V>>,
+    last_completed: Option<Write<V>>,
 }
 
 /// The first occurrence of a value at a process.
 #[derive(Clone, Copy, Debug, Hash)]
 struct FirstSeen {
-    /// The index of that occurrence in the sequence of values that the process has seen.
-    place: usize,
-    /// The index of the process's own first write of the value in the same sequence, if any.
+    /// The index of the first occurrence in the sequence of values that the process has seen.
+    index: usize,
+    /// The index, in the same sequence, of the process's first request to write the value. `None` if the process has
+    /// never written it.
     written: Option<usize>,
 }
 
@@ -77,21 +78,21 @@ struct FirstSeen {
 struct Write<V> {
     value: V,
     /// The number of values that the writer had seen before the request.
-    before: usize,
+    seen_before: usize,
     /// Whether the writer's content has included the value at any time since the request.
-    shown: bool,
+    was_visible: bool,
 }
 
 impl<V: Payload> NoLostUpdate<V> {
     /// Creates a checker for any number of replicas.
     #[must_use]
-    pub const fn new(whose: WriteScope) -> Self {
+    pub const fn new(scope: WriteScope) -> Self {
         NoLostUpdate {
-            whose,
+            scope,
             writes: BTreeMap::new(),
             failures: FailurePattern::new(),
             processes: BTreeMap::new(),
-            judged: 0,
+            checked: 0,
         }
     }
 
@@ -99,9 +100,9 @@ impl<V: Payload> NoLostUpdate<V> {
         self.processes.entry(node).or_insert_with(|| Process {
             content: Vec::new(),
             seen: BTreeMap::new(),
-            sightings: 0,
+            seen_count: 0,
             pending: VecDeque::new(),
-            answered: None,
+            last_completed: None,
         })
     }
 
@@ -110,68 +111,71 @@ impl<V: Payload> NoLostUpdate<V> {
         let process = self.process(node);
         process.pending.push_back(Write {
             value: value.clone(),
-            before: process.sightings,
-            shown: process.content.contains(value),
+            seen_before: process.seen_count,
+            was_visible: process.content.contains(value),
         });
-        process.see(value, true);
+        process.record_seen(value, true);
     }
 
     /// Handles the completion of a write and checks case 1 of the definition.
     fn on_wrote(&mut self, moment: Moment, node: NodeId, value: &V) -> Result<(), Violation> {
         let process = self.process(node);
-        let asked = |write: &Write<V>| write.value == *value;
+        let is_match = |write: &Write<V>| write.value == *value;
         let Some(write) = process
             .pending
             .iter()
-            .position(asked)
-            .and_then(|place| process.pending.remove(place))
+            .position(is_match)
+            .and_then(|index| process.pending.remove(index))
         else {
             return Ok(());
         };
-        let latest = process.answered.as_ref().map_or(0, |known| known.before);
-        if write.before >= latest {
-            process.answered = Some(write.clone());
+        let latest = process
+            .last_completed
+            .as_ref()
+            .map_or(0, |known| known.seen_before);
+        if write.seen_before >= latest {
+            process.last_completed = Some(write.clone());
         }
-        self.judged += 1;
+        self.checked += 1;
         let content = &self.process(node).content.clone();
-        let stale = |shown: &V| self.is_held_against(node, &write, shown);
-        let nothing_new = match self.whose {
-            WriteScope::Anybody => content.iter().all(stale),
+        let stale = |reported: &V| self.is_stale(node, &write, reported);
+        let nothing_new = match self.scope {
+            WriteScope::Any => content.iter().all(stale),
             WriteScope::Own => !content.is_empty() && content.iter().all(stale),
         };
-        if write.shown || !nothing_new {
+        if write.was_visible || !nothing_new {
             return Ok(());
         }
-        let what = format!(
+        let message = format!(
             "node {} wrote {}, but still showed {}",
             node.0,
             summary(value),
-            shown(content)
+            format_content(content)
         );
-        Err(self.violation(moment, node, what))
+        Err(self.violation(moment, node, message))
     }
 
     /// Handles content that a process reports and checks case 2 of the definition.
-    fn on_shown(&mut self, moment: Moment, node: NodeId, content: &[V]) -> Result<(), Violation> {
+    fn on_content(&mut self, moment: Moment, node: NodeId, content: &[V]) -> Result<(), Violation> {
         let process = self.process(node);
         for write in &mut process.pending {
-            write.shown |= content.contains(&write.value);
+            write.was_visible |= content.contains(&write.value);
         }
-        if let Some(write) = process.answered.clone() {
-            let stale = |shown: &&V| self.is_held_against(node, &write, shown);
-            if let Some(again) = content.iter().find(stale) {
-                let what = format!(
+        if let Some(write) = process.last_completed.clone() {
+            let stale = |reported: &&V| self.is_stale(node, &write, reported);
+            if let Some(stale_value) = content.iter().find(stale) {
+                let message = format!(
                     "node {} wrote {}, but then showed {} again",
                     node.0,
                     summary(&write.value),
-                    summary(again)
+                    summary(stale_value)
                 );
-                return Err(self.violation(moment, node, what));
+                return Err(self.violation(moment, node, message));
             }
         }
         let process = self.process(node);
         for value in content {
-            process.see(value, false);
+            process.record_seen(value, false);
         }
         process.content = content.to_vec();
         Ok(())
@@ -179,40 +183,42 @@ impl<V: Payload> NoLostUpdate<V> {
 
     /// Returns whether a value is stale for `write`: it differs from the written value, and `node` had seen it before
     /// the request.
-    fn is_held_against(&self, node: NodeId, write: &Write<V>, shown: &V) -> bool {
-        let seen = |process: &Process<V>| process.seen.get(shown).copied();
-        let known = |sight: FirstSeen| match self.whose {
-            WriteScope::Anybody => sight.place < write.before,
-            WriteScope::Own => sight.written.is_some_and(|written| written < write.before),
+    fn is_stale(&self, node: NodeId, write: &Write<V>, reported: &V) -> bool {
+        let seen = |process: &Process<V>| process.seen.get(reported).copied();
+        let known = |first_seen: FirstSeen| match self.scope {
+            WriteScope::Any => first_seen.index < write.seen_before,
+            WriteScope::Own => first_seen
+                .written
+                .is_some_and(|written| written < write.seen_before),
         };
-        let is_ambiguous = self.writes.get(shown).is_some_and(|writes| *writes > 1);
-        let sight = self.processes.get(&node).and_then(seen);
-        *shown != write.value && !is_ambiguous && sight.is_some_and(known)
+        let is_ambiguous = self.writes.get(reported).is_some_and(|writes| *writes > 1);
+        let first_seen = self.processes.get(&node).and_then(seen);
+        *reported != write.value && !is_ambiguous && first_seen.is_some_and(known)
     }
 
     fn violation(
         &self,
         moment: Moment,
         node: NodeId,
-        mut what: alloc::string::String,
+        mut message: alloc::string::String,
     ) -> Violation {
-        what.push_str(match self.whose {
-            WriteScope::Anybody => ", which it had already seen",
+        message.push_str(match self.scope {
+            WriteScope::Any => ", which it had already seen",
             WriteScope::Own => ", one of its earlier writes",
         });
-        Violation::new(moment, &[node], what)
+        Violation::new(moment, &[node], message)
     }
 }
 
 impl<V: Payload> Process<V> {
-    fn see(&mut self, value: &V, own: bool) {
-        let (place, written) = (self.sightings, None);
-        self.sightings += 1;
-        let sight = self
+    fn record_seen(&mut self, value: &V, own: bool) {
+        let (index, written) = (self.seen_count, None);
+        self.seen_count += 1;
+        let first_seen = self
             .seen
             .entry(value.clone())
-            .or_insert(FirstSeen { place, written });
-        sight.written = sight.written.or(own.then_some(place));
+            .or_insert(FirstSeen { index, written });
+        first_seen.written = first_seen.written.or(own.then_some(index));
     }
 }
 
@@ -220,10 +226,10 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for NoLostUpdate<V> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Register<V, G>>,
+        observation: &Observation<'_, Register<V, G>>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match fact {
+        self.failures.observe(moment, observation);
+        match observation {
             Observation::Requested(node, RegisterOperation::Write(value)) => {
                 self.on_write(*node, value)
             }
@@ -232,7 +238,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for NoLostUpdate<V> {
                 return self.on_wrote(moment, *node, value);
             }
             Observation::Indicated(node, Reply::Value(content) | Reply::Changed(content)) => {
-                return self.on_shown(moment, *node, content);
+                return self.on_content(moment, *node, content);
             }
             Observation::Crashed(node) => {
                 self.processes.remove(node);
@@ -243,6 +249,6 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for NoLostUpdate<V> {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.judged, "write")
+        CheckResult::held(self.checked, "write")
     }
 }

@@ -7,12 +7,12 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
-use super::calls::{Calls, Step};
-use super::shown;
+use super::calls::{OperationEvent, OperationTracker};
+use super::format_content;
 use crate::register::port::{Register, RegisterOperation, Reply};
 
 /// The maximum number of written values to track. Reads that return an evicted value are not checked.
-const KEPT_MAX: usize = 1 << 16;
+const TRACKED_VALUES_MAX: usize = 1 << 16;
 
 /// A checker for read ordering (ONAR3): no read returns an older value than a read that completed before it was
 /// invoked.
@@ -22,14 +22,14 @@ const KEPT_MAX: usize = 1 << 16;
 /// written exactly once so far.
 #[derive(Clone, Debug, Hash)]
 pub struct ReadOrder<V> {
-    calls: Calls<V>,
-    /// The event numbers of the invocation and the response of each value's write, or `None` if the value was written
-    /// more than once.
+    calls: OperationTracker<V>,
+    /// For each value, the event numbers at which its write was invoked and completed. The entry is `None` if the value
+    /// was written more than once.
     written: BTreeMap<V, Option<(u64, u64)>>,
     /// The newest value that any read has returned, with the invocation of its write and the read that returned it.
     newest: Option<Newest<V>>,
     /// The value of `newest` when each pending read was invoked, by operation number.
-    before: BTreeMap<u32, Newest<V>>,
+    newest_at_invocation: BTreeMap<u32, Newest<V>>,
     reads: u64,
 }
 
@@ -51,10 +51,10 @@ impl<V> ReadOrder<V> {
     #[must_use]
     pub const fn new() -> Self {
         ReadOrder {
-            calls: Calls::new(),
+            calls: OperationTracker::new(),
             written: BTreeMap::new(),
             newest: None,
-            before: BTreeMap::new(),
+            newest_at_invocation: BTreeMap::new(),
             reads: 0,
         }
     }
@@ -81,15 +81,15 @@ impl<V: Payload> ReadOrder<V> {
             }
         }
         if let Some(before) = before.filter(|before| ended < before.begun) {
-            let (first, then) = (shown(&[before.value]), shown(content));
+            let (first, then) = (format_content(&[before.value]), format_content(content));
             let (other, at) = before.read;
-            let what = format!(
+            let message = format!(
                 "node {} read {then}, after node {} had read {first}",
                 node.0, other.0
             );
             return Err(Violation {
                 conflicts_with: Some(at),
-                ..Violation::new(moment, &[node, other], what)
+                ..Violation::new(moment, &[node, other], message)
             });
         }
         let is_newer = self
@@ -111,36 +111,36 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for ReadOrder<V> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Register<V, G>>,
+        observation: &Observation<'_, Register<V, G>>,
     ) -> Result<(), Violation> {
-        match self.calls.see(moment, fact) {
-            Step::Begun(call) => match call.operation {
+        match self.calls.observe(moment, observation) {
+            OperationEvent::Begun(call) => match call.operation {
                 RegisterOperation::Write(value) => {
                     let new = Some((moment.event, u64::MAX));
-                    let known = self.written.entry(value);
-                    known.and_modify(|span| *span = None).or_insert(new);
-                    if self.written.len() > KEPT_MAX {
+                    let entry = self.written.entry(value);
+                    entry.and_modify(|interval| *interval = None).or_insert(new);
+                    if self.written.len() > TRACKED_VALUES_MAX {
                         self.written.pop_first();
                     }
                 }
                 RegisterOperation::Read => {
                     let newest = self.newest.clone();
-                    self.before
+                    self.newest_at_invocation
                         .extend(newest.map(|newest| (call.number, newest)));
                 }
             },
-            Step::Ended(call, Reply::Value(content)) => {
-                let before = self.before.remove(&call.number);
-                if let Observation::Indicated(node, _) = fact {
+            OperationEvent::Ended(call, Reply::Value(content)) => {
+                let before = self.newest_at_invocation.remove(&call.number);
+                if let Observation::Indicated(node, _) = observation {
                     return self.on_read(moment, *node, before, content);
                 }
             }
-            Step::Ended(_, Reply::Wrote(value)) => {
+            OperationEvent::Ended(_, Reply::Wrote(value)) => {
                 if let Some(Some((_, ended))) = self.written.get_mut(value) {
                     *ended = moment.event;
                 }
             }
-            Step::Ended(..) | Step::Other => (),
+            OperationEvent::Ended(..) | OperationEvent::Other => (),
         }
         Ok(())
     }

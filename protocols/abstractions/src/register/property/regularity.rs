@@ -7,20 +7,20 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
-use super::calls::{Call, Calls, Step};
-use super::shown;
+use super::calls::{Call, OperationEvent, OperationTracker};
+use super::format_content;
 use crate::register::port::{Register, RegisterOperation, Reply};
 
 /// A checker for regularity (ONRR2): a read returns the last value written, or the value of a concurrent write.
 ///
-/// With several writers, a read may return the value of any write that has not been overwritten. A write w is
-/// *overwritten* if another write was invoked after w completed, and completed before the read was invoked. A read may
-/// return empty content only if no write completed before the read was invoked.
+/// With several writers, a read may return the value of any write that has not been overwritten. A write w1 is
+/// *overwritten* if there is a write w2 such that w1 completed before w2 was invoked, and w2 completed before the read
+/// was invoked. A read may return empty content only if no write completed before the read was invoked.
 ///
 /// A read that returns several values violates the property.
 #[derive(Clone, Debug, Hash)]
 pub struct Regularity<V> {
-    calls: Calls<V>,
+    calls: OperationTracker<V>,
     /// The writes whose values a pending or future read may still return.
     writes: Vec<Write<V>>,
     reads: u64,
@@ -35,7 +35,7 @@ struct Write<V> {
     /// The event number of the response, or `u64::MAX` if the write has not completed.
     ended: u64,
     /// The time of the response, if the write has completed.
-    answered: Option<Moment>,
+    completed_at: Option<Moment>,
 }
 
 impl<V> Default for Regularity<V> {
@@ -49,7 +49,7 @@ impl<V> Regularity<V> {
     #[must_use]
     pub const fn new() -> Self {
         Regularity {
-            calls: Calls::new(),
+            calls: OperationTracker::new(),
             writes: Vec::new(),
             reads: 0,
         }
@@ -78,28 +78,29 @@ impl<V: Payload> Regularity<V> {
         content: &[V],
     ) -> Result<(), Violation> {
         self.reads += 1;
-        let since = call.since.event;
-        let may_be =
+        let since = call.invoked_at.event;
+        let is_valid_source =
             |write: &&Write<V>| write.content == content && !self.is_overwritten(write, since);
-        let is_first = content.is_empty() && self.writes.iter().all(|write| write.ended >= since);
-        if is_first || self.writes.iter().any(|write| may_be(&write)) {
+        let is_initial = content.is_empty() && self.writes.iter().all(|write| write.ended >= since);
+        if is_initial || self.writes.iter().any(|write| is_valid_source(&write)) {
             return Ok(());
         }
         let last = self.writes.iter().filter(|write| write.ended < since);
         let last = last.max_by_key(|write| write.begun);
-        let conflicts_with = last.and_then(|write| write.answered);
-        let last = shown(last.map_or(&[][..], |write| &write.content));
-        let content = shown(content);
-        let what = format!("node {} read {content}, after {last} was written", node.0);
+        let conflicts_with = last.and_then(|write| write.completed_at);
+        let last = format_content(last.map_or(&[][..], |write| &write.content));
+        let content = format_content(content);
+        let message = format!("node {} read {content}, after {last} was written", node.0);
         Err(Violation {
             conflicts_with,
-            ..Violation::new(moment, &[node], what)
+            ..Violation::new(moment, &[node], message)
         })
     }
 
-    /// Discards the writes whose values no pending or future read may return.
+    /// Discards the writes that were overwritten before the oldest pending read. No read may return their values
+    /// anymore.
     fn prune(&mut self, moment: Moment) {
-        let since = self.calls.oldest(moment).event;
+        let since = self.calls.oldest_invocation(moment).event;
         let is_old = |write: &Write<V>| self.is_overwritten(write, since);
         let old: Vec<u32> = self
             .writes
@@ -115,34 +116,34 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Register<V, G>>,
+        observation: &Observation<'_, Register<V, G>>,
     ) -> Result<(), Violation> {
-        match self.calls.see(moment, fact) {
-            Step::Begun(call) => {
+        match self.calls.observe(moment, observation) {
+            OperationEvent::Begun(call) => {
                 if let RegisterOperation::Write(value) = call.operation {
                     self.writes.push(Write {
                         number: call.number,
                         content: [value].into(),
                         begun: moment.event,
                         ended: u64::MAX,
-                        answered: None,
+                        completed_at: None,
                     });
                 }
             }
-            Step::Ended(call, Reply::Value(content)) => {
-                if let Observation::Indicated(node, _) = fact {
+            OperationEvent::Ended(call, Reply::Value(content)) => {
+                if let Observation::Indicated(node, _) = observation {
                     return self.on_read(moment, *node, &call, content);
                 }
             }
-            Step::Ended(call, _) => {
+            OperationEvent::Ended(call, _) => {
                 let mut writes = self.writes.iter_mut();
                 if let Some(write) = writes.find(|write| write.number == call.number) {
                     write.ended = moment.event;
-                    write.answered = Some(moment);
+                    write.completed_at = Some(moment);
                 }
                 self.prune(moment);
             }
-            Step::Other => (),
+            OperationEvent::Other => (),
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::summary::summary;
 
-use super::calls::{Calls, Step};
+use super::calls::{OperationEvent, OperationTracker};
 use crate::register::port::{Register, RegisterOperation};
 
 /// A checker for termination (ONRR1, NNAR1): every operation that a correct process invokes eventually completes.
@@ -17,9 +17,9 @@ use crate::register::port::{Register, RegisterOperation};
 /// message are not checked.
 #[derive(Clone, Debug, Hash)]
 pub struct Termination<V> {
-    calls: Calls<V>,
-    open: Obligations<u32, RegisterOperation<V>>,
-    answered: u64,
+    calls: OperationTracker<V>,
+    pending: Obligations<u32, RegisterOperation<V>>,
+    completed: u64,
 }
 
 impl<V> Default for Termination<V> {
@@ -33,9 +33,9 @@ impl<V> Termination<V> {
     #[must_use]
     pub const fn new() -> Self {
         Termination {
-            calls: Calls::new(),
-            open: Obligations::new(),
-            answered: 0,
+            calls: OperationTracker::new(),
+            pending: Obligations::new(),
+            completed: 0,
         }
     }
 }
@@ -44,17 +44,17 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Termination<V> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, Register<V, G>>,
+        observation: &Observation<'_, Register<V, G>>,
     ) -> Result<(), Violation> {
-        let step = self.calls.see(moment, fact);
-        match (fact, step) {
-            (Observation::Requested(node, _), Step::Begun(call))
-                if !self.calls.has_failed(*node) =>
+        let event = self.calls.observe(moment, observation);
+        match (observation, event) {
+            (Observation::Requested(node, _), OperationEvent::Begun(call))
+                if !self.calls.is_untrusted(*node) =>
             {
-                self.open.add(call.number, moment, *node, call.operation);
+                self.pending.add(call.number, moment, *node, call.operation);
             }
-            (_, Step::Ended(call, _)) => {
-                self.answered += u64::from(self.open.discharge(&call.number, moment));
+            (_, OperationEvent::Ended(call, _)) => {
+                self.completed += u64::from(self.pending.discharge(&call.number, moment));
             }
             (
                 Observation::Crashed(node)
@@ -62,24 +62,25 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Termination<V> {
                 | Observation::Excluded(node),
                 _,
             ) => {
-                self.open.cancel_for_node(*node);
+                self.pending.cancel_for_node(*node);
             }
-            (Observation::Omitted(node), _) => self.open.exempt(*node),
-            (Observation::Disrupted(until), _) => self.open.suspend(moment, *until),
+            (Observation::Omitted(node), _) => self.pending.exempt(*node),
+            (Observation::Disrupted(until), _) => self.pending.suspend(moment, *until),
             _ => (),
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let held = CheckResult::held(self.answered, "operation");
-        self.open.finish(end, "operation", held, |_, asked, fate| {
-            let fate = fate.describe("completed", "did not complete");
-            format!(
-                "node {} invoked {}, which {fate}",
-                asked.node.0,
-                summary(&asked.data)
-            )
-        })
+        let held = CheckResult::held(self.completed, "operation");
+        self.pending
+            .finish(end, "operation", held, |_, obligation, fate| {
+                let fate = fate.describe("completed", "did not complete");
+                format!(
+                    "node {} invoked {}, which {fate}",
+                    obligation.node.0,
+                    summary(&obligation.data)
+                )
+            })
     }
 }

@@ -8,7 +8,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{CheckResult, Disruptions, Moment, Observation, RunEnd};
 use sim_core::kernel::time::{SimDuration, SimTime};
 
-use super::{Promises, checker};
+use super::{Guarantees, checker};
 use crate::register::{Atomic, Register, RegisterOperation, Reply};
 use crate::test_support::is_violated;
 
@@ -25,7 +25,7 @@ enum Step {
 use Step::{Read, Reads, Writes, Wrote};
 
 /// Returns the names of the properties that the history violates if the system is idle after the last step.
-fn broken(steps: &[Step]) -> Vec<&'static str> {
+fn violated(steps: &[Step]) -> Vec<&'static str> {
     let mut broken = Vec::new();
     for name in ["termination", "regularity", "read_order", "linearizability"] {
         let mut property =
@@ -35,24 +35,24 @@ fn broken(steps: &[Step]) -> Vec<&'static str> {
             event += 1;
             let at = SimTime::ZERO;
             let moment = Moment { at, event };
-            let (asked, said);
-            let fact: Observation<'_, Port> = match step {
+            let (request, indication);
+            let observation: Observation<'_, Port> = match step {
                 Writes(node, value) => {
-                    asked = RegisterOperation::Write(*value);
-                    Observation::Requested(NodeId(*node), &asked)
+                    request = RegisterOperation::Write(*value);
+                    Observation::Requested(NodeId(*node), &request)
                 }
                 Reads(node) => Observation::Requested(NodeId(*node), &RegisterOperation::Read),
                 Wrote(node, value) => {
-                    said = Reply::Wrote(*value);
-                    Observation::Indicated(NodeId(*node), &said)
+                    indication = Reply::Wrote(*value);
+                    Observation::Indicated(NodeId(*node), &indication)
                 }
                 Read(node, value) => {
                     let content = if *value == '-' { vec![] } else { vec![*value] };
-                    said = Reply::Value(content);
-                    Observation::Indicated(NodeId(*node), &said)
+                    indication = Reply::Value(content);
+                    Observation::Indicated(NodeId(*node), &indication)
                 }
             };
-            holds = holds && property.observe(moment, &fact).is_ok();
+            holds = holds && property.observe(moment, &observation).is_ok();
         }
         let end = RunEnd {
             at: SimTime::ZERO,
@@ -69,7 +69,7 @@ fn broken(steps: &[Step]) -> Vec<&'static str> {
 }
 
 #[test]
-fn each_checker_objects_to_its_own_mistake() {
+fn each_checker_detects_its_anomaly() {
     let good = [
         Reads(1),
         Writes(0, 'a'),
@@ -80,8 +80,8 @@ fn each_checker_objects_to_its_own_mistake() {
         Reads(2),
         Read(2, 'a'),
     ];
-    assert_eq!(broken(&good), [""; 0]);
-    assert_eq!(broken(&[Reads(1)]), ["termination"]);
+    assert_eq!(violated(&good), [""; 0]);
+    assert_eq!(violated(&[Reads(1)]), ["termination"]);
     // A new-old inversion during a write. A regular register allows it, but an atomic register does not.
     let inversion = [
         Writes(0, 'a'),
@@ -91,7 +91,7 @@ fn each_checker_objects_to_its_own_mistake() {
         Read(2, '-'),
         Wrote(0, 'a'),
     ];
-    assert_eq!(broken(&inversion), ["read_order", "linearizability"]);
+    assert_eq!(violated(&inversion), ["read_order", "linearizability"]);
     // A stale read. No earlier read returned the newer value, so `read_order` holds.
     let stale = [
         Writes(0, 'a'),
@@ -101,9 +101,9 @@ fn each_checker_objects_to_its_own_mistake() {
         Reads(1),
         Read(1, 'a'),
     ];
-    assert_eq!(broken(&stale), ["regularity", "linearizability"]);
+    assert_eq!(violated(&stale), ["regularity", "linearizability"]);
     // Two processes observe two concurrent writes in opposite orders.
-    let divided = [
+    let conflicting_orders = [
         Writes(0, 'a'),
         Writes(1, 'b'),
         Wrote(0, 'a'),
@@ -115,13 +115,13 @@ fn each_checker_objects_to_its_own_mistake() {
         Reads(2),
         Read(2, 'a'),
     ];
-    assert_eq!(broken(&divided), ["linearizability"]);
+    assert_eq!(violated(&conflicting_orders), ["linearizability"]);
 }
 
 #[test]
-fn what_is_promised_has_a_number() {
-    for about in Atomic::PROMISED {
-        assert!(about.number.starts_with("NNAR"), "{}", about.name);
+fn atomic_properties_have_cgr_numbers() {
+    for info in Atomic::GUARANTEED {
+        assert!(info.number.starts_with("NNAR"), "{}", info.name);
     }
 }
 
@@ -137,7 +137,7 @@ fn a_read_of_several_values_is_as_new_as_the_newest() {
     };
     let [both, old, new] = [vec!['a', 'b'], vec!['a'], vec!['b']].map(Reply::Value);
     let violates = |first, second| {
-        let facts = [
+        let observations = [
             write(&RegisterOperation::Write('a')),
             reply(&Reply::Wrote('a')),
             write(&RegisterOperation::Write('b')),
@@ -146,16 +146,16 @@ fn a_read_of_several_values_is_as_new_as_the_newest() {
             read(),
             reply(second),
         ];
-        is_violated(checker("read_order", 1), &facts)
+        is_violated(checker("read_order", 1), &observations)
     };
     assert!(violates(&both, &old));
     assert!(!violates(&new, &both));
 }
 
 #[test]
-fn a_later_write_is_not_an_earlier_own_write() {
+fn own_writes_allows_rewriting_a_seen_value() {
     let (shows_a, shows_b) = (Reply::Changed(vec!['a']), Reply::Changed(vec!['b']));
-    let facts = [
+    let observations = [
         Observation::<Port>::Indicated(NodeId(0), &shows_b),
         Observation::Requested(NodeId(0), &RegisterOperation::Write('a')),
         Observation::Indicated(NodeId(0), &shows_a),
@@ -165,14 +165,14 @@ fn a_later_write_is_not_an_earlier_own_write() {
     ];
     assert!(!is_violated(
         checker("own_writes", 1),
-        &facts.map(|fact| (0, fact))
+        &observations.map(|observation| (0, observation))
     ));
 }
 
 #[test]
 fn the_write_of_a_byzantine_process_may_be_read() {
     let value = Reply::Value(vec!['a']);
-    let facts = [
+    let observations = [
         (0, Observation::<Port>::Byzantine(NodeId(0))),
         (
             1,
@@ -185,6 +185,6 @@ fn the_write_of_a_byzantine_process_may_be_read() {
         (3, Observation::Indicated(NodeId(1), &value)),
     ];
     for name in ["termination", "regularity", "linearizability"] {
-        assert!(!is_violated(checker(name, 2), &facts), "{name}");
+        assert!(!is_violated(checker(name, 2), &observations), "{name}");
     }
 }

@@ -13,7 +13,7 @@ use sim_core::kernel::summary::summary;
 use crate::replicated_log::port::{LogIndication, ReplicatedLog};
 
 /// The maximum number of commands that a checker stores. A replica that lags further behind receives a snapshot.
-pub(super) const KEPT_MAX: usize = 1 << 16;
+pub(super) const MAX_STORED_COMMANDS: usize = 1 << 16;
 
 /// Checks that no two replicas commit different commands at the same index, in any incarnation. This is State Machine
 /// Safety (Ongaro and Ousterhout 2014, fig. 3) as clients observe it.
@@ -24,7 +24,7 @@ pub(super) const KEPT_MAX: usize = 1 << 16;
 pub struct LogAgreement<C> {
     failures: FailurePattern,
     /// The command at each index, with the replica and moment of its first report.
-    said: BTreeMap<u64, (C, NodeId, Moment)>,
+    committed: BTreeMap<u64, (C, NodeId, Moment)>,
     /// The highest index that each replica has committed or restored in its current incarnation.
     applied: BTreeMap<NodeId, u64>,
     /// The index ranges that a replica skipped. Maps the index before each range to the commit that followed the range.
@@ -44,7 +44,7 @@ impl<C> LogAgreement<C> {
     pub const fn new() -> Self {
         LogAgreement {
             failures: FailurePattern::new(),
-            said: BTreeMap::new(),
+            committed: BTreeMap::new(),
             applied: BTreeMap::new(),
             gaps: BTreeMap::new(),
             count: 0,
@@ -53,13 +53,14 @@ impl<C> LogAgreement<C> {
 }
 
 impl<C: Payload> LogAgreement<C> {
-    /// Records that a replica has reached an index, and returns the highest index that it had reached before.
+    /// Records that `node` has reached `index`, and returns the highest index that it had reached before.
     fn advance(&mut self, node: NodeId, index: u64) -> u64 {
         let applied = self.applied.entry(node).or_insert(0);
         core::mem::replace(applied, index.max(*applied))
     }
 
-    /// Checks that this replica skips no known command, and that no other replica skipped this one.
+    /// Checks that `node` has not skipped a command that another replica committed, and that no other replica skipped
+    /// `index`.
     fn check_gaps(
         &mut self,
         moment: Moment,
@@ -69,18 +70,19 @@ impl<C: Payload> LogAgreement<C> {
     ) -> Result<(), Violation> {
         let skipped = |skipper: NodeId, index, command: &C, other: NodeId, before| {
             let (command, nodes) = (summary(command), [skipper, other]);
-            let what = format!(
+            let description = format!(
                 "node {} skipped index {index}, where node {} committed {command}",
                 skipper.0, other.0
             );
             Err(Violation {
                 conflicts_with: Some(before),
-                ..Violation::new(moment, &nodes, what)
+                ..Violation::new(moment, &nodes, description)
             })
         };
         let previous = self.advance(node, index);
         if previous.saturating_add(1) < index {
-            if let Some((index, (command, other, at))) = self.said.range(previous + 1..index).next()
+            if let Some((index, (command, other, at))) =
+                self.committed.range(previous + 1..index).next()
             {
                 return skipped(node, *index, command, *other, *at);
             }
@@ -99,10 +101,10 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogAgreement<C> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, ReplicatedLog<C>>,
+        observation: &Observation<'_, ReplicatedLog<C>>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        let (node, index, command) = match fact {
+        self.failures.observe(moment, observation);
+        let (node, index, command) = match observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => return Ok(()),
             Observation::Indicated(node, LogIndication::Committed { index, command }) => {
                 (node, index, command)
@@ -118,30 +120,30 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogAgreement<C> {
             _ => return Ok(()),
         };
         let new = || (command.clone(), *node, moment);
-        let (known, other, at) = self.said.entry(*index).or_insert_with(new);
+        let (known, other, at) = self.committed.entry(*index).or_insert_with(new);
         if known != command {
-            let (here, there) = (summary(command), summary(known));
-            let what = format!(
-                "node {} committed {here} at index {index}, where node {} committed {there}",
+            let (new_command, known_command) = (summary(command), summary(known));
+            let description = format!(
+                "node {} committed {new_command} at index {index}, where node {} committed {known_command}",
                 node.0, other.0
             );
             return Err(Violation {
                 conflicts_with: Some(*at),
-                ..Violation::new(moment, &[*node, *other], what)
+                ..Violation::new(moment, &[*node, *other], description)
             });
         }
         self.check_gaps(moment, *node, *index, command)?;
         self.count += 1;
-        if self.said.len() > KEPT_MAX {
-            self.said.pop_first();
+        if self.committed.len() > MAX_STORED_COMMANDS {
+            self.committed.pop_first();
         }
-        if self.gaps.len() > KEPT_MAX {
+        if self.gaps.len() > MAX_STORED_COMMANDS {
             self.gaps.pop_first();
         }
         Ok(())
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.count, "commitment")
+        CheckResult::held(self.count, "commit")
     }
 }

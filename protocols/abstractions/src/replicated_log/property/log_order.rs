@@ -25,10 +25,10 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogOrder {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, ReplicatedLog<C>>,
+        observation: &Observation<'_, ReplicatedLog<C>>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        let (node, index) = match fact {
+        self.failures.observe(moment, observation);
+        let (node, index) = match observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => return Ok(()),
             Observation::Indicated(
                 node,
@@ -43,14 +43,14 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogOrder {
         self.count += 1;
         match self.last.insert(node, index) {
             Some(last) if index <= last => {
-                let what = format!("node {} committed index {index} after {last}", node.0);
-                Err(Violation::new(moment, &[node], what))
+                let description = format!("node {} committed index {index} after {last}", node.0);
+                Err(Violation::new(moment, &[node], description))
             }
             _ => Ok(()),
         }
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.count, "commitment")
+        CheckResult::held(self.count, "commit")
     }
 }

@@ -1,8 +1,8 @@
 //! Replicated log properties and their checkers.
 
 mod log_agreement;
+mod log_metrics;
 mod log_order;
-mod measures;
 mod no_lost_command;
 mod single_leader;
 #[cfg(test)]
@@ -15,13 +15,13 @@ use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
 
 use super::port::ReplicatedLog;
 pub use log_agreement::LogAgreement;
+pub use log_metrics::LogMetrics;
 pub use log_order::LogOrder;
-pub use measures::Measures;
 pub use no_lost_command::NoLostCommand;
 pub use single_leader::SingleLeader;
 
 /// The properties that a scenario can assert for a replicated log.
-pub const ASKABLE: &[PropertyInfo] = &[
+pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo {
         name: "log_agreement",
         number: "",

@@ -10,19 +10,21 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::summary::summary;
 
-use super::log_agreement::KEPT_MAX;
+use super::log_agreement::MAX_STORED_COMMANDS;
 use crate::replicated_log::port::{LogIndication, LogRequest, ReplicatedLog};
 
 /// Checks that every command that is submitted to a correct process is eventually committed.
 ///
-/// One replica's report is sufficient, because the others may receive the command in a snapshot. A crash cancels the
-/// pending requests of that process. Equal commands are separate requests, and each needs a separate index.
+/// A command counts as committed once a single replica reports it, because the other replicas may receive it in a
+/// snapshot. A crash cancels the pending requests of the crashed process. Equal commands are separate requests, and
+/// each needs a separate index.
 #[derive(Clone, Debug, Hash)]
 pub struct NoLostCommand<C> {
     failures: FailurePattern,
-    /// Pending requests, by command and the event of the request.
+    /// The pending requests, keyed by the command and the request's event number.
     commands: Obligations<(C, u64)>,
-    /// Recent entries that some replica has committed. The other replicas repeat them.
+    /// Recent entries that some replica has committed. Later reports of the same entry are ignored, so each entry
+    /// discharges only one request.
     entries: BTreeSet<(u64, C)>,
     committed: u64,
 }
@@ -50,10 +52,10 @@ impl<C: Payload> Property<ReplicatedLog<C>> for NoLostCommand<C> {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, ReplicatedLog<C>>,
+        observation: &Observation<'_, ReplicatedLog<C>>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match fact {
+        self.failures.observe(moment, observation);
+        match observation {
             Observation::Requested(node, _) | Observation::Indicated(node, _)
                 if self.failures.is_untrusted(*node) => {}
             Observation::Requested(node, LogRequest::Append(command)) => {
@@ -63,7 +65,7 @@ impl<C: Payload> Property<ReplicatedLog<C>> for NoLostCommand<C> {
             Observation::Indicated(_, LogIndication::Committed { index, command })
                 if self.entries.insert((*index, command.clone())) =>
             {
-                if self.entries.len() > KEPT_MAX {
+                if self.entries.len() > MAX_STORED_COMMANDS {
                     self.entries.pop_first();
                 }
                 let oldest = self.commands.first_key_from(&(command.clone(), 0));
@@ -83,7 +85,7 @@ impl<C: Payload> Property<ReplicatedLog<C>> for NoLostCommand<C> {
             | Observation::Indicated(..)
             | Observation::Recovered(_)
             | Observation::Healed
-            | Observation::Away(_) => (),
+            | Observation::Absent(_) => (),
         }
         Ok(())
     }
@@ -91,10 +93,10 @@ impl<C: Payload> Property<ReplicatedLog<C>> for NoLostCommand<C> {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.committed, "command");
         self.commands
-            .finish(end, "command", held, |(command, _), asked, fate| {
-                let fate = fate.describe("was committed", "was never committed");
-                let (node, command) = (asked.node.0, summary(command));
-                format!("node {node} submitted {command}, which {fate}")
+            .finish(end, "command", held, |(command, _), obligation, status| {
+                let status = status.describe("was committed", "was never committed");
+                let (node, command) = (obligation.node.0, summary(command));
+                format!("node {node} submitted {command}, which {status}")
             })
     }
 }

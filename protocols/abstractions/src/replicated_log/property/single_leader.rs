@@ -12,7 +12,7 @@ use sim_core::kernel::property::{
 use crate::replicated_log::port::{LogIndication, ReplicatedLog};
 
 /// The maximum number of terms that the checker stores.
-const KEPT_MAX: usize = 4096;
+const MAX_STORED_TERMS: usize = 4096;
 
 /// Checks that all replicas that report a leader for a term report the same leader. This is Election Safety (Ongaro and
 /// Ousterhout 2014, fig. 3) as observed at the port.
@@ -28,16 +28,16 @@ impl<C: Payload> Property<ReplicatedLog<C>> for SingleLeader {
     fn observe(
         &mut self,
         moment: Moment,
-        fact: &Observation<'_, ReplicatedLog<C>>,
+        observation: &Observation<'_, ReplicatedLog<C>>,
     ) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
+        self.failures.observe(moment, observation);
         let Observation::Indicated(
             node,
             LogIndication::Leader {
                 term,
                 leader: Some(leader),
             },
-        ) = fact
+        ) = observation
         else {
             return Ok(());
         };
@@ -49,16 +49,16 @@ impl<C: Payload> Property<ReplicatedLog<C>> for SingleLeader {
         }
         let (known, since) = *self.leaders.entry(*term).or_insert((*leader, moment));
         if known != *leader {
-            let what = format!(
+            let description = format!(
                 "node {} reported node {} as the leader of term {term}, which node {} already led",
                 node.0, leader.0, known.0
             );
             return Err(Violation {
                 conflicts_with: Some(since),
-                ..Violation::new(moment, &[*leader, known], what)
+                ..Violation::new(moment, &[*leader, known], description)
             });
         }
-        if self.leaders.len() > KEPT_MAX {
+        if self.leaders.len() > MAX_STORED_TERMS {
             self.leaders.pop_first();
         }
         Ok(())

@@ -22,28 +22,28 @@ pub struct AtMostOnceEffect {
     effects: EffectSet,
     count: u64,
     /// The number of executions that the service rejected without changing its state.
-    refused: u64,
+    rejected: u64,
 }
 
 /// The set of calls that have taken effect.
 ///
-/// A read-only call never takes effect, so it would leave a permanent gap in the sequence numbers. It is inserted as
-/// soon as it starts, which keeps the [`CallSet`] compact.
+/// A read-only call never takes effect, so it would leave a permanent gap in the sequence numbers. To avoid such gaps
+/// and keep the [`CallSet`] compact, read-only calls are inserted when they start.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct EffectSet {
-    had: CallSet,
+    applied: CallSet,
     /// The most recent effects and their times, so that a violation can cite the first effect of a duplicated call.
-    last: VecDeque<(IdempotencyKey, Moment)>,
+    recent: VecDeque<(IdempotencyKey, Moment)>,
 }
 
 /// The maximum number of effects whose times are retained.
-const LAST_MAX: usize = 4096;
+const RECENT_EFFECTS_MAX: usize = 4096;
 
 impl EffectSet {
     pub(super) const fn new() -> Self {
         EffectSet {
-            had: CallSet::new(),
-            last: VecDeque::new(),
+            applied: CallSet::new(),
+            recent: VecDeque::new(),
         }
     }
 
@@ -51,44 +51,44 @@ impl EffectSet {
     ///
     /// # Errors
     /// Returns a violation if the call has already taken effect.
-    pub(super) fn see<S: Service>(
+    pub(super) fn observe<S: Service>(
         &mut self,
         moment: Moment,
         observation: &RpcObservation<'_, S>,
     ) -> Result<bool, Violation> {
         match observation {
             RpcObservation::Begun { key, request, .. } if S::is_read_only(request) => {
-                self.had.insert(*key);
+                self.applied.insert(*key);
                 Ok(false)
             }
             RpcObservation::Executed {
                 server,
                 executed,
-                honest: true,
+                trusted: true,
                 occurrence: Occurrence::New | Occurrence::Rewound,
             } if executed.effect.is_some()
                 && !S::is_read_only(&executed.request)
                 && S::took_effect(&executed.request, &executed.reply) =>
             {
                 let key = executed.key;
-                if self.had.insert(key) {
-                    if self.last.len() == LAST_MAX {
-                        self.last.pop_front();
+                if self.applied.insert(key) {
+                    if self.recent.len() == RECENT_EFFECTS_MAX {
+                        self.recent.pop_front();
                     }
-                    self.last.push_back((key, moment));
+                    self.recent.push_back((key, moment));
                     return Ok(true);
                 }
-                let mut last = self.last.iter().rev();
+                let mut last = self.recent.iter().rev();
                 let conflicts_with = last.find(|(known, _)| *known == key).map(|(_, at)| *at);
                 let when =
                     conflicts_with.map_or_else(|| "before".into(), |at| format!("at {}ms", at.at));
                 let (node, request) = (server.0, summary(&executed.request));
-                let what = format!(
+                let message = format!(
                     "node {node} executed {key} {request}, which had already taken effect {when}"
                 );
                 Err(Violation {
                     conflicts_with,
-                    ..Violation::new(moment, &[*server, key.client], what)
+                    ..Violation::new(moment, &[*server, key.client], message)
                 })
             }
             _ => Ok(false),
@@ -97,7 +97,7 @@ impl EffectSet {
 
     #[cfg(test)]
     pub(super) fn entries(&self) -> usize {
-        self.had.entries()
+        self.applied.entries()
     }
 }
 
@@ -109,25 +109,25 @@ impl AtMostOnceEffect {
             observer: Observer::new(),
             effects: EffectSet::new(),
             count: 0,
-            refused: 0,
+            rejected: 0,
         }
     }
 }
 
 impl<S: Service> Property<Rpc<S>> for AtMostOnceEffect {
     fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
-        if let Some(observation) = self.observer.see(moment, fact) {
-            self.count += u64::from(self.effects.see(moment, &observation)?);
+        if let Some(observation) = self.observer.observe(moment, fact) {
+            self.count += u64::from(self.effects.observe(moment, &observation)?);
             if let RpcObservation::Executed { executed, .. } = &observation {
                 let took_effect = S::took_effect(&executed.request, &executed.reply);
-                self.refused += u64::from(!took_effect);
+                self.rejected += u64::from(!took_effect);
             }
         }
         Ok(())
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        match (self.count, self.refused) {
+        match (self.count, self.rejected) {
             (0, 1..) => CheckResult::Held("no call had an effect".into()),
             (count, _) => CheckResult::held(count, "effect"),
         }
@@ -138,74 +138,84 @@ impl<S: Service> Property<Rpc<S>> for AtMostOnceEffect {
 mod tests {
     use sim_core::kernel::id::NodeId;
 
-    use super::super::harness::{Harness, panel};
+    use super::super::harness::{Harness, all_checkers};
     use super::*;
     use crate::rpc::Counter;
-    use crate::rpc::CounterReply::Is;
+    use crate::rpc::CounterReply::Value;
     use crate::rpc::CounterRequest::{Add, Read};
 
     /// A duplicate effect violates the at-most-once and exactly-once properties, and no others.
     #[test]
-    fn a_retry_that_is_carried_out_again_is_caught() {
-        let mut panel = panel::<Counter>();
-        let call = panel.begin(0, Add(1));
-        panel.execute(2, call, Add(1), Is(1), Some(1));
-        panel.execute(2, call, Add(1), Is(2), Some(2));
-        panel.succeed(call, Is(1));
+    fn detects_reexecuted_retry() {
+        let mut harness = all_checkers::<Counter>();
+        let call = harness.begin(0, Add(1));
+        harness.execute(2, call, Add(1), Value(1), Some(1));
+        harness.execute(2, call, Add(1), Value(2), Some(2));
+        harness.succeed(call, Value(1));
         assert_eq!(
-            panel.violated(),
+            harness.violated(),
             ["at_most_once_effect", "exactly_once_effect"]
         );
     }
 
     #[test]
-    fn it_does_not_matter_which_server_it_is() {
+    fn detects_duplicate_on_another_server() {
         let mut harness = Harness::new(AtMostOnceEffect::new());
         let call = harness.begin(0, Add(1));
-        harness.execute(2, call, Add(1), Is(1), Some(1));
+        harness.execute(2, call, Add(1), Value(1), Some(1));
         assert_eq!(
-            harness.executed(3, call, Add(1), Is(1), Some(1)),
+            harness.try_execute(3, call, Add(1), Value(1), Some(1)),
             Err("node 3 executed #0.1 Add(1), which had already taken effect at 0.000ms".into())
         );
     }
 
-    /// A server may repeat only its last effect, and only at the instant of recovery. An effect that it had not
+    /// A server may repeat only its last effect, and only at the instant of recovery. An effect that the server had not
     /// reported before the crash counts as new.
     #[test]
-    fn what_a_server_says_again_as_it_recovers_is_no_second_effect() {
+    fn replay_during_recovery_is_not_a_duplicate() {
         let mut harness = Harness::new(AtMostOnceEffect::new());
         let (one, two) = (harness.begin(0, Add(1)), harness.begin(0, Add(1)));
-        harness.execute(2, one, Add(1), Is(1), Some(1));
-        harness.execute(3, two, Add(1), Is(1), Some(1));
+        harness.execute(2, one, Add(1), Value(1), Some(1));
+        harness.execute(3, two, Add(1), Value(1), Some(1));
         harness.wait(5);
-        harness.fact(&Observation::Crashed(NodeId(2))).unwrap();
-        harness.fact(&Observation::Recovered(NodeId(2))).unwrap();
-        harness.execute(2, one, Add(1), Is(1), Some(1));
+        harness.observe(&Observation::Crashed(NodeId(2))).unwrap();
+        harness.observe(&Observation::Recovered(NodeId(2))).unwrap();
+        harness.execute(2, one, Add(1), Value(1), Some(1));
         assert!(
-            harness.executed(2, two, Add(1), Is(2), Some(2)).is_err(),
+            harness
+                .try_execute(2, two, Add(1), Value(2), Some(2))
+                .is_err(),
             "an effect that was not reported before the crash is new"
         );
         harness.wait(1);
-        assert!(harness.executed(2, one, Add(1), Is(1), Some(1)).is_err());
+        assert!(
+            harness
+                .try_execute(2, one, Add(1), Value(1), Some(1))
+                .is_err()
+        );
     }
 
     #[test]
-    fn reads_and_failed_servers_have_no_effects() {
+    fn ignores_reads_and_byzantine_servers() {
         let mut harness = Harness::new(AtMostOnceEffect::new());
         let (read, add) = (harness.begin(0, Read), harness.begin(0, Add(1)));
-        harness.fact(&Observation::Byzantine(NodeId(3))).unwrap();
+        harness.observe(&Observation::Byzantine(NodeId(3))).unwrap();
         for effect in 1..3 {
-            harness.execute(2, read, Read, Is(0), None);
-            harness.execute(3, add, Add(1), Is(1), Some(effect));
+            harness.execute(2, read, Read, Value(0), None);
+            harness.execute(3, add, Add(1), Value(1), Some(effect));
         }
-        harness.execute(2, add, Add(1), Is(1), Some(1));
-        assert!(harness.executed(2, add, Add(1), Is(2), Some(2)).is_err());
+        harness.execute(2, add, Add(1), Value(1), Some(1));
+        assert!(
+            harness
+                .try_execute(2, add, Add(1), Value(2), Some(2))
+                .is_err()
+        );
     }
 
     #[test]
-    fn forgets_calls_that_are_over() {
+    fn discards_completed_calls() {
         let mut harness = Harness::new(AtMostOnceEffect::new());
-        let most = harness.a_million_calls(|checker| checker.effects.entries());
-        assert!(most <= 12, "{most}");
+        let peak = harness.run_million_calls(|checker| checker.effects.entries());
+        assert!(peak <= 12, "{peak}");
     }
 }

@@ -13,7 +13,7 @@ use sim_core::kernel::time::{SimDuration, SimTime};
 use super::observer::{Observer, RpcObservation};
 use crate::rpc::{CallOutcome, IdempotencyKey, Rpc, Service};
 
-/// A stall counts as unavailability once it has lasted this long.
+/// The part of each stall that does not count as unavailable time.
 const GRACE_PERIOD: SimDuration = SimDuration::from_secs(1);
 
 /// A collector that measures stalls: periods in which a call is pending or has failed, and no call succeeds.
@@ -81,8 +81,12 @@ impl Availability {
 }
 
 impl<S: Service> Property<Rpc<S>> for Availability {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
-        match self.observer.see(moment, fact) {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
+        match self.observer.observe(moment, observation) {
             Some(RpcObservation::Begun { key, .. }) => {
                 self.pending.insert(key);
             }
@@ -92,13 +96,13 @@ impl<S: Service> Property<Rpc<S>> for Availability {
                 self.has_failure = true;
                 match outcome {
                     CallOutcome::Success(_) => self.end_stall(moment),
-                    CallOutcome::Refused => self.failures[0] += 1,
+                    CallOutcome::Rejected => self.failures[0] += 1,
                     CallOutcome::Failed(_) => self.failures[1] += 1,
                     CallOutcome::Expired => self.failures[2] += 1,
                     CallOutcome::Unknown => self.failures[3] += 1,
                 }
             }
-            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
+            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
                 self.pending.retain(|key| key.client != node);
             }
             _ => return Ok(()),
@@ -117,7 +121,7 @@ impl<S: Service> Property<Rpc<S>> for Availability {
             event: 0,
         });
         let measure = |name, value| Measurement { name, value };
-        let mut measures = vec![
+        let mut measurements = vec![
             measure("downtime", MeasuredValue::Durations(self.stalls.clone())),
             measure(
                 "pending_calls",
@@ -126,12 +130,13 @@ impl<S: Service> Property<Rpc<S>> for Availability {
             measure("completed_calls", MeasuredValue::Count(self.completed)),
         ];
         let failures = Availability::FAILURES.into_iter().zip(self.failures);
-        measures.extend(failures.map(|(name, count)| measure(name, MeasuredValue::Count(count))));
+        measurements
+            .extend(failures.map(|(name, count)| measure(name, MeasuredValue::Count(count))));
         let denominator = end.at.as_nanos();
         // Availability is undefined for a run without calls.
         if denominator > 0 && self.stalls.count() > 0 {
             let numerator = denominator.saturating_sub(self.unavailable.as_nanos());
-            measures.push(measure(
+            measurements.push(measure(
                 "availability",
                 MeasuredValue::Ratio {
                     numerator,
@@ -139,6 +144,6 @@ impl<S: Service> Property<Rpc<S>> for Availability {
                 },
             ));
         }
-        CheckResult::Measured(measures)
+        CheckResult::Measured(measurements)
     }
 }

@@ -56,8 +56,12 @@ impl CallMetrics {
 }
 
 impl<S: Service> Property<Rpc<S>> for CallMetrics {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
-        match self.observer.see(moment, fact) {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
+        match self.observer.observe(moment, observation) {
             Some(RpcObservation::Begun { .. }) => self.begun += 1,
             Some(RpcObservation::Ended {
                 outcome, attempts, ..
@@ -67,7 +71,7 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
                 self.attempts += u64::from(attempts);
             }
             Some(RpcObservation::Executed {
-                honest: true,
+                trusted: true,
                 occurrence: Occurrence::New | Occurrence::Rewound,
                 ..
             }) => self.executions += 1,
@@ -84,19 +88,19 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
                 denominator,
             },
         };
-        let mut measures = vec![Measurement {
+        let mut measurements = vec![Measurement {
             name: "calls",
             value: MeasuredValue::Count(self.begun),
         }];
         if self.ended > 0 {
-            measures.push(ratio("attempts", self.attempts, self.ended));
-            measures.push(ratio("success_ratio", self.succeeded, self.ended));
+            measurements.push(ratio("attempts", self.attempts, self.ended));
+            measurements.push(ratio("success_ratio", self.succeeded, self.ended));
         }
         if self.begun > 0 {
-            measures.push(ratio("executions", self.executions, self.begun));
+            measurements.push(ratio("executions", self.executions, self.begun));
         }
-        measures.extend(Measurement::per_second("throughput", self.succeeded, end));
-        CheckResult::Measured(measures)
+        measurements.extend(Measurement::per_second("throughput", self.succeeded, end));
+        CheckResult::Measured(measurements)
     }
 }
 
@@ -106,11 +110,11 @@ mod tests {
 
     use super::super::harness::Harness;
     use super::*;
-    use crate::rpc::CounterReply::Is;
+    use crate::rpc::CounterReply::Value;
     use crate::rpc::CounterRequest::{Add, Read};
 
     #[test]
-    fn measures_what_was_done_for_how_many_calls() {
+    fn reports_attempts_and_executions_per_call() {
         let mut harness = Harness::new(CallMetrics::new());
         let calls = |count| Measurement {
             name: "calls",
@@ -119,13 +123,13 @@ mod tests {
         assert_eq!(harness.finish(), CheckResult::Measured(vec![calls(0)]));
         let (add, read) = (harness.begin(0, Add(1)), harness.begin(0, Read));
         harness.begin(1, Read);
-        harness.execute(2, add, Add(1), Is(1), Some(1));
-        harness.execute(2, add, Add(1), Is(2), Some(2));
-        harness.fact(&Observation::Recovered(NodeId(2))).unwrap();
-        harness.execute(2, add, Add(1), Is(2), Some(2));
-        harness.succeed(add, Is(1));
+        harness.execute(2, add, Add(1), Value(1), Some(1));
+        harness.execute(2, add, Add(1), Value(2), Some(2));
+        harness.observe(&Observation::Recovered(NodeId(2))).unwrap();
+        harness.execute(2, add, Add(1), Value(2), Some(2));
+        harness.succeed(add, Value(1));
         harness.end_as(read, CallOutcome::Unknown);
-        harness.fact(&Observation::Byzantine(NodeId(1))).unwrap();
+        harness.observe(&Observation::Byzantine(NodeId(1))).unwrap();
         harness.begin(1, Read);
         let ratio = |name, numerator, denominator| Measurement {
             name,

@@ -13,13 +13,13 @@ use crate::rpc::service::Service;
 
 /// A checker for deadlines: every call that has a deadline ends at or before that deadline, with any outcome.
 ///
-/// The client measures the deadline on its monotonic clock, but the checker uses simulated time, so it assumes that the
-/// clock does not drift. A client that is paused past a deadline violates the property. The deadlines of a client are
-/// canceled when it crashes, becomes Byzantine or is excluded.
+/// The client measures the deadline on its monotonic clock, but the checker uses simulated time. The checker therefore
+/// assumes that the client's clock does not drift. A client that is paused past a deadline violates the property. The
+/// deadlines of a client are canceled when it crashes, becomes Byzantine or is excluded.
 #[derive(Clone, Debug, Hash)]
 pub struct DeadlineRespected<S: Service> {
     observer: Observer,
-    open: BTreeMap<IdempotencyKey, Open<S::Request>>,
+    pending: BTreeMap<IdempotencyKey, TimedCall<S::Request>>,
     /// The pending calls, ordered by absolute deadline.
     due: BTreeSet<(SimTime, IdempotencyKey)>,
     ended: u64,
@@ -27,13 +27,13 @@ pub struct DeadlineRespected<S: Service> {
 
 /// A pending call that has a deadline.
 #[derive(Clone, Debug, Hash)]
-struct Open<Q> {
+struct TimedCall<Q> {
     since: Moment,
     request: Q,
     deadline: SimDuration,
 }
 
-impl<Q> Open<Q> {
+impl<Q> TimedCall<Q> {
     const fn due(&self) -> SimTime {
         self.since.at.after(self.deadline)
     }
@@ -51,7 +51,7 @@ impl<S: Service> DeadlineRespected<S> {
     pub const fn new() -> Self {
         DeadlineRespected {
             observer: Observer::new(),
-            open: BTreeMap::new(),
+            pending: BTreeMap::new(),
             due: BTreeSet::new(),
             ended: 0,
         }
@@ -60,46 +60,50 @@ impl<S: Service> DeadlineRespected<S> {
     /// Returns a violation for the call with the earliest deadline if `is_past` holds for that deadline.
     fn overdue(&self, is_past: impl Fn(SimTime) -> bool) -> Option<Violation> {
         let (due, key) = *self.due.first().filter(|(due, _)| is_past(*due))?;
-        let open = self.open.get(&key)?;
-        let what = format!(
+        let call = self.pending.get(&key)?;
+        let message = format!(
             "node {} began {key} {} at {}ms with a deadline of {}, and it had not ended at {due}ms",
             key.client.0,
-            summary(&open.request),
-            open.since.at,
-            open.deadline
+            summary(&call.request),
+            call.since.at,
+            call.deadline
         );
-        Some(Violation::new(open.since, &[key.client], what))
+        Some(Violation::new(call.since, &[key.client], message))
     }
 
     fn close(&mut self, key: IdempotencyKey) -> bool {
-        let open = self.open.remove(&key);
-        open.is_some_and(|open| self.due.remove(&(open.due(), key)))
+        let call = self.pending.remove(&key);
+        call.is_some_and(|call| self.due.remove(&(call.due(), key)))
     }
 }
 
 impl<S: Service> Property<Rpc<S>> for DeadlineRespected<S> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
         if let Some(violation) = self.overdue(|due| due < moment.at) {
             return Err(violation);
         }
-        match self.observer.see(moment, fact) {
+        match self.observer.observe(moment, observation) {
             Some(RpcObservation::Begun {
                 key,
                 request,
                 deadline: Some(deadline),
                 ..
-            }) if !self.open.contains_key(&key) => {
-                let open = Open {
+            }) if !self.pending.contains_key(&key) => {
+                let call = TimedCall {
                     since: moment,
                     request: request.clone(),
                     deadline,
                 };
-                self.due.insert((open.due(), key));
-                self.open.insert(key, open);
+                self.due.insert((call.due(), key));
+                self.pending.insert(key, call);
             }
             Some(RpcObservation::Ended { key, .. }) => self.ended += u64::from(self.close(key)),
-            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
-                self.open.retain(|key, _| key.client != node);
+            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
+                self.pending.retain(|key, _| key.client != node);
                 self.due.retain(|(_, key)| key.client != node);
             }
             _ => (),
@@ -120,9 +124,9 @@ impl<S: Service> Property<Rpc<S>> for DeadlineRespected<S> {
 mod tests {
     use sim_core::kernel::id::NodeId;
 
-    use super::super::harness::{Harness, panel};
+    use super::super::harness::{Harness, all_checkers};
     use super::*;
-    use crate::rpc::CounterReply::Is;
+    use crate::rpc::CounterReply::Value;
     use crate::rpc::CounterRequest::{Add, Read};
     use crate::rpc::{CallOutcome, Counter};
 
@@ -131,26 +135,26 @@ mod tests {
     }
 
     #[test]
-    fn an_end_that_comes_too_late_is_caught() {
-        let mut panel = panel::<Counter>();
-        panel.ask(0, Add(1)).unwrap();
-        let call = panel.follow(0, Add(1), Some(100));
-        panel.execute(2, call, Add(1), Is(1), Some(1));
-        panel.wait(101);
-        panel.succeed(call, Is(1));
-        assert_eq!(panel.violated(), ["deadline_respected"]);
+    fn detects_missed_deadline() {
+        let mut harness = all_checkers::<Counter>();
+        harness.request_call(0, Add(1)).unwrap();
+        let call = harness.begin_unrequested(0, Add(1), Some(100));
+        harness.execute(2, call, Add(1), Value(1), Some(1));
+        harness.wait(101);
+        harness.succeed(call, Value(1));
+        assert_eq!(harness.violated(), ["deadline_respected"]);
     }
 
     #[test]
-    fn may_end_in_the_very_instant_and_no_later() {
+    fn deadline_is_inclusive() {
         let mut harness = harness();
-        let calls = [100, 100].map(|deadline| harness.follow(0, Read, Some(deadline)));
+        let calls = [100, 100].map(|deadline| harness.begin_unrequested(0, Read, Some(deadline)));
         harness.begin(1, Read);
         harness.wait(100);
         harness.end_as(calls[0], CallOutcome::Unknown);
         harness.wait(1);
         assert_eq!(
-            harness.ended(calls[1], CallOutcome::Unknown),
+            harness.try_end(calls[1], CallOutcome::Unknown),
             Err(
                 "node 0 began #0.2 Read at 0.000ms with a deadline of 100ms, \
                  and it had not ended at 100.000ms"
@@ -160,29 +164,29 @@ mod tests {
     }
 
     #[test]
-    fn whatever_happens_next_shows_that_time_has_passed() {
+    fn any_observation_triggers_deadline_check() {
         let mut harness = harness();
-        harness.follow(0, Read, Some(100));
+        harness.begin_unrequested(0, Read, Some(100));
         harness.wait(50);
-        harness.follow(1, Read, Some(100));
-        harness.fact(&Observation::Crashed(NodeId(0))).unwrap();
+        harness.begin_unrequested(1, Read, Some(100));
+        harness.observe(&Observation::Crashed(NodeId(0))).unwrap();
         harness.wait(51);
         assert_eq!(
-            harness.fact(&Observation::Healed),
+            harness.observe(&Observation::Healed),
             Ok(()),
             "a crashed client is exempt"
         );
         harness.wait(50);
-        assert!(harness.fact(&Observation::Healed).is_err());
+        assert!(harness.observe(&Observation::Healed).is_err());
     }
 
     #[test]
-    fn the_end_of_the_run_is_a_time_too() {
+    fn checks_deadlines_at_end_of_run() {
         let mut harness = harness();
-        harness.follow(0, Read, Some(100));
+        harness.begin_unrequested(0, Read, Some(100));
         harness.wait(99);
         assert_eq!(
-            harness.break_off(),
+            harness.finish_before_idle(),
             CheckResult::NotExercised,
             "the deadline has not passed yet"
         );
@@ -191,17 +195,20 @@ mod tests {
             "the call can never end because the system is idle"
         );
         harness.wait(1);
-        assert!(matches!(harness.break_off(), CheckResult::Violated(_)));
+        assert!(matches!(
+            harness.finish_before_idle(),
+            CheckResult::Violated(_)
+        ));
     }
 
     #[test]
-    fn forgets_calls_that_are_over() {
+    fn discards_completed_calls() {
         let mut harness = harness();
         for _ in 0..1_000 {
-            let call = harness.follow(0, Read, Some(100));
+            let call = harness.begin_unrequested(0, Read, Some(100));
             harness.wait(1);
             harness.end_as(call, CallOutcome::Unknown);
-            assert!(harness.checker.open.is_empty() && harness.checker.due.is_empty());
+            assert!(harness.checker.pending.is_empty() && harness.checker.due.is_empty());
         }
         assert_eq!(harness.finish(), CheckResult::Held("1000 deadlines".into()));
     }

@@ -21,13 +21,13 @@ use crate::rpc::service::Service;
 #[derive(Clone, Debug, Hash)]
 pub struct EveryCallAnswered<S: Service> {
     observer: Observer,
-    waiting: Obligations<Waiting<S::Request>, S::Request>,
+    obligations: Obligations<ExpectedEvent<S::Request>, S::Request>,
     ended: u64,
 }
 
 /// An event that must eventually occur at a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Waiting<Q> {
+enum ExpectedEvent<Q> {
     /// The start of a requested call. Identical requests are matched in FIFO order.
     Begin(NodeId, Q, Moment),
     /// The end of a call.
@@ -46,34 +46,38 @@ impl<S: Service> EveryCallAnswered<S> {
     pub const fn new() -> Self {
         EveryCallAnswered {
             observer: Observer::new(),
-            waiting: Obligations::new(),
+            obligations: Obligations::new(),
             ended: 0,
         }
     }
 
-    /// Discharges the oldest request that matches a started call, if there is one. A follow-up call has no request of
-    /// its own.
+    /// Discharges the obligation of the oldest `Call` request that matches a started call. There may be no match,
+    /// because a client starts follow-up calls without a request.
     fn on_begun(&mut self, moment: Moment, client: NodeId, request: &S::Request) {
         let first = Moment {
             at: SimTime::ZERO,
             event: 0,
         };
-        let asked = Waiting::Begin(client, request.clone(), first);
-        let oldest = self.waiting.first_key_from(&asked).filter(|oldest| {
-            matches!(oldest, Waiting::Begin(node, asked, _) if *node == client && asked == request)
+        let requested = ExpectedEvent::Begin(client, request.clone(), first);
+        let oldest = self.obligations.first_key_from(&requested).filter(|oldest| {
+            matches!(oldest, ExpectedEvent::Begin(node, requested, _) if *node == client && requested == request)
         });
         if let Some(oldest) = oldest.cloned() {
-            self.waiting.discharge(&oldest, moment);
+            self.obligations.discharge(&oldest, moment);
         }
     }
 }
 
 impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
-        match self.observer.see(moment, fact) {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
+        match self.observer.observe(moment, observation) {
             Some(RpcObservation::Requested(client, request)) => {
-                let begin = Waiting::Begin(client, request.clone(), moment);
-                self.waiting.add(begin, moment, client, request.clone());
+                let begin = ExpectedEvent::Begin(client, request.clone(), moment);
+                self.obligations.add(begin, moment, client, request.clone());
             }
             Some(RpcObservation::Begun {
                 client,
@@ -82,17 +86,18 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
                 ..
             }) => {
                 self.on_begun(moment, client, request);
-                let end = Waiting::End(key);
-                self.waiting.add(end, moment, client, request.clone());
+                let end = ExpectedEvent::End(key);
+                self.obligations.add(end, moment, client, request.clone());
             }
             Some(RpcObservation::Ended { key, .. }) => {
-                self.ended += u64::from(self.waiting.discharge(&Waiting::End(key), moment));
+                self.ended +=
+                    u64::from(self.obligations.discharge(&ExpectedEvent::End(key), moment));
             }
-            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
-                self.waiting.cancel_for_node(node);
+            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
+                self.obligations.cancel_for_node(node);
             }
-            Some(RpcObservation::Omitted(node)) => self.waiting.exempt(node),
-            Some(RpcObservation::Disrupted(until)) => self.waiting.suspend(moment, until),
+            Some(RpcObservation::Omitted(node)) => self.obligations.exempt(node),
+            Some(RpcObservation::Disrupted(until)) => self.obligations.suspend(moment, until),
             Some(RpcObservation::Executed { .. }) | None => (),
         }
         Ok(())
@@ -100,15 +105,15 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.ended, "call");
-        self.waiting
-            .finish(end, "call", held, |waiting, call, fate| {
+        self.obligations
+            .finish(end, "call", held, |expected, call, fate| {
                 let (node, request) = (call.node.0, summary(&call.data));
-                match waiting {
-                    Waiting::Begin(..) => {
+                match expected {
+                    ExpectedEvent::Begin(..) => {
                         let fate = fate.describe("began", "never began");
                         format!("node {node} was asked to call {request}, which {fate}")
                     }
-                    Waiting::End(key) => {
+                    ExpectedEvent::End(key) => {
                         let fate = fate.describe("ended", "never ended");
                         format!("node {node} began {key} {request}, which {fate}")
                     }
@@ -121,9 +126,9 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
 mod tests {
     use alloc::string::String;
 
-    use super::super::harness::{Harness, panel};
+    use super::super::harness::{Harness, all_checkers};
     use super::*;
-    use crate::rpc::CounterReply::Is;
+    use crate::rpc::CounterReply::Value;
     use crate::rpc::CounterRequest::{Add, Read};
     use crate::rpc::{CallOutcome, Counter};
 
@@ -132,22 +137,22 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_waits_for_ever_is_caught() {
-        let mut panel = panel::<Counter>();
-        let call = panel.begin(0, Add(1));
-        panel.execute(2, call, Add(1), Is(1), Some(1));
-        assert_eq!(panel.violated(), ["every_call_answered"]);
+    fn detects_call_that_never_ends() {
+        let mut harness = all_checkers::<Counter>();
+        let call = harness.begin(0, Add(1));
+        harness.execute(2, call, Add(1), Value(1), Some(1));
+        assert_eq!(harness.violated(), ["every_call_answered"]);
     }
 
     #[test]
-    fn a_client_that_does_not_begin_is_caught() {
-        let mut panel = panel::<Counter>();
-        panel.ask(0, Add(1)).unwrap();
-        assert_eq!(panel.violated(), ["every_call_answered"]);
+    fn detects_call_that_never_starts() {
+        let mut harness = all_checkers::<Counter>();
+        harness.request_call(0, Add(1)).unwrap();
+        assert_eq!(harness.violated(), ["every_call_answered"]);
     }
 
-    fn what(finding: CheckResult) -> String {
-        match finding {
+    fn violation_message(result: CheckResult) -> String {
+        match result {
             CheckResult::Violated(violation) => violation.message,
             other => panic!("{other:?}"),
         }
@@ -158,38 +163,38 @@ mod tests {
     fn each_request_begins_once() {
         let mut harness = harness();
         for _ in 0..2 {
-            harness.ask(0, Add(1)).unwrap();
+            harness.request_call(0, Add(1)).unwrap();
         }
         for (client, request) in [(0, Add(2)), (1, Add(1)), (0, Add(1))] {
-            let call = harness.follow(client, request, None);
+            let call = harness.begin_unrequested(client, request, None);
             harness.end_as(call, CallOutcome::Unknown);
         }
         assert_eq!(
-            what(harness.finish()),
+            violation_message(harness.finish()),
             "node 0 was asked to call Add(1), which never began"
         );
-        let call = harness.follow(0, Add(1), None);
+        let call = harness.begin_unrequested(0, Add(1), None);
         assert_eq!(
-            what(harness.finish()),
+            violation_message(harness.finish()),
             "node 0 began #0.3 Add(1), which never ended"
         );
-        harness.end_as(call, CallOutcome::Refused);
+        harness.end_as(call, CallOutcome::Rejected);
         assert!(matches!(harness.finish(), CheckResult::Held(_)));
     }
 
     #[test]
-    fn nothing_is_owed_to_clients_that_crash_or_fail() {
+    fn exempts_crashed_and_byzantine_clients() {
         let mut harness = harness();
         harness.begin(0, Read);
-        harness.ask(1, Read).unwrap();
-        harness.fact(&Observation::Crashed(NodeId(0))).unwrap();
-        harness.fact(&Observation::Byzantine(NodeId(1))).unwrap();
+        harness.request_call(1, Read).unwrap();
+        harness.observe(&Observation::Crashed(NodeId(0))).unwrap();
+        harness.observe(&Observation::Byzantine(NodeId(1))).unwrap();
         assert_eq!(harness.finish(), CheckResult::NotExercised);
     }
 
     #[test]
-    fn forgets_calls_that_are_over() {
+    fn discards_completed_calls() {
         let mut harness = harness();
-        assert!(harness.a_million_calls(|checker| checker.waiting.pending()) <= 4);
+        assert!(harness.run_million_calls(|checker| checker.obligations.pending()) <= 4);
     }
 }

@@ -21,14 +21,14 @@ use crate::rpc::service::Service;
 /// 3. Every call that succeeds eventually takes effect, even if its client crashes afterward.
 /// 4. No server loses an effect. A server that reuses an effect number, for example after a crash, has lost its state.
 ///
-/// Read-only requests are not checked. If a server fans a call out to several other servers, only the first part must
-/// take effect, because the checker cannot observe the number of parts.
+/// Read-only requests are not checked. If a server fans a call out to several other servers, only the first subcall is
+/// required to take effect, because the checker cannot observe the number of subcalls.
 #[derive(Clone, Debug, Hash)]
 pub struct ExactlyOnceEffect<S: Service> {
     observer: Observer,
     effects: EffectSet,
     calls: Obligations<IdempotencyKey, PendingEffect<S::Request>>,
-    had: u64,
+    applied: u64,
 }
 
 /// A call that has not taken effect yet.
@@ -53,7 +53,7 @@ impl<S: Service> ExactlyOnceEffect<S> {
             observer: Observer::new(),
             effects: EffectSet::new(),
             calls: Obligations::new(),
-            had: 0,
+            applied: 0,
         }
     }
 
@@ -69,25 +69,25 @@ impl<S: Service> ExactlyOnceEffect<S> {
                 request,
                 ..
             } if !S::is_read_only(request) => {
-                let owed = PendingEffect {
+                let pending = PendingEffect {
                     request: (*request).clone(),
                     succeeded: false,
                 };
-                self.calls.add(*key, moment, *client, owed);
+                self.calls.add(*key, moment, *client, pending);
             }
             RpcObservation::Ended {
                 key,
                 outcome: CallOutcome::Success(_),
                 ..
             } => {
-                if let Some(owed) = self.calls.data_mut(key) {
-                    owed.succeeded = true;
+                if let Some(pending) = self.calls.data_mut(key) {
+                    pending.succeeded = true;
                 }
             }
             RpcObservation::Executed {
                 server,
                 executed,
-                honest,
+                trusted,
                 occurrence,
             } => {
                 if let Some(effect) = executed.effect {
@@ -96,27 +96,30 @@ impl<S: Service> ExactlyOnceEffect<S> {
                     let key = &executed.key;
                     // A client that omits messages is not correct, so its calls have no deadline.
                     let is_exempt = self.observer.failures.has_omitted(key.client)
-                        && self.calls.data_mut(key).is_some_and(|owed| !owed.succeeded);
+                        && self
+                            .calls
+                            .data_mut(key)
+                            .is_some_and(|pending| !pending.succeeded);
                     let is_done = match is_exempt {
                         true => self.calls.take(key).is_some(),
                         false => self.calls.discharge(key, moment),
                     };
-                    self.had += u64::from(is_done && took_effect);
-                    if *honest && *occurrence == Occurrence::Rewound {
+                    self.applied += u64::from(is_done && took_effect);
+                    if *trusted && *occurrence == Occurrence::Rewound {
                         let (key, request) = (executed.key, summary(&executed.request));
-                        let what = format!(
+                        let message = format!(
                             "node {} applied {key} {request} as effect {effect}, a number that it had already \
                                 used, so its effects from that number on were lost",
                             server.0
                         );
-                        return Err(Violation::new(moment, &[*server], what));
+                        return Err(Violation::new(moment, &[*server], message));
                     }
                 }
             }
             RpcObservation::Crashed(node) => self
                 .calls
                 .retain(|_, call| call.node != *node || call.data.succeeded),
-            RpcObservation::Failed(node) => self.calls.cancel_for_node(*node),
+            RpcObservation::Untrusted(node) => self.calls.cancel_for_node(*node),
             RpcObservation::Disrupted(until) => self.calls.suspend(moment, *until),
             RpcObservation::Omitted(_)
             | RpcObservation::Requested(..)
@@ -129,27 +132,27 @@ impl<S: Service> ExactlyOnceEffect<S> {
 
 impl<S: Service> Property<Rpc<S>> for ExactlyOnceEffect<S> {
     fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
-        let Some(observation) = self.observer.see(moment, fact) else {
+        let Some(observation) = self.observer.observe(moment, fact) else {
             return Ok(());
         };
-        self.effects.see(moment, &observation)?;
+        self.effects.observe(moment, &observation)?;
         self.on_observation(moment, &observation)
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let held = CheckResult::held(self.had, "effect");
+        let held = CheckResult::held(self.applied, "effect");
         let failures = &self.observer.failures;
         self.calls
             .retain(|_, call| call.data.succeeded || !failures.has_omitted(call.node));
         self.calls.finish(end, "call", held, |key, call, fate| {
             let PendingEffect { request, succeeded } = &call.data;
-            let did = match succeeded {
+            let action = match succeeded {
                 true => "received a successful response to",
                 false => "began",
             };
             let fate = fate.describe("took effect", "did not take effect");
             let (node, request) = (call.node.0, summary(request));
-            format!("node {node} {did} {key} {request}, which {fate}")
+            format!("node {node} {action} {key} {request}, which {fate}")
         })
     }
 }
@@ -158,10 +161,10 @@ impl<S: Service> Property<Rpc<S>> for ExactlyOnceEffect<S> {
 mod tests {
     use sim_core::kernel::id::NodeId;
 
-    use super::super::harness::{Harness, panel};
+    use super::super::harness::{Harness, all_checkers};
     use super::*;
     use crate::rpc::Counter;
-    use crate::rpc::CounterReply::Is;
+    use crate::rpc::CounterReply::Value;
     use crate::rpc::CounterRequest::{Add, Read};
 
     fn harness() -> Harness<ExactlyOnceEffect<Counter>> {
@@ -171,28 +174,28 @@ mod tests {
     /// The effect of the first call is lost. No client can detect the loss, because the outcome of that call is
     /// unknown.
     #[test]
-    fn a_server_that_forgets_its_effects_is_caught() {
-        let mut panel = panel::<Counter>();
-        let first = panel.begin(0, Add(1));
-        panel.execute(2, first, Add(1), Is(1), Some(1));
-        panel.end_as(first, CallOutcome::Unknown);
-        panel.fact(&Observation::Crashed(NodeId(2))).unwrap();
-        panel.wait(5);
-        panel.fact(&Observation::Recovered(NodeId(2))).unwrap();
-        panel.wait(5);
-        let second = panel.begin(0, Add(1));
-        panel.execute(2, second, Add(1), Is(1), Some(1));
-        panel.succeed(second, Is(1));
-        assert_eq!(panel.violated(), ["exactly_once_effect"]);
+    fn detects_effects_lost_in_crash() {
+        let mut harness = all_checkers::<Counter>();
+        let first = harness.begin(0, Add(1));
+        harness.execute(2, first, Add(1), Value(1), Some(1));
+        harness.end_as(first, CallOutcome::Unknown);
+        harness.observe(&Observation::Crashed(NodeId(2))).unwrap();
+        harness.wait(5);
+        harness.observe(&Observation::Recovered(NodeId(2))).unwrap();
+        harness.wait(5);
+        let second = harness.begin(0, Add(1));
+        harness.execute(2, second, Add(1), Value(1), Some(1));
+        harness.succeed(second, Value(1));
+        assert_eq!(harness.violated(), ["exactly_once_effect"]);
     }
 
     #[test]
-    fn says_which_effects_are_lost() {
+    fn violation_identifies_lost_effects() {
         let mut harness = harness();
         let calls = [1, 2].map(|by| harness.begin(0, Add(by)));
-        harness.execute(2, calls[0], Add(1), Is(1), Some(1));
+        harness.execute(2, calls[0], Add(1), Value(1), Some(1));
         assert_eq!(
-            harness.executed(2, calls[1], Add(2), Is(2), Some(1)),
+            harness.try_execute(2, calls[1], Add(2), Value(2), Some(1)),
             Err(
                 "node 2 applied #0.2 Add(2) as effect 1, a number that it had already used, so its effects from that number on were lost"
                     .into()
@@ -202,21 +205,21 @@ mod tests {
 
     /// The server executes a write without changing its state, as if it were a read.
     #[test]
-    fn a_success_without_an_effect_is_caught() {
-        let mut panel = panel::<Counter>();
-        let call = panel.begin(0, Add(1));
-        panel.execute(2, call, Add(1), Is(1), None);
-        panel.succeed(call, Is(1));
-        assert_eq!(panel.violated(), ["exactly_once_effect"]);
+    fn detects_success_without_effect() {
+        let mut harness = all_checkers::<Counter>();
+        let call = harness.begin(0, Add(1));
+        harness.execute(2, call, Add(1), Value(1), None);
+        harness.succeed(call, Value(1));
+        assert_eq!(harness.violated(), ["exactly_once_effect"]);
     }
 
     /// A successful call must take effect even if its client crashes.
     #[test]
-    fn what_succeeded_is_owed_even_if_its_client_crashes() {
+    fn successful_call_must_take_effect_after_client_crash() {
         let mut harness = harness();
         let calls = [1, 2].map(|by| harness.begin(0, Add(by)));
-        harness.succeed(calls[1], Is(2));
-        harness.fact(&Observation::Crashed(NodeId(0))).unwrap();
+        harness.succeed(calls[1], Value(2));
+        harness.observe(&Observation::Crashed(NodeId(0))).unwrap();
         let CheckResult::Violated(violation) = harness.finish() else {
             panic!("the successful call has no effect, which should be a violation");
         };
@@ -229,36 +232,36 @@ mod tests {
     /// The server crashes after it persists an effect but before it reports the effect. It then reports the effect
     /// after each of two recoveries.
     #[test]
-    fn an_effect_that_is_told_after_a_recovery_counts_once() {
+    fn effect_reported_during_recovery_counts_once() {
         let mut harness = harness();
         let calls = [1, 2].map(|by| harness.begin(0, Add(by)));
-        harness.execute(2, calls[0], Add(1), Is(1), Some(1));
+        harness.execute(2, calls[0], Add(1), Value(1), Some(1));
         for _ in 0..2 {
             harness.wait(1);
-            harness.fact(&Observation::Crashed(NodeId(2))).unwrap();
-            harness.fact(&Observation::Recovered(NodeId(2))).unwrap();
-            harness.execute(2, calls[1], Add(2), Is(3), Some(2));
+            harness.observe(&Observation::Crashed(NodeId(2))).unwrap();
+            harness.observe(&Observation::Recovered(NodeId(2))).unwrap();
+            harness.execute(2, calls[1], Add(2), Value(3), Some(2));
         }
         harness.begin(0, Read);
         assert_eq!(harness.finish(), CheckResult::Held("2 effects".into()));
     }
 
     #[test]
-    fn forgets_calls_that_are_over() {
+    fn discards_completed_calls() {
         let mut harness = harness();
         let held =
             |checker: &ExactlyOnceEffect<_>| checker.effects.entries() + checker.calls.pending();
-        let most = harness.a_million_calls(held);
-        assert!(most <= 12, "{most}");
+        let peak = harness.run_million_calls(held);
+        assert!(peak <= 12, "{peak}");
     }
 
     #[test]
     fn a_late_effect_is_no_violation_if_the_client_omitted_a_message() {
         let mut harness = Harness::new(ExactlyOnceEffect::new());
         let call = harness.begin(0, Add(1));
-        assert_eq!(harness.fact(&Observation::Omitted(call.client)), Ok(()));
+        assert_eq!(harness.observe(&Observation::Omitted(call.client)), Ok(()));
         harness.wait(5_000);
-        harness.execute(2, call, Add(1), Is(1), Some(1));
+        harness.execute(2, call, Add(1), Value(1), Some(1));
         assert!(matches!(harness.finish(), CheckResult::Held(_)));
     }
 }

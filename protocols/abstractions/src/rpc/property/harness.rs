@@ -13,7 +13,7 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::time::{SimDuration, SimTime};
 
-use super::{ASKABLE, checker};
+use super::{ASSERTABLE, checker};
 use crate::rpc::port::{Call, CallEvent, CallOutcome, EffectNumber, Executed, IdempotencyKey, Rpc};
 use crate::rpc::service::{Counter, CounterReply, CounterRequest, Service};
 
@@ -22,7 +22,7 @@ pub(super) struct Harness<T, S: Service = Counter> {
     pub(super) checker: T,
     now: Moment,
     /// The number of calls that each client has started.
-    made: BTreeMap<NodeId, u32>,
+    call_counts: BTreeMap<NodeId, u32>,
     disruptions: Disruptions,
     service: PhantomData<fn() -> S>,
 }
@@ -31,16 +31,20 @@ type Checker<S> = Box<dyn Property<Rpc<S>>>;
 
 /// A composite checker that runs all RPC checkers and records which properties are violated.
 #[derive(Clone, Hash)]
-pub(super) struct All<S: Service> {
+pub(super) struct AllCheckers<S: Service> {
     checkers: Vec<(&'static str, Checker<S>)>,
     violated: Vec<&'static str>,
 }
 
-impl<S: Service> Property<Rpc<S>> for All<S> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
+impl<S: Service> Property<Rpc<S>> for AllCheckers<S> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
         let violated = &mut self.violated;
         self.checkers.retain_mut(|(name, checker)| {
-            let holds = checker.observe(moment, fact).is_ok();
+            let holds = checker.observe(moment, observation).is_ok();
             if !holds {
                 violated.push(*name);
             }
@@ -60,20 +64,20 @@ impl<S: Service> Property<Rpc<S>> for All<S> {
 }
 
 /// Creates a harness that runs all RPC checkers.
-pub(super) fn panel<S: Service>() -> Harness<All<S>, S> {
+pub(super) fn all_checkers<S: Service>() -> Harness<AllCheckers<S>, S> {
     let named = |name| {
         (
             name,
             checker(name, 4).expect("every assertable property should have a checker"),
         )
     };
-    Harness::of(All {
-        checkers: ASKABLE.iter().map(|about| named(about.name)).collect(),
+    Harness::of(AllCheckers {
+        checkers: ASSERTABLE.iter().map(|info| named(info.name)).collect(),
         violated: Vec::new(),
     })
 }
 
-impl<S: Service> Harness<All<S>, S> {
+impl<S: Service> Harness<AllCheckers<S>, S> {
     /// Ends the run with an idle system and returns the sorted names of the violated properties.
     pub(super) fn violated(mut self) -> Vec<&'static str> {
         self.finish();
@@ -89,25 +93,25 @@ impl<T: Property<Rpc<Counter>>> Harness<T> {
 
     /// Runs about a million calls from three concurrent clients against one server. One third of the calls are reads.
     /// Returns the peak of `memory_use`.
-    pub(super) fn a_million_calls(&mut self, held: impl Fn(&T) -> usize) -> usize {
-        use CounterReply::Is;
+    pub(super) fn run_million_calls(&mut self, memory_use: impl Fn(&T) -> usize) -> usize {
+        use CounterReply::Value;
         use CounterRequest::{Add, Read};
-        let (mut most, mut sum) = (0, 0);
+        let (mut peak, mut sum) = (0, 0);
         for round in 1..=1_000_000 / 3 {
             let first = self.begin(0, Add(1));
             let read = self.begin(1, Read);
             let second = self.begin(2, Add(2));
-            self.execute(3, second, Add(2), Is(sum + 2), Some(2 * round - 1));
-            self.execute(3, read, Read, Is(sum + 2), None);
+            self.execute(3, second, Add(2), Value(sum + 2), Some(2 * round - 1));
+            self.execute(3, read, Read, Value(sum + 2), None);
             self.wait(1);
-            self.execute(3, first, Add(1), Is(sum + 3), Some(2 * round));
-            self.succeed(read, Is(sum + 2));
-            self.succeed(first, Is(sum + 3));
-            most = most.max(held(&self.checker));
-            self.succeed(second, Is(sum + 2));
+            self.execute(3, first, Add(1), Value(sum + 3), Some(2 * round));
+            self.succeed(read, Value(sum + 2));
+            self.succeed(first, Value(sum + 3));
+            peak = peak.max(memory_use(&self.checker));
+            self.succeed(second, Value(sum + 2));
             sum += 3;
         }
-        most
+        peak
     }
 }
 
@@ -119,7 +123,7 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
                 at: SimTime::ZERO,
                 event: 0,
             },
-            made: BTreeMap::new(),
+            call_counts: BTreeMap::new(),
             disruptions: Disruptions::new(),
             service: PhantomData,
         }
@@ -131,13 +135,13 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
     }
 
     /// Passes an observation to the checker. Returns the message of the violation, if there is one.
-    pub(super) fn fact(&mut self, fact: &Observation<'_, Rpc<S>>) -> Result<(), String> {
+    pub(super) fn observe(&mut self, observation: &Observation<'_, Rpc<S>>) -> Result<(), String> {
         self.now.event += 1;
-        if let Observation::Disrupted(until) = fact {
+        if let Observation::Disrupted(until) = observation {
             self.disruptions.add(self.now.at, *until);
         }
-        let seen = self.checker.observe(self.now, fact);
-        seen.map_err(|violation| violation.message)
+        let result = self.checker.observe(self.now, observation);
+        result.map_err(|violation| violation.message)
     }
 
     /// Returns the checker's result for a run that ends with an idle system. The liveness deadline is one second.
@@ -147,61 +151,61 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
     }
 
     /// Returns the checker's result for a run that stops now, before the system is idle.
-    pub(super) fn break_off(&mut self) -> CheckResult {
+    pub(super) fn finish_before_idle(&mut self) -> CheckResult {
         let end = self.end(false);
         self.checker.finish(&end)
     }
 
-    fn end(&self, quiet: bool) -> RunEnd {
+    fn end(&self, idle: bool) -> RunEnd {
         RunEnd {
             at: self.now.at,
             complete: true,
-            idle_since: if quiet { Some(self.now.at) } else { None },
+            idle_since: if idle { Some(self.now.at) } else { None },
             within: SimDuration::from_secs(1),
             disruptions: self.disruptions.clone(),
         }
     }
 
-    pub(super) fn ask(&mut self, client: u32, request: S::Request) -> Result<(), String> {
+    pub(super) fn request_call(&mut self, client: u32, request: S::Request) -> Result<(), String> {
         let request = Either::Left(Call(request));
-        self.fact(&Observation::Requested(NodeId(client), &request))
+        self.observe(&Observation::Requested(NodeId(client), &request))
     }
 
     /// Requests and starts the client's next call. Panics on a violation.
     pub(super) fn begin(&mut self, client: u32, request: S::Request) -> IdempotencyKey {
-        self.ask(client, request.clone())
+        self.request_call(client, request.clone())
             .expect("requesting a call should not be a violation");
-        self.follow(client, request, None)
+        self.begin_unrequested(client, request, None)
     }
 
     /// Starts a call without a preceding request, with an optional deadline in milliseconds. Panics on a violation.
-    pub(super) fn follow(
+    pub(super) fn begin_unrequested(
         &mut self,
         client: u32,
         request: S::Request,
         deadline: Option<u64>,
     ) -> IdempotencyKey {
         let client = NodeId(client);
-        let number = self.made.entry(client).or_insert(0);
+        let number = self.call_counts.entry(client).or_insert(0);
         *number += 1;
         let key = IdempotencyKey {
             client,
             incarnation: 0,
             seq: *number,
-            part: 0,
+            subcall: 0,
         };
-        let begun = Either::Left(CallEvent::Begun {
+        let begun = Either::Left(CallEvent::Started {
             key,
             request,
             deadline: deadline.map(SimDuration::from_millis),
         });
-        let seen = self.fact(&Observation::Indicated(client, &begun));
-        seen.expect("starting a call should not be a violation");
+        let result = self.observe(&Observation::Indicated(client, &begun));
+        result.expect("starting a call should not be a violation");
         key
     }
 
     /// Reports that a server executed a call. Returns the message of the violation, if there is one.
-    pub(super) fn executed(
+    pub(super) fn try_execute(
         &mut self,
         server: u32,
         key: IdempotencyKey,
@@ -213,9 +217,9 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
             key,
             request,
             reply,
-            effect: effect.map(EffectNumber::Own),
+            effect: effect.map(EffectNumber::Local),
         });
-        self.fact(&Observation::Indicated(NodeId(server), &executed))
+        self.observe(&Observation::Indicated(NodeId(server), &executed))
     }
 
     /// Reports that a server executed a call. Panics on a violation.
@@ -227,27 +231,27 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
         reply: S::Reply,
         effect: Option<u64>,
     ) {
-        let seen = self.executed(server, key, request, reply, effect);
-        assert_eq!(seen, Ok(()));
+        let result = self.try_execute(server, key, request, reply, effect);
+        assert_eq!(result, Ok(()));
     }
 
     /// Reports that a call ended at its client. Returns the message of the violation, if there is one.
-    pub(super) fn ended(
+    pub(super) fn try_end(
         &mut self,
         key: IdempotencyKey,
         outcome: CallOutcome<S::Reply>,
     ) -> Result<(), String> {
-        let ended = Either::Left(CallEvent::Ended {
+        let ended = Either::Left(CallEvent::Finished {
             key,
             outcome,
             attempts: 1,
         });
-        self.fact(&Observation::Indicated(key.client, &ended))
+        self.observe(&Observation::Indicated(key.client, &ended))
     }
 
     /// Reports that a call ended at its client. Panics on a violation.
     pub(super) fn end_as(&mut self, key: IdempotencyKey, outcome: CallOutcome<S::Reply>) {
-        assert_eq!(self.ended(key, outcome), Ok(()));
+        assert_eq!(self.try_end(key, outcome), Ok(()));
     }
 
     /// Reports that a call succeeded with `reply`. Panics on a violation.

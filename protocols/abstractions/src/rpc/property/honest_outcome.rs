@@ -18,30 +18,30 @@ use crate::rpc::service::Service;
 /// servers.
 ///
 /// * If the outcome is `Success`, some server has executed the call and returned that reply.
-/// * If the outcome is `Refused` or `Failed`, no server executes the call, either before or after it ends.
+/// * If the outcome is `Rejected` or `Failed`, no server executes the call, either before or after it ends.
 /// * The outcomes `Unknown` and `Expired` imply nothing.
 ///
-/// An execution on a Byzantine or excluded server can justify a success, but never contradicts `Refused` or `Failed`.
-/// The client must still report the reply that such a server returned, so a reply that was altered or forged in transit
-/// is a violation.
+/// If a Byzantine or excluded server executes a call, the client may report `Success`, `Rejected` or `Failed`. A
+/// `Success` must still carry the reply that the server returned, so a reply that was altered or forged in transit is a
+/// violation.
 #[derive(Clone, Debug, Hash)]
 pub struct HonestOutcome<S: Service> {
     observer: Observer,
     /// The calls that have started and not ended.
-    open: BTreeMap<IdempotencyKey, Open<S>>,
+    pending: BTreeMap<IdempotencyKey, CallExecutions<S>>,
     /// The calls that their clients reported as not executed.
-    denied: CallSet,
-    judged: u64,
+    not_executed: CallSet,
+    checked: u64,
 }
 
 /// The executions of a pending call.
 #[derive(Clone, Debug, Hash)]
-struct Open<S: Service> {
+struct CallExecutions<S: Service> {
     request: S::Request,
     /// The distinct replies, each with the first server that returned it.
     replies: Vec<(NodeId, S::Reply)>,
     /// The first trusted server that executed the call, if any.
-    by: Option<NodeId>,
+    executed_by: Option<NodeId>,
 }
 
 impl<S: Service> Default for HonestOutcome<S> {
@@ -56,9 +56,9 @@ impl<S: Service> HonestOutcome<S> {
     pub const fn new() -> Self {
         HonestOutcome {
             observer: Observer::new(),
-            open: BTreeMap::new(),
-            denied: CallSet::new(),
-            judged: 0,
+            pending: BTreeMap::new(),
+            not_executed: CallSet::new(),
+            checked: 0,
         }
     }
 
@@ -67,29 +67,29 @@ impl<S: Service> HonestOutcome<S> {
         moment: Moment,
         server: NodeId,
         executed: &Executed<S::Request, S::Reply>,
-        honest: bool,
+        trusted: bool,
     ) -> Result<(), Violation> {
         let key = executed.key;
-        if let Some(open) = self.open.get_mut(&key) {
-            if open
+        if let Some(call) = self.pending.get_mut(&key) {
+            if call
                 .replies
                 .iter()
                 .all(|(_, known)| *known != executed.reply)
             {
-                open.replies.push((server, executed.reply.clone()));
+                call.replies.push((server, executed.reply.clone()));
             }
-            if honest {
-                open.by.get_or_insert(server);
+            if trusted {
+                call.executed_by.get_or_insert(server);
             }
         }
-        if !honest || !self.denied.contains(key) {
+        if !trusted || !self.not_executed.contains(key) {
             return Ok(());
         }
         let (node, request, client) = (server.0, summary(&executed.request), key.client.0);
-        let what = format!(
+        let message = format!(
             "node {node} executed {key} {request}, which node {client} had reported as not executed"
         );
-        Err(Violation::new(moment, &[key.client, server], what))
+        Err(Violation::new(moment, &[key.client, server], message))
     }
 
     fn on_ended(
@@ -99,40 +99,41 @@ impl<S: Service> HonestOutcome<S> {
         key: IdempotencyKey,
         outcome: &CallOutcome<S::Reply>,
     ) -> Result<(), Violation> {
-        let Some(open) = self.open.remove(&key) else {
+        let Some(call) = self.pending.remove(&key) else {
             return Ok(());
         };
-        self.judged += u64::from(!matches!(
+        self.checked += u64::from(!matches!(
             outcome,
             CallOutcome::Unknown | CallOutcome::Expired
         ));
         if outcome.is_definite_failure() {
-            self.denied.insert(key);
+            self.not_executed.insert(key);
         }
-        let Some((but, liar)) = open.refutes(outcome) else {
+        let Some((reason, server)) = call.contradiction(outcome) else {
             return Ok(());
         };
-        let nodes: Vec<_> = [client].into_iter().chain(liar).collect();
-        let (node, outcome, request) = (client.0, summary(outcome), summary(&open.request));
-        let what = format!("node {node} reported {outcome} for {key} {request}, but {but}");
-        Err(Violation::new(moment, &nodes, what))
+        let nodes: Vec<_> = [client].into_iter().chain(server).collect();
+        let (node, outcome, request) = (client.0, summary(outcome), summary(&call.request));
+        let message = format!("node {node} reported {outcome} for {key} {request}, but {reason}");
+        Err(Violation::new(moment, &nodes, message))
     }
 }
 
-impl<S: Service> Open<S> {
-    /// If the executions contradict `outcome`, returns the reason and the server involved, if any.
-    fn refutes(&self, outcome: &CallOutcome<S::Reply>) -> Option<(String, Option<NodeId>)> {
+impl<S: Service> CallExecutions<S> {
+    /// Checks whether the executions contradict `outcome`. If they do, returns the reason and the server that executed
+    /// the call. The server is `None` if no server executed it.
+    fn contradiction(&self, outcome: &CallOutcome<S::Reply>) -> Option<(String, Option<NodeId>)> {
         match outcome {
             CallOutcome::Success(reply) => match &self.replies[..] {
                 [] => Some(("no server executed it".into(), None)),
                 replies if replies.iter().any(|(_, known)| known == reply) => None,
-                [(server, answered), ..] => {
-                    let what = format!("node {} responded {}", server.0, summary(answered));
-                    Some((what, Some(*server)))
+                [(server, response), ..] => {
+                    let message = format!("node {} responded {}", server.0, summary(response));
+                    Some((message, Some(*server)))
                 }
             },
-            CallOutcome::Refused | CallOutcome::Failed(_) => self
-                .by
+            CallOutcome::Rejected | CallOutcome::Failed(_) => self
+                .executed_by
                 .map(|server| (format!("node {} executed it", server.0), Some(server))),
             CallOutcome::Expired | CallOutcome::Unknown => None,
         }
@@ -140,29 +141,33 @@ impl<S: Service> Open<S> {
 }
 
 impl<S: Service> Property<Rpc<S>> for HonestOutcome<S> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
-        match self.observer.see(moment, fact) {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
+        match self.observer.observe(moment, observation) {
             Some(RpcObservation::Begun { key, request, .. }) => {
-                self.open.entry(key).or_insert_with(|| Open {
+                self.pending.entry(key).or_insert_with(|| CallExecutions {
                     request: request.clone(),
                     replies: Vec::new(),
-                    by: None,
+                    executed_by: None,
                 });
             }
             Some(RpcObservation::Executed {
                 server,
                 executed,
-                honest,
+                trusted,
                 ..
-            }) => self.on_executed(moment, server, executed, honest)?,
+            }) => self.on_executed(moment, server, executed, trusted)?,
             Some(RpcObservation::Ended {
                 client,
                 key,
                 outcome,
                 ..
             }) => self.on_ended(moment, client, key, outcome)?,
-            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
-                self.open.retain(|key, _| key.client != node);
+            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
+                self.pending.retain(|key, _| key.client != node);
             }
             Some(
                 RpcObservation::Requested(..)
@@ -175,15 +180,15 @@ impl<S: Service> Property<Rpc<S>> for HonestOutcome<S> {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.judged, "outcome")
+        CheckResult::held(self.checked, "outcome")
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::harness::{Harness, panel};
+    use super::super::harness::{Harness, all_checkers};
     use super::*;
-    use crate::rpc::CounterReply::Is;
+    use crate::rpc::CounterReply::Value;
     use crate::rpc::CounterRequest::{Add, Read};
     use crate::rpc::{Counter, FailureCause};
 
@@ -194,91 +199,92 @@ mod tests {
     /// The read is concurrent with the addition, so both 0 and 1 are linearizable. However, the server returned 0 and
     /// the client reports 1.
     #[test]
-    fn a_reply_that_was_changed_on_its_way_is_caught() {
-        let mut panel = panel::<Counter>();
-        let (add, read) = (panel.begin(0, Add(1)), panel.begin(1, Read));
-        panel.execute(2, read, Read, Is(0), None);
-        panel.execute(2, add, Add(1), Is(1), Some(1));
-        panel.succeed(add, Is(1));
-        panel.succeed(read, Is(1));
-        assert_eq!(panel.violated(), ["honest_outcome"]);
+    fn detects_reply_altered_in_transit() {
+        let mut harness = all_checkers::<Counter>();
+        let (add, read) = (harness.begin(0, Add(1)), harness.begin(1, Read));
+        harness.execute(2, read, Read, Value(0), None);
+        harness.execute(2, add, Add(1), Value(1), Some(1));
+        harness.succeed(add, Value(1));
+        harness.succeed(read, Value(1));
+        assert_eq!(harness.violated(), ["honest_outcome"]);
     }
 
     #[test]
-    fn a_call_that_is_carried_out_was_not_refused() {
+    fn detects_execution_of_failed_call() {
         for late in [false, true] {
-            let mut panel = panel::<Counter>();
-            let call = panel.begin(0, Add(1));
+            let mut harness = all_checkers::<Counter>();
+            let call = harness.begin(0, Add(1));
             if late {
-                panel.end_as(call, CallOutcome::Refused);
-                panel.execute(2, call, Add(1), Is(1), Some(1));
+                harness.end_as(call, CallOutcome::Rejected);
+                harness.execute(2, call, Add(1), Value(1), Some(1));
             } else {
-                panel.execute(2, call, Add(1), Is(1), Some(1));
-                panel.end_as(call, CallOutcome::Failed(FailureCause::TooLate));
+                harness.execute(2, call, Add(1), Value(1), Some(1));
+                harness.end_as(call, CallOutcome::Failed(FailureCause::DeadlineExceeded));
             }
-            assert_eq!(panel.violated(), ["honest_outcome"]);
+            assert_eq!(harness.violated(), ["honest_outcome"]);
         }
     }
 
     #[test]
-    fn says_what_was_told_and_what_was_done() {
+    fn violation_describes_outcome_and_execution() {
         let mut harness = harness();
         let calls = [1, 2, 3, 4].map(|by| harness.begin(0, Add(by)));
         for effect in 1..4 {
             let by = i64::try_from(effect).unwrap();
             let call = calls[usize::try_from(effect).unwrap() - 1];
-            harness.execute(2, call, Add(by), Is(by), Some(effect));
+            harness.execute(2, call, Add(by), Value(by), Some(effect));
         }
-        let told = |text: &str| Err(text.into());
+        let error = |text: &str| Err(text.into());
         assert_eq!(
-            harness.ended(calls[0], CallOutcome::Success(Is(7))),
-            told("node 0 reported Success 7 for #0.1 Add(1), but node 2 responded 1")
+            harness.try_end(calls[0], CallOutcome::Success(Value(7))),
+            error("node 0 reported Success 7 for #0.1 Add(1), but node 2 responded 1")
         );
         assert_eq!(
-            harness.ended(calls[1], CallOutcome::Refused),
-            told("node 0 reported Refused for #0.2 Add(2), but node 2 executed it")
+            harness.try_end(calls[1], CallOutcome::Rejected),
+            error("node 0 reported Rejected for #0.2 Add(2), but node 2 executed it")
         );
-        assert_eq!(harness.ended(calls[2], CallOutcome::Unknown), Ok(()));
+        assert_eq!(harness.try_end(calls[2], CallOutcome::Unknown), Ok(()));
         assert_eq!(
-            harness.ended(calls[3], CallOutcome::Success(Is(9))),
-            told("node 0 reported Success 9 for #0.4 Add(4), but no server executed it")
+            harness.try_end(calls[3], CallOutcome::Success(Value(9))),
+            error("node 0 reported Success 9 for #0.4 Add(4), but no server executed it")
         );
     }
 
-    /// An execution on a Byzantine server justifies a success and does not contradict a rejection. A different reply is
-    /// still a violation.
+    /// After an execution on a Byzantine server, the client may report either a success or a rejection. A success with
+    /// a reply that the server did not return is still a violation.
     #[test]
-    fn servers_that_failed_are_believed_in_favour_and_not_against() {
+    fn byzantine_execution_justifies_success_but_allows_rejection() {
         let mut harness = harness();
-        harness.fact(&Observation::Byzantine(NodeId(2))).unwrap();
+        harness.observe(&Observation::Byzantine(NodeId(2))).unwrap();
         let calls = [1, 2, 3].map(|by| harness.begin(0, Add(by)));
         for (call, effect) in calls.into_iter().zip(1..) {
-            harness.execute(2, call, Add(1), Is(1), Some(effect));
+            harness.execute(2, call, Add(1), Value(1), Some(effect));
         }
-        harness.succeed(calls[0], Is(1));
-        harness.end_as(calls[1], CallOutcome::Refused);
+        harness.succeed(calls[0], Value(1));
+        harness.end_as(calls[1], CallOutcome::Rejected);
         assert!(
             harness
-                .ended(calls[2], CallOutcome::Success(Is(2)))
+                .try_end(calls[2], CallOutcome::Success(Value(2)))
                 .is_err()
         );
     }
 
     /// Without deduplication, the server executes every attempt, and the client may receive any of the replies.
     #[test]
-    fn any_answer_will_do() {
+    fn accepts_reply_from_any_execution() {
         let mut harness = harness();
         let call = harness.begin(0, Add(1));
-        harness.execute(2, call, Add(1), Is(1), Some(1));
-        harness.execute(2, call, Add(1), Is(2), Some(2));
-        harness.succeed(call, Is(1));
+        harness.execute(2, call, Add(1), Value(1), Some(1));
+        harness.execute(2, call, Add(1), Value(2), Some(2));
+        harness.succeed(call, Value(1));
         assert_eq!(harness.finish(), CheckResult::Held("1 outcome".into()));
     }
 
     #[test]
-    fn forgets_calls_that_are_over() {
+    fn discards_completed_calls() {
         let mut harness = harness();
-        let held = |checker: &HonestOutcome<_>| checker.open.len() + checker.denied.entries();
-        assert!(harness.a_million_calls(held) <= 3);
+        let memory_use =
+            |checker: &HonestOutcome<_>| checker.pending.len() + checker.not_executed.entries();
+        assert!(harness.run_million_calls(memory_use) <= 3);
     }
 }

@@ -26,7 +26,7 @@ pub struct Latency<S> {
     observer: Observer,
     /// The start time of each pending call.
     begun: BTreeMap<IdempotencyKey, SimTime>,
-    times: Histogram,
+    latencies: Histogram,
     service: PhantomData<fn() -> S>,
 }
 
@@ -43,7 +43,7 @@ impl<S> Latency<S> {
         Latency {
             observer: Observer::new(),
             begun: BTreeMap::new(),
-            times: Histogram::new(),
+            latencies: Histogram::new(),
             service: PhantomData,
         }
     }
@@ -56,17 +56,21 @@ impl<S> Default for Latency<S> {
 }
 
 impl<S: Service> Property<Rpc<S>> for Latency<S> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
-        match self.observer.see(moment, fact) {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
+        match self.observer.observe(moment, observation) {
             Some(RpcObservation::Begun { key, .. }) => {
                 self.begun.entry(key).or_insert(moment.at);
             }
             Some(RpcObservation::Ended { key, outcome, .. }) => {
                 if let (Some(begun), CallOutcome::Success(_)) = (self.begun.remove(&key), outcome) {
-                    self.times.add(begun, moment);
+                    self.latencies.add(begun, moment);
                 }
             }
-            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
+            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
                 self.begun.retain(|key, _| key.client != node);
             }
             _ => (),
@@ -77,7 +81,7 @@ impl<S: Service> Property<Rpc<S>> for Latency<S> {
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
         CheckResult::Measured(vec![Measurement {
             name: "call_latency",
-            value: MeasuredValue::Durations(self.times.clone()),
+            value: MeasuredValue::Durations(self.latencies.clone()),
         }])
     }
 }
@@ -98,39 +102,44 @@ mod tests {
     const N1: NodeId = NodeId(1);
 
     impl Harness {
-        fn fact(&mut self, ms: u64, fact: &Observation<'_, Rpc<Counter>>) {
+        fn observe(&mut self, ms: u64, observation: &Observation<'_, Rpc<Counter>>) {
             let at = SimTime::ZERO.after(SimDuration::from_millis(ms));
-            assert_eq!(self.0.observe(Moment { at, event: 1 }, fact), Ok(()));
+            assert_eq!(self.0.observe(Moment { at, event: 1 }, observation), Ok(()));
         }
 
-        fn says(&mut self, ms: u64, node: NodeId, said: CallEvent<CounterRequest, CounterReply>) {
-            self.fact(ms, &Observation::Indicated(node, &Either::Left(said)));
+        fn indicate(
+            &mut self,
+            ms: u64,
+            node: NodeId,
+            event: CallEvent<CounterRequest, CounterReply>,
+        ) {
+            self.observe(ms, &Observation::Indicated(node, &Either::Left(event)));
         }
 
         fn begins(&mut self, ms: u64, node: NodeId, number: u32) {
             let (key, request) = (key(node, number), CounterRequest::Read);
-            let begun = CallEvent::Begun {
+            let begun = CallEvent::Started {
                 key,
                 request,
                 deadline: None,
             };
-            self.says(ms, node, begun);
+            self.indicate(ms, node, begun);
         }
 
         fn ends(&mut self, ms: u64, node: NodeId, number: u32, outcome: CallOutcome<CounterReply>) {
-            let ended = CallEvent::Ended {
+            let ended = CallEvent::Finished {
                 key: key(node, number),
                 outcome,
                 attempts: 2,
             };
-            self.says(ms, node, ended);
+            self.indicate(ms, node, ended);
         }
 
         /// Returns the number of samples, and the minimum and maximum latency in milliseconds.
         fn measured(&self) -> (u64, u64, u64) {
-            let times = &self.0.times;
+            let latencies = &self.0.latencies;
             let ms = |time: Option<SimDuration>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
-            (times.count(), ms(times.min()), ms(times.max()))
+            (latencies.count(), ms(latencies.min()), ms(latencies.max()))
         }
     }
 
@@ -139,16 +148,16 @@ mod tests {
             client,
             incarnation: 0,
             seq,
-            part: 0,
+            subcall: 0,
         }
     }
 
     fn success() -> CallOutcome<CounterReply> {
-        CallOutcome::Success(CounterReply::Is(1))
+        CallOutcome::Success(CounterReply::Value(1))
     }
 
     #[test]
-    fn successful_calls_are_measured_each_by_its_name() {
+    fn measures_successful_calls_by_key() {
         let mut harness = Harness(Latency::new());
         harness.begins(10, N0, 1);
         harness.begins(11, N0, 2);
@@ -164,22 +173,22 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_success_has_no_latency() {
+    fn ignores_unsuccessful_calls() {
         let mut harness = Harness(Latency::new());
         for (number, outcome) in [
             (1, CallOutcome::Unknown),
-            (2, CallOutcome::Refused),
+            (2, CallOutcome::Rejected),
             (3, CallOutcome::Expired),
         ] {
             harness.begins(1, N0, number);
             harness.ends(2, N0, number, outcome);
         }
         harness.begins(5, N0, 4);
-        harness.fact(6, &Observation::Crashed(N0));
-        harness.fact(7, &Observation::Recovered(N0));
+        harness.observe(6, &Observation::Crashed(N0));
+        harness.observe(7, &Observation::Recovered(N0));
         harness.ends(8, N0, 4, success());
         harness.begins(9, N1, 1);
-        harness.fact(9, &Observation::Byzantine(N1));
+        harness.observe(9, &Observation::Byzantine(N1));
         harness.ends(10, N1, 1, success());
         assert_eq!(harness.measured().0, 0);
         assert!(harness.0.begun.is_empty());

@@ -39,14 +39,14 @@ pub use exactly_once_effect::ExactlyOnceEffect;
 pub use honest_outcome::HonestOutcome;
 pub use latency::Latency;
 pub use linearizability::{
-    Linearizability, Operation, Response, STEPS, STEPS_PER_CALL, Unexplained, Verdict, check,
+    IllegalResponse, Linearizability, Operation, Response, STEPS, STEPS_PER_CALL, Verdict, check,
     check_within,
 };
 pub use no_lost_call::NoLostCall;
 pub use single_writer::SingleWriter;
 
 /// The properties that a scenario can assert for remote calls.
-pub const ASKABLE: &[PropertyInfo] = &[
+pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo {
         name: "at_most_once_effect",
         number: "",

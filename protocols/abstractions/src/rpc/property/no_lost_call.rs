@@ -15,7 +15,7 @@ use crate::rpc::service::Service;
 /// server.
 ///
 /// The property includes read-only requests. A call that is rejected without being executed counts as lost. If a server
-/// fans a call out to several other servers, only the first part must be executed.
+/// fans a call out to several other servers, the checker requires only the first subcall to be executed.
 ///
 /// A crash cancels the pending calls of the client. Clients that are Byzantine, are excluded or have omitted a message
 /// are not checked.
@@ -23,7 +23,7 @@ use crate::rpc::service::Service;
 pub struct NoLostCall<S: Service> {
     observer: Observer,
     calls: Obligations<IdempotencyKey, S::Request>,
-    carried_out: u64,
+    executions: u64,
 }
 
 impl<S: Service> Default for NoLostCall<S> {
@@ -39,14 +39,18 @@ impl<S: Service> NoLostCall<S> {
         NoLostCall {
             observer: Observer::new(),
             calls: Obligations::new(),
-            carried_out: 0,
+            executions: 0,
         }
     }
 }
 
 impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
-        match self.observer.see(moment, fact) {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
+        match self.observer.observe(moment, observation) {
             Some(RpcObservation::Begun {
                 client,
                 key,
@@ -56,9 +60,9 @@ impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
                 self.calls.add(key, moment, client, request.clone());
             }
             Some(RpcObservation::Executed { executed, .. }) => {
-                self.carried_out += u64::from(self.calls.discharge(&executed.key, moment));
+                self.executions += u64::from(self.calls.discharge(&executed.key, moment));
             }
-            Some(RpcObservation::Crashed(node) | RpcObservation::Failed(node)) => {
+            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
                 self.calls.cancel_for_node(node);
             }
             Some(RpcObservation::Omitted(node)) => self.calls.exempt(node),
@@ -69,7 +73,7 @@ impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let held = CheckResult::held(self.carried_out, "call");
+        let held = CheckResult::held(self.executions, "call");
         self.calls.finish(end, "call", held, |key, call, fate| {
             let fate = fate.describe("was executed", "was not executed");
             let (node, request) = (call.node.0, summary(&call.data));
@@ -84,9 +88,9 @@ mod tests {
 
     use sim_core::kernel::id::NodeId;
 
-    use super::super::harness::{Harness, panel};
+    use super::super::harness::{Harness, all_checkers};
     use super::*;
-    use crate::rpc::CounterReply::Is;
+    use crate::rpc::CounterReply::Value;
     use crate::rpc::CounterRequest::{Add, Read};
     use crate::rpc::{CallOutcome, Counter};
 
@@ -95,18 +99,18 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_never_arrives_is_caught() {
-        let mut panel = panel::<Counter>();
-        let call = panel.begin(0, Read);
-        panel.end_as(call, CallOutcome::Unknown);
-        assert_eq!(panel.violated(), ["no_lost_call"]);
+    fn detects_lost_request() {
+        let mut harness = all_checkers::<Counter>();
+        let call = harness.begin(0, Read);
+        harness.end_as(call, CallOutcome::Unknown);
+        assert_eq!(harness.violated(), ["no_lost_call"]);
     }
 
     #[test]
-    fn names_the_oldest_of_those_that_are_lost() {
+    fn reports_oldest_lost_call() {
         let mut harness = harness();
         let calls = [1, 2, 3].map(|by| harness.begin(0, Add(by)));
-        harness.execute(2, calls[0], Add(1), Is(1), Some(1));
+        harness.execute(2, calls[0], Add(1), Value(1), Some(1));
         let CheckResult::Violated(violation) = harness.finish() else {
             panic!("two lost calls should be a violation");
         };
@@ -116,7 +120,7 @@ mod tests {
         );
         assert_eq!(violation.nodes, [NodeId(0)]);
         assert!(
-            matches!(harness.break_off(), CheckResult::Pending(_)),
+            matches!(harness.finish_before_idle(), CheckResult::Pending(_)),
             "the one-second deadline has not passed yet"
         );
     }
@@ -128,28 +132,28 @@ mod tests {
             let call = harness.begin(0, Add(1));
             harness.wait(fires_after);
             let until = SimTime::from_nanos(1_500_000_000);
-            harness.fact(&Observation::Disrupted(until)).unwrap();
+            harness.observe(&Observation::Disrupted(until)).unwrap();
             harness.wait(2_000 - fires_after);
-            harness.execute(2, call, Add(1), Is(1), Some(1));
+            harness.execute(2, call, Add(1), Value(1), Some(1));
             assert_eq!(matches!(harness.finish(), CheckResult::Held(_)), holds);
         }
     }
 
     #[test]
-    fn nothing_is_owed_to_clients_that_crash_or_fail() {
+    fn exempts_crashed_and_byzantine_clients() {
         let mut harness = harness();
         harness.begin(0, Add(1));
         harness.begin(1, Add(1));
-        harness.fact(&Observation::Crashed(NodeId(0))).unwrap();
-        harness.fact(&Observation::Recovered(NodeId(0))).unwrap();
-        harness.fact(&Observation::Byzantine(NodeId(1))).unwrap();
+        harness.observe(&Observation::Crashed(NodeId(0))).unwrap();
+        harness.observe(&Observation::Recovered(NodeId(0))).unwrap();
+        harness.observe(&Observation::Byzantine(NodeId(1))).unwrap();
         harness.begin(1, Add(1));
         assert_eq!(harness.finish(), CheckResult::NotExercised);
     }
 
     #[test]
-    fn forgets_calls_that_are_over() {
+    fn discards_completed_calls() {
         let mut harness = harness();
-        assert!(harness.a_million_calls(|checker| checker.calls.pending()) <= 3);
+        assert!(harness.run_million_calls(|checker| checker.calls.pending()) <= 3);
     }
 }

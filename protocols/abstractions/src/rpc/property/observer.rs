@@ -1,14 +1,14 @@
 //! Translates the observations of a run into RPC events for the checkers.
 //!
 //! The requests and indications of untrusted (Byzantine or excluded) clients are dropped. An execution on an untrusted
-//! server is passed on with a flag. It may really have happened, so checkers accept it as the justification for an
-//! outcome, but never report it as a violation.
+//! server is passed on with `trusted` set to `false`. Such an execution may really have happened, so checkers accept it
+//! as the justification for an outcome, but never report it as a violation.
 //!
 //! At the instant of its recovery, a server reports its last effect again. That report is a replay, unless the server
 //! crashed before it first reported the effect.
 //!
-//! Effect numbers distinguish the two cases: the report is new only if its number exceeds that of the server's last
-//! reported effect.
+//! Effect numbers distinguish the two cases: the report is new only if its effect number is higher than the last one
+//! that the server reported.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -33,8 +33,8 @@ pub(super) struct Observer {
 #[derive(Clone, Debug, Default, Hash)]
 struct SharedEffects(VecDeque<(u64, IdempotencyKey)>);
 
-/// The maximum number of shared effects to retain. A new leader repeats only the effects that it did not know to be
-/// committed.
+/// The maximum number of shared effects to retain. Older effects are not needed, because a new leader repeats only the
+/// recent effects that it did not know to be committed.
 const SHARED_MAX: usize = 4096;
 
 /// An observation that is relevant to RPC checkers.
@@ -60,16 +60,16 @@ pub(super) enum RpcObservation<'a, S: Service> {
         server: NodeId,
         executed: &'a Executed<S::Request, S::Reply>,
         /// Whether the server is neither Byzantine nor excluded.
-        honest: bool,
+        trusted: bool,
         occurrence: Occurrence,
     },
     /// A process crashed.
     Crashed(NodeId),
     /// A process became Byzantine or was excluded.
-    Failed(NodeId),
+    Untrusted(NodeId),
     /// A node omitted a message.
     Omitted(NodeId),
-    /// A temporary fault fired and lasts until this time.
+    /// A temporary fault fired. Holds the time at which the fault ends.
     Disrupted(SimTime),
 }
 
@@ -95,37 +95,39 @@ impl Observer {
 
     /// Records an observation and translates it. Returns `None` if it comes from an untrusted client or is irrelevant
     /// to RPC checkers.
-    pub(super) fn see<'a, S: Service>(
+    pub(super) fn observe<'a, S: Service>(
         &mut self,
         moment: Moment,
-        fact: &Observation<'a, Rpc<S>>,
+        observation: &Observation<'a, Rpc<S>>,
     ) -> Option<RpcObservation<'a, S>> {
-        self.failures.observe(moment, fact);
-        Some(match *fact {
+        self.failures.observe(moment, observation);
+        Some(match *observation {
             Observation::Requested(client, Either::Left(Call(request))) => {
-                self.of_client(client, RpcObservation::Requested(client, request))?
+                self.if_trusted(client, RpcObservation::Requested(client, request))?
             }
             Observation::Requested(_, Either::Right(never)) => match *never {},
-            Observation::Indicated(client, Either::Left(progress)) => {
-                self.of_client(client, RpcObservation::of(client, progress))?
+            Observation::Indicated(client, Either::Left(event)) => {
+                self.if_trusted(client, RpcObservation::from_call_event(client, event))?
             }
             Observation::Indicated(server, Either::Right(executed)) => RpcObservation::Executed {
                 server,
                 executed,
-                honest: !self.failures.is_untrusted(server),
+                trusted: !self.failures.is_untrusted(server),
                 occurrence: self.occurrence(moment, server, executed),
             },
             Observation::Crashed(node) => RpcObservation::Crashed(node),
             Observation::Byzantine(node) | Observation::Excluded(node) => {
-                RpcObservation::Failed(node)
+                RpcObservation::Untrusted(node)
             }
             Observation::Omitted(node) => RpcObservation::Omitted(node),
             Observation::Disrupted(until) => RpcObservation::Disrupted(until),
-            Observation::Away(_) | Observation::Recovered(_) | Observation::Healed => return None,
+            Observation::Absent(_) | Observation::Recovered(_) | Observation::Healed => {
+                return None;
+            }
         })
     }
 
-    fn of_client<'a, S: Service>(
+    fn if_trusted<'a, S: Service>(
         &self,
         client: NodeId,
         observation: RpcObservation<'a, S>,
@@ -145,19 +147,19 @@ impl Observer {
             Some(EffectNumber::Shared(_)) if self.failures.is_untrusted(server) => {
                 return Occurrence::New;
             }
-            Some(EffectNumber::Shared(number)) => return self.shared.see(number, executed.key),
-            Some(EffectNumber::Own(number)) => number,
+            Some(EffectNumber::Shared(number)) => return self.shared.observe(number, executed.key),
+            Some(EffectNumber::Local(number)) => number,
         };
-        let recovers = self.failures.recovery_at(server, moment).is_some();
-        let comes_again = self
+        let is_recovering = self.failures.recovery_at(server, moment).is_some();
+        let is_repeated = self
             .effects
             .get(&server)
             .is_some_and(|last| effect <= *last);
-        if comes_again && recovers {
+        if is_repeated && is_recovering {
             return Occurrence::Replayed;
         }
         self.effects.insert(server, effect);
-        if comes_again {
+        if is_repeated {
             Occurrence::Rewound
         } else {
             Occurrence::New
@@ -166,7 +168,7 @@ impl Observer {
 }
 
 impl SharedEffects {
-    fn see(&mut self, number: u64, key: IdempotencyKey) -> Occurrence {
+    fn observe(&mut self, number: u64, key: IdempotencyKey) -> Occurrence {
         let index = self.0.partition_point(|(known, _)| *known < number);
         let occurrence = match self.0.get(index) {
             Some(known) if *known == (number, key) => return Occurrence::Replayed,
@@ -187,9 +189,9 @@ impl SharedEffects {
 }
 
 impl<'a, S: Service> RpcObservation<'a, S> {
-    const fn of(client: NodeId, progress: &'a CallEvent<S::Request, S::Reply>) -> Self {
-        match progress {
-            CallEvent::Begun {
+    const fn from_call_event(client: NodeId, event: &'a CallEvent<S::Request, S::Reply>) -> Self {
+        match event {
+            CallEvent::Started {
                 key,
                 request,
                 deadline,
@@ -199,7 +201,7 @@ impl<'a, S: Service> RpcObservation<'a, S> {
                 request,
                 deadline: *deadline,
             },
-            CallEvent::Ended {
+            CallEvent::Finished {
                 key,
                 outcome,
                 attempts,
@@ -229,21 +231,21 @@ mod tests {
                     client: NodeId(2),
                     incarnation: 0,
                     seq,
-                    part: 0,
+                    subcall: 0,
                 },
                 request: CounterRequest::Add(1),
-                reply: CounterReply::Is(1),
+                reply: CounterReply::Value(1),
                 effect: Some(EffectNumber::Shared(effect)),
             };
             (NodeId(server), Either::Right(executed))
         });
-        let mut facts = alloc::vec![(0, Observation::<Rpc<Counter>>::Byzantine(NodeId(1)))];
-        facts.extend(
+        let mut observations = alloc::vec![(0, Observation::<Rpc<Counter>>::Byzantine(NodeId(1)))];
+        observations.extend(
             reports
                 .iter()
                 .map(|(server, report)| (0, Observation::Indicated(*server, report))),
         );
-        is_violated(checker("at_most_once_effect", 3), &facts)
+        is_violated(checker("at_most_once_effect", 3), &observations)
     }
 
     #[test]

@@ -38,13 +38,17 @@ impl SingleWriter {
 }
 
 impl<S: Service> Property<Rpc<S>> for SingleWriter {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
         let Some(RpcObservation::Executed {
             server,
             executed,
-            honest: true,
+            trusted: true,
             occurrence: Occurrence::New | Occurrence::Rewound,
-        }) = self.observer.see(moment, fact)
+        }) = self.observer.observe(moment, observation)
         else {
             return Ok(());
         };
@@ -56,16 +60,17 @@ impl<S: Service> Property<Rpc<S>> for SingleWriter {
         self.writes += 1;
         let object = (server, S::object_id(&executed.request));
         let this = (token, executed.key, moment);
-        let (latest, by, at) = self.latest.insert(object, this).unwrap_or(this);
+        let (latest, latest_key, at) = self.latest.insert(object, this).unwrap_or(this);
         if latest <= token {
             return Ok(());
         }
         let (node, key, request) = (server.0, executed.key, summary(&executed.request));
-        let what =
-            format!("node {node} executed {key} {request} after {by} had written under {latest}");
+        let message = format!(
+            "node {node} executed {key} {request} after {latest_key} had written under {latest}"
+        );
         Err(Violation {
             conflicts_with: Some(at),
-            ..Violation::new(moment, &[key.client, server], what)
+            ..Violation::new(moment, &[key.client, server], message)
         })
     }
 
@@ -79,9 +84,9 @@ mod tests {
     use sim_core::kernel::property::Observation;
     use sim_core::kernel::time::SimDuration;
 
-    use super::super::harness::{All, Harness, panel};
+    use super::super::harness::{AllCheckers, Harness, all_checkers};
     use super::*;
-    use crate::rpc::FencedReply::{Granted, Overtaken, Written};
+    use crate::rpc::FencedReply::{Granted, StaleToken, Written};
     use crate::rpc::{FencedRegister, FencedReply, FencedRequest};
 
     fn write(token: u64) -> FencedRequest {
@@ -94,57 +99,57 @@ mod tests {
 
     /// Client 0 and then client 1 acquire the lease. Client 1 writes, and then client 0 writes with its stale token and
     /// receives `reply`.
-    fn paused_past_its_lease(
-        panel: &mut Harness<All<FencedRegister>, FencedRegister>,
+    fn write_with_expired_lease(
+        harness: &mut Harness<AllCheckers<FencedRegister>, FencedRegister>,
         reply: FencedReply,
     ) {
-        let ask = FencedRequest::Guarded {
+        let acquire = FencedRequest::Guarded {
             value: "x".into(),
             term: SimDuration::from_millis(1),
             fenced: false,
         };
         for (client, effect) in [(0, 1), (1, 2)] {
-            let call = panel.begin(client, ask.clone());
+            let call = harness.begin(client, acquire.clone());
             let granted = Granted(FencingToken(effect));
-            panel.execute(2, call, ask.clone(), granted.clone(), Some(effect));
-            panel.succeed(call, granted);
+            harness.execute(2, call, acquire.clone(), granted.clone(), Some(effect));
+            harness.succeed(call, granted);
         }
         for (client, token, effect, reply) in [(1, 2, 3, Written), (0, 1, 4, reply)] {
-            let call = panel.follow(client, write(token), None);
-            panel.execute(2, call, write(token), reply.clone(), Some(effect));
-            panel.succeed(call, reply);
+            let call = harness.begin_unrequested(client, write(token), None);
+            harness.execute(2, call, write(token), reply.clone(), Some(effect));
+            harness.succeed(call, reply);
         }
     }
 
     #[test]
-    fn a_write_under_an_older_lease_is_caught() {
-        let mut panel = panel();
-        paused_past_its_lease(&mut panel, Written);
-        assert_eq!(panel.violated(), ["single_writer"]);
+    fn detects_write_under_older_lease() {
+        let mut harness = all_checkers();
+        write_with_expired_lease(&mut harness, Written);
+        assert_eq!(harness.violated(), ["single_writer"]);
     }
 
     #[test]
-    fn a_write_that_is_refused_is_none() {
-        let mut panel = panel();
-        paused_past_its_lease(&mut panel, Overtaken(FencingToken(2)));
-        assert_eq!(panel.violated(), [""; 0]);
+    fn ignores_rejected_write() {
+        let mut harness = all_checkers();
+        write_with_expired_lease(&mut harness, StaleToken(FencingToken(2)));
+        assert_eq!(harness.violated(), [""; 0]);
     }
 
     /// Neither an effect that a server replays from its log nor a write on a Byzantine server is a violation.
     #[test]
-    fn looks_at_news_of_honest_servers() {
-        let mut panel = panel::<FencedRegister>();
-        let calls = [1, 2].map(|token| (token, panel.begin(0, write(token))));
+    fn ignores_replays_and_byzantine_servers() {
+        let mut harness = all_checkers::<FencedRegister>();
+        let calls = [1, 2].map(|token| (token, harness.begin(0, write(token))));
         for (token, call) in calls {
-            panel.execute(2, call, write(token), Written, Some(token));
-            panel.execute(3, call, write(token), Written, Some(token));
+            harness.execute(2, call, write(token), Written, Some(token));
+            harness.execute(3, call, write(token), Written, Some(token));
         }
-        panel.wait(1);
-        panel.fact(&Observation::Crashed(NodeId(2))).unwrap();
-        panel.fact(&Observation::Recovered(NodeId(2))).unwrap();
-        panel.execute(2, calls[0].1, write(1), Written, Some(1));
-        panel.fact(&Observation::Byzantine(NodeId(3))).unwrap();
-        panel.execute(3, calls[0].1, write(1), Written, Some(3));
-        assert!(!panel.violated().contains(&"single_writer"));
+        harness.wait(1);
+        harness.observe(&Observation::Crashed(NodeId(2))).unwrap();
+        harness.observe(&Observation::Recovered(NodeId(2))).unwrap();
+        harness.execute(2, calls[0].1, write(1), Written, Some(1));
+        harness.observe(&Observation::Byzantine(NodeId(3))).unwrap();
+        harness.execute(3, calls[0].1, write(1), Written, Some(3));
+        assert!(!harness.violated().contains(&"single_writer"));
     }
 }

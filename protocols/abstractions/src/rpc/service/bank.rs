@@ -44,14 +44,14 @@ pub enum BankReply {
     /// The balance after the request. For a transfer, this is the balance of the source account.
     Balance(u64),
     /// The request was rejected for insufficient funds. Contains the unchanged balance.
-    NotEnough(u64),
+    InsufficientFunds(u64),
 }
 
 impl fmt::Display for BankReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Balance(amount) => write!(f, "Balance({amount})"),
-            Self::NotEnough(amount) => write!(f, "NotEnough({amount})"),
+            Self::InsufficientFunds(amount) => write!(f, "InsufficientFunds({amount})"),
         }
     }
 }
@@ -72,7 +72,7 @@ impl Service for Bank {
         if let Some(from) = from {
             let balance = balance_of(state, from);
             let Some(remaining) = balance.checked_sub(amount) else {
-                return BankReply::NotEnough(balance);
+                return BankReply::InsufficientFunds(balance);
             };
             state.insert(from.clone(), remaining);
         }
@@ -88,6 +88,6 @@ impl Service for Bank {
     }
 
     fn took_effect(_: &BankRequest, reply: &BankReply) -> bool {
-        !matches!(reply, BankReply::NotEnough(_))
+        !matches!(reply, BankReply::InsufficientFunds(_))
     }
 }

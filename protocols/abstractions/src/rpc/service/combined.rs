@@ -37,10 +37,10 @@ impl<A: Service, B: Service> Service for Combined<A, B> {
     type Reply = Either<A::Reply, B::Reply>;
     type State = CombinedState<A::State, B::State>;
 
-    fn apply(state: &mut Self::State, request: &Self::Request, at: LocalTime) -> Self::Reply {
+    fn apply(state: &mut Self::State, request: &Self::Request, now: LocalTime) -> Self::Reply {
         match request {
-            Either::Left(request) => Either::Left(A::apply(&mut state.left, request, at)),
-            Either::Right(request) => Either::Right(B::apply(&mut state.right, request, at)),
+            Either::Left(request) => Either::Left(A::apply(&mut state.left, request, now)),
+            Either::Right(request) => Either::Right(B::apply(&mut state.right, request, now)),
         }
     }
 
@@ -52,18 +52,18 @@ impl<A: Service, B: Service> Service for Combined<A, B> {
     }
 
     fn follow_up(
-        first: &Self::Request,
+        first_request: &Self::Request,
         request: &Self::Request,
         reply: &Self::Reply,
     ) -> FollowUp<Self::Request> {
-        match (first, request, reply) {
-            (Either::Left(first), Either::Left(request), Either::Left(reply)) => {
-                A::follow_up(first, request, reply).map(Either::Left)
+        match (first_request, request, reply) {
+            (Either::Left(first_request), Either::Left(request), Either::Left(reply)) => {
+                A::follow_up(first_request, request, reply).map(Either::Left)
             }
-            (Either::Right(first), Either::Right(request), Either::Right(reply)) => {
-                B::follow_up(first, request, reply).map(Either::Right)
+            (Either::Right(first_request), Either::Right(request), Either::Right(reply)) => {
+                B::follow_up(first_request, request, reply).map(Either::Right)
             }
-            // Only a Byzantine server returns a reply of the other service.
+            // Only a Byzantine server returns a reply from the wrong service.
             _ => FollowUp::Done,
         }
     }
@@ -86,7 +86,7 @@ impl<A: Service, B: Service> Service for Combined<A, B> {
         match (request, reply) {
             (Either::Left(request), Either::Left(reply)) => A::took_effect(request, reply),
             (Either::Right(request), Either::Right(reply)) => B::took_effect(request, reply),
-            // A reply of the other service does not belong to this request.
+            // A reply from the wrong service does not belong to this request.
             _ => false,
         }
     }

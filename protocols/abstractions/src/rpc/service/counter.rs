@@ -33,12 +33,12 @@ impl fmt::Display for CounterRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CounterReply {
     /// The value of the counter after the request.
-    Is(i64),
+    Value(i64),
 }
 
 impl fmt::Display for CounterReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let CounterReply::Is(value) = self;
+        let CounterReply::Value(value) = self;
         write!(f, "{value}")
     }
 }
@@ -52,7 +52,7 @@ impl Service for Counter {
         if let CounterRequest::Add(amount) = request {
             *state = state.saturating_add(*amount);
         }
-        CounterReply::Is(*state)
+        CounterReply::Value(*state)
     }
 
     fn is_read_only(request: &CounterRequest) -> bool {

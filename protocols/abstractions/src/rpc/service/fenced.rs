@@ -33,9 +33,9 @@ impl fmt::Display for FencingToken {
 /// A request to the [`FencedRegister`] service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum FencedRequest {
-    /// Writes a value under a lease. The client acquires the lease, writes the value and releases the lease. If another
-    /// client holds the lease, it backs off and retries. A server treats this request as the first step only: acquiring
-    /// the lease.
+    /// Writes a value under a lease. The client acquires the lease, writes the value and releases the lease. If the
+    /// lease is already held, the client backs off and retries. A server treats this request as the first step only:
+    /// acquiring the lease.
     Guarded {
         /// The value to write.
         value: Text,
@@ -56,7 +56,7 @@ pub enum FencedRequest {
     /// Releases the lease with this token.
     Release(FencingToken),
     /// Reads the current value.
-    Look,
+    ReadRegister,
 }
 
 impl fmt::Display for FencedRequest {
@@ -65,7 +65,7 @@ impl fmt::Display for FencedRequest {
             Self::Guarded { value, term, .. } => write!(f, "Guarded({value}, for {term})"),
             Self::Write { value, token, .. } => write!(f, "Write({value}, {token})"),
             Self::Release(token) => write!(f, "Release({token})"),
-            Self::Look => f.write_str("Look"),
+            Self::ReadRegister => f.write_str("ReadRegister"),
         }
     }
 }
@@ -80,11 +80,11 @@ pub enum FencedReply {
     /// The write succeeded.
     Written,
     /// The write was rejected because its token is stale. Contains the token of the latest lease.
-    Overtaken(FencingToken),
+    StaleToken(FencingToken),
     /// The lease was released, or had already ended.
     Released,
     /// The current value.
-    Is(Text),
+    Value(Text),
     /// The register has never been written.
     Absent,
 }
@@ -95,9 +95,9 @@ impl fmt::Display for FencedReply {
             Self::Granted(token) => write!(f, "Granted({token})"),
             Self::Busy => f.write_str("Busy"),
             Self::Written => f.write_str("Written"),
-            Self::Overtaken(token) => write!(f, "Overtaken({token})"),
+            Self::StaleToken(token) => write!(f, "StaleToken({token})"),
             Self::Released => f.write_str("Released"),
-            Self::Is(value) => write!(f, "Is({value})"),
+            Self::Value(value) => write!(f, "Value({value})"),
             Self::Absent => f.write_str("Absent"),
         }
     }
@@ -109,7 +109,7 @@ pub struct FencedState {
     value: Option<Text>,
     /// The token of the latest lease.
     token: FencingToken,
-    /// The expiry time of the lease on the server's clock. `None` if the lease was released or never granted.
+    /// The expiry time of the lease on the server's clock. `None` if the lease was released or has never been granted.
     expires_at: Option<LocalTime>,
 }
 
@@ -122,20 +122,20 @@ impl Service for FencedRegister {
     type Reply = FencedReply;
     type State = FencedState;
 
-    fn apply(state: &mut FencedState, request: &FencedRequest, at: LocalTime) -> FencedReply {
+    fn apply(state: &mut FencedState, request: &FencedRequest, now: LocalTime) -> FencedReply {
         match request {
             FencedRequest::Guarded { .. }
-                if state.expires_at.is_some_and(|expires_at| at < expires_at) =>
+                if state.expires_at.is_some_and(|expires_at| now < expires_at) =>
             {
                 FencedReply::Busy
             }
             FencedRequest::Guarded { term, .. } => {
                 state.token.0 += 1;
-                state.expires_at = Some(at.after(*term));
+                state.expires_at = Some(now.after(*term));
                 FencedReply::Granted(state.token)
             }
             FencedRequest::Write { token, fenced, .. } if *fenced && *token < state.token => {
-                FencedReply::Overtaken(state.token)
+                FencedReply::StaleToken(state.token)
             }
             FencedRequest::Write { value, .. } => {
                 state.value = Some(value.clone());
@@ -147,27 +147,27 @@ impl Service for FencedRegister {
                 }
                 FencedReply::Released
             }
-            FencedRequest::Look => state
+            FencedRequest::ReadRegister => state
                 .value
                 .clone()
-                .map_or(FencedReply::Absent, FencedReply::Is),
+                .map_or(FencedReply::Absent, FencedReply::Value),
         }
     }
 
     fn is_read_only(request: &FencedRequest) -> bool {
-        *request == FencedRequest::Look
+        *request == FencedRequest::ReadRegister
     }
 
     fn follow_up(
-        first: &FencedRequest,
+        first_request: &FencedRequest,
         request: &FencedRequest,
         reply: &FencedReply,
     ) -> FollowUp<FencedRequest> {
-        let FencedRequest::Guarded { value, fenced, .. } = first else {
+        let FencedRequest::Guarded { value, fenced, .. } = first_request else {
             return FollowUp::Done;
         };
         match (request, reply) {
-            (_, FencedReply::Busy) => FollowUp::Retry(first.clone()),
+            (_, FencedReply::Busy) => FollowUp::Retry(first_request.clone()),
             (_, FencedReply::Granted(token)) => FollowUp::Next(FencedRequest::Write {
                 value: value.clone(),
                 token: *token,
@@ -188,6 +188,6 @@ impl Service for FencedRegister {
     }
 
     fn took_effect(_: &FencedRequest, reply: &FencedReply) -> bool {
-        !matches!(reply, FencedReply::Busy | FencedReply::Overtaken(_))
+        !matches!(reply, FencedReply::Busy | FencedReply::StaleToken(_))
     }
 }

@@ -65,22 +65,22 @@ impl fmt::Display for KeyValueRequest {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum KeyValueReply {
     /// The current value and its version.
-    Is(Text, u64),
+    Value(Text, u64),
     /// The key does not exist.
     Absent,
     /// The write succeeded. Contains the new version.
     Stored(u64),
     /// The compare-and-set failed because the version did not match. Contains the current version.
-    Stale(u64),
+    VersionMismatch(u64),
 }
 
 impl fmt::Display for KeyValueReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Is(value, version) => write!(f, "Is({value}, {version})"),
+            Self::Value(value, version) => write!(f, "Value({value}, {version})"),
             Self::Absent => f.write_str("Absent"),
             Self::Stored(version) => write!(f, "Stored({version})"),
-            Self::Stale(version) => write!(f, "Stale({version})"),
+            Self::VersionMismatch(version) => write!(f, "VersionMismatch({version})"),
         }
     }
 }
@@ -96,11 +96,11 @@ impl Service for KeyValue {
         let value = match request {
             KeyValueRequest::Get(_) | KeyValueRequest::Update(..) => {
                 return entry.map_or(KeyValueReply::Absent, |(value, version)| {
-                    KeyValueReply::Is(value.clone(), *version)
+                    KeyValueReply::Value(value.clone(), *version)
                 });
             }
             KeyValueRequest::CompareAndSet { version, .. } if *version != current_version => {
-                return KeyValueReply::Stale(current_version);
+                return KeyValueReply::VersionMismatch(current_version);
             }
             KeyValueRequest::CompareAndSet { value, .. } | KeyValueRequest::Put(_, value) => value,
         };
@@ -116,17 +116,18 @@ impl Service for KeyValue {
     }
 
     fn follow_up(
-        first: &Self::Request,
+        first_request: &Self::Request,
         request: &Self::Request,
         reply: &KeyValueReply,
     ) -> FollowUp<Self::Request> {
-        let (KeyValueRequest::Update(key, value), is_read) = (first, Self::is_read_only(request))
+        let (KeyValueRequest::Update(key, value), is_read) =
+            (first_request, Self::is_read_only(request))
         else {
             return FollowUp::Done;
         };
         let version = match reply {
-            KeyValueReply::Stale(_) => return FollowUp::Retry(first.clone()),
-            KeyValueReply::Is(_, version) if is_read => *version,
+            KeyValueReply::VersionMismatch(_) => return FollowUp::Retry(first_request.clone()),
+            KeyValueReply::Value(_, version) if is_read => *version,
             KeyValueReply::Absent if is_read => 0,
             _ => return FollowUp::Done,
         };
@@ -139,16 +140,17 @@ impl Service for KeyValue {
     }
 
     fn took_effect(_: &Self::Request, reply: &KeyValueReply) -> bool {
-        !matches!(reply, KeyValueReply::Stale(_))
+        !matches!(reply, KeyValueReply::VersionMismatch(_))
     }
 
     /// Returns the FNV-1a hash of the key.
     fn object_id(request: &Self::Request) -> u64 {
-        let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+        let hash_byte =
+            |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
         request
             .key()
             .as_str()
             .bytes()
-            .fold(0xcbf2_9ce4_8422_2325, step)
+            .fold(0xcbf2_9ce4_8422_2325, hash_byte)
     }
 }

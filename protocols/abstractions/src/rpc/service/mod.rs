@@ -29,8 +29,8 @@ pub use key_value::{KeyValue, KeyValueReply, KeyValueRequest};
 /// use abstractions::rpc::{Counter, CounterReply, CounterRequest, Service};
 /// use sim_core::kernel::time::LocalTime;
 ///
-/// let (mut state, at) = (Default::default(), LocalTime::default());
-/// assert_eq!(Counter::apply(&mut state, &CounterRequest::Add(2), at), CounterReply::Is(2));
+/// let (mut state, now) = (Default::default(), LocalTime::default());
+/// assert_eq!(Counter::apply(&mut state, &CounterRequest::Add(2), now), CounterReply::Value(2));
 /// assert!(Counter::is_read_only(&CounterRequest::Read));
 /// ```
 pub trait Service: Clone + Default + Eq + Hash + Debug + 'static {
@@ -47,20 +47,20 @@ pub trait Service: Clone + Default + Eq + Hash + Debug + 'static {
     /// The durable state. Its default value is the initial state.
     type State: Clone + Default + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static;
 
-    /// Applies a request to the state. `at` is the time on the server's wall clock.
+    /// Applies a request to the state. `now` is the time on the server's wall clock.
     ///
     /// The result must depend only on the arguments, because the server applies each request twice: once in memory and
     /// once on disk.
-    fn apply(state: &mut Self::State, request: &Self::Request, at: LocalTime) -> Self::Reply;
+    fn apply(state: &mut Self::State, request: &Self::Request, now: LocalTime) -> Self::Reply;
 
     /// Returns whether the request is read-only in every state. The server may execute such a request repeatedly, and
     /// does not record it.
     fn is_read_only(request: &Self::Request) -> bool;
 
-    /// Returns the client's next step after it receives `reply` to `request`. `first` is the request that started the
-    /// operation. The default is [`FollowUp::Done`].
+    /// Returns the client's next step after it receives `reply` to `request`. `first_request` is the request that
+    /// started the operation. The default is [`FollowUp::Done`].
     fn follow_up(
-        _first: &Self::Request,
+        _first_request: &Self::Request,
         _request: &Self::Request,
         _reply: &Self::Reply,
     ) -> FollowUp<Self::Request> {
@@ -80,8 +80,8 @@ pub trait Service: Clone + Default + Eq + Hash + Debug + 'static {
 
     /// Returns `false` if the reply shows that the service rejected the request without changing its state.
     ///
-    /// If this returns `false`, the request must leave every state that produces this reply unchanged. The
-    /// linearizability checker relies on that.
+    /// If this method returns `false` for a request and a reply, [`Service::apply`] must leave the state unchanged
+    /// whenever it returns that reply to that request. The linearizability checker relies on this rule.
     fn took_effect(_request: &Self::Request, _reply: &Self::Reply) -> bool {
         true
     }
@@ -104,7 +104,7 @@ mod tests {
     use sim_core::kernel::text::Text;
     use sim_core::kernel::time::SimDuration;
 
-    fn at(ms: u64) -> LocalTime {
+    fn time_ms(ms: u64) -> LocalTime {
         LocalTime::default().after(SimDuration::from_millis(ms))
     }
 
@@ -115,9 +115,9 @@ mod tests {
     #[test]
     fn compare_and_set_requires_current_version() {
         let mut state = Default::default();
-        let mut apply = |request| KeyValue::apply(&mut state, &request, at(0));
+        let mut apply = |request| KeyValue::apply(&mut state, &request, time_ms(0));
         let (key, one, two) = (text("k"), text("1"), text("2"));
-        let set = |version, value: &Text| KeyValueRequest::CompareAndSet {
+        let compare_and_set = |version, value: &Text| KeyValueRequest::CompareAndSet {
             key: key.clone(),
             version,
             value: value.clone(),
@@ -126,32 +126,41 @@ mod tests {
             apply(KeyValueRequest::Get(key.clone())),
             KeyValueReply::Absent
         );
-        assert_eq!(apply(set(0, &one)), KeyValueReply::Stored(1));
-        assert_eq!(apply(set(0, &two)), KeyValueReply::Stale(1));
-        assert_eq!(apply(set(1, &two)), KeyValueReply::Stored(2));
-        assert_eq!(apply(KeyValueRequest::Get(key)), KeyValueReply::Is(two, 2));
+        assert_eq!(apply(compare_and_set(0, &one)), KeyValueReply::Stored(1));
+        assert_eq!(
+            apply(compare_and_set(0, &two)),
+            KeyValueReply::VersionMismatch(1)
+        );
+        assert_eq!(apply(compare_and_set(1, &two)), KeyValueReply::Stored(2));
+        assert_eq!(
+            apply(KeyValueRequest::Get(key)),
+            KeyValueReply::Value(two, 2)
+        );
     }
 
     /// An update reads, issues a compare-and-set, and retries on a conflict.
     #[test]
     fn update_retries_compare_and_set_on_conflict() {
         let update = KeyValueRequest::Update(text("k"), text("v"));
-        let set = |version| KeyValueRequest::CompareAndSet {
+        let compare_and_set = |version| KeyValueRequest::CompareAndSet {
             key: text("k"),
             version,
             value: text("v"),
         };
-        let follow =
+        let follow_up =
             |request: &KeyValueRequest, reply| KeyValue::follow_up(&update, request, &reply);
-        let read = KeyValueReply::Is(text("old"), 4);
-        assert_eq!(follow(&update, read), FollowUp::Next(set(4)));
+        let read = KeyValueReply::Value(text("old"), 4);
+        assert_eq!(follow_up(&update, read), FollowUp::Next(compare_and_set(4)));
         assert_eq!(
-            follow(&update, KeyValueReply::Absent),
-            FollowUp::Next(set(0))
+            follow_up(&update, KeyValueReply::Absent),
+            FollowUp::Next(compare_and_set(0))
         );
-        let stale = follow(&set(4), KeyValueReply::Stale(5));
+        let stale = follow_up(&compare_and_set(4), KeyValueReply::VersionMismatch(5));
         assert_eq!(stale, FollowUp::Retry(update.clone()));
-        assert_eq!(follow(&set(4), KeyValueReply::Stored(5)), FollowUp::Done);
+        assert_eq!(
+            follow_up(&compare_and_set(4), KeyValueReply::Stored(5)),
+            FollowUp::Done
+        );
         let get = KeyValueRequest::Get(text("k"));
         let plain_get = KeyValue::follow_up(&get, &get, &KeyValueReply::Absent);
         assert_eq!(plain_get, FollowUp::Done);
@@ -160,15 +169,19 @@ mod tests {
     #[test]
     fn bank_rejects_overdrafts_and_conserves_money() {
         let mut state = Default::default();
-        let mut apply = |request| Bank::apply(&mut state, &request, at(0));
+        let mut apply = |request| Bank::apply(&mut state, &request, time_ms(0));
         let (ann, bob) = (text("ann"), text("bob"));
-        let transfer =
-            |from: &Text, to: &Text, by| BankRequest::Transfer(from.clone(), to.clone(), by);
+        let transfer = |from: &Text, to: &Text, amount| {
+            BankRequest::Transfer(from.clone(), to.clone(), amount)
+        };
         assert_eq!(
             apply(BankRequest::Deposit(ann.clone(), 10)),
             BankReply::Balance(10)
         );
-        assert_eq!(apply(transfer(&ann, &bob, 11)), BankReply::NotEnough(10));
+        assert_eq!(
+            apply(transfer(&ann, &bob, 11)),
+            BankReply::InsufficientFunds(10)
+        );
         assert_eq!(apply(transfer(&ann, &bob, 4)), BankReply::Balance(6));
         assert_eq!(apply(transfer(&ann, &ann, 4)), BankReply::Balance(6));
         assert_eq!(apply(BankRequest::Balance(bob)), BankReply::Balance(4));
@@ -188,13 +201,13 @@ mod tests {
             fenced,
         };
         let mut state = Default::default();
-        let mut apply = |ms, request| FencedRegister::apply(&mut state, &request, at(ms));
+        let mut apply = |ms, request| FencedRegister::apply(&mut state, &request, time_ms(ms));
         assert_eq!(apply(0, lease("a")), FencedReply::Granted(FencingToken(1)));
         assert_eq!(apply(9, lease("b")), FencedReply::Busy);
         assert_eq!(apply(10, lease("b")), FencedReply::Granted(FencingToken(2)));
         assert_eq!(
             apply(11, write(1, true)),
-            FencedReply::Overtaken(FencingToken(2))
+            FencedReply::StaleToken(FencingToken(2))
         );
         assert_eq!(apply(11, write(1, false)), FencedReply::Written);
         assert_eq!(

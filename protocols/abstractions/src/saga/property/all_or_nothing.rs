@@ -21,17 +21,17 @@ use crate::seen::SeenSet;
 #[derive(Clone, Debug, Default, Hash)]
 pub struct AllOrNothing {
     failures: FailurePattern,
-    open: BTreeMap<SagaId, Steps>,
+    active: BTreeMap<SagaId, SagaProgress>,
     /// The sagas that have ended, by outcome, coordinator and incarnation.
     outcomes: SeenSet<(TransactionOutcome, NodeId, u32)>,
     ended: u64,
 }
 
 #[derive(Clone, Debug, Default, Hash)]
-struct Steps {
-    of: u32,
+struct SagaProgress {
+    step_count: u32,
     /// The services whose steps are executed and not compensated.
-    done: BTreeSet<NodeId>,
+    executed: BTreeSet<NodeId>,
 }
 
 impl AllOrNothing {
@@ -41,7 +41,7 @@ impl AllOrNothing {
         outcome: TransactionOutcome,
         moment: Moment,
     ) -> Result<(), Violation> {
-        let (opposite, what) = match outcome {
+        let (opposite, description) = match outcome {
             TransactionOutcome::Commit => {
                 (TransactionOutcome::Abort, "committed after it had aborted")
             }
@@ -54,53 +54,65 @@ impl AllOrNothing {
             return Err(Violation::new(
                 moment,
                 &[saga.coordinator],
-                format!("saga {saga} {what}"),
+                format!("saga {saga} {description}"),
             ));
         }
         self.outcomes.insert_from(origin(outcome), saga.seq);
-        // A recovering coordinator repeats the outcome.
-        let Some(Steps { of, done }) = self.open.remove(&saga) else {
+        // The saga is no longer in `active` if a recovering coordinator is repeating the outcome.
+        let Some(SagaProgress {
+            step_count,
+            executed,
+        }) = self.active.remove(&saga)
+        else {
             return Ok(());
         };
         self.ended += 1;
-        let count = done.len();
-        let what = match outcome {
-            TransactionOutcome::Commit if count < of as usize => {
-                format!("saga {saga} committed with only {count} of its {of} steps executed")
+        let count = executed.len();
+        let description = match outcome {
+            TransactionOutcome::Commit if count < step_count as usize => {
+                format!(
+                    "saga {saga} committed with only {count} of its {step_count} steps executed"
+                )
             }
             TransactionOutcome::Abort if count > 0 => {
                 format!("saga {saga} aborted with {count} of its steps not compensated")
             }
             TransactionOutcome::Commit | TransactionOutcome::Abort => return Ok(()),
         };
-        let nodes: Vec<NodeId> = done.into_iter().chain([saga.coordinator]).collect();
-        Err(Violation::new(moment, &nodes, what))
+        let nodes: Vec<NodeId> = executed.into_iter().chain([saga.coordinator]).collect();
+        Err(Violation::new(moment, &nodes, description))
     }
 }
 
 impl Property<Sagas> for AllOrNothing {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Sagas>) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        let Observation::Indicated(node, said) = *fact else {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Sagas>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        let Observation::Indicated(node, event) = *observation else {
             return Ok(());
         };
         if self.failures.is_untrusted(node) {
             return Ok(());
         }
-        match *said {
-            SagaEvent::Begun { saga, steps } => self.open.entry(saga).or_default().of = steps,
-            SagaEvent::Done(saga) => {
-                if let Some(steps) = self.open.get_mut(&saga) {
-                    steps.done.insert(node);
+        match *event {
+            SagaEvent::Started { saga, steps } => {
+                self.active.entry(saga).or_default().step_count = steps
+            }
+            SagaEvent::Executed(saga) => {
+                if let Some(steps) = self.active.get_mut(&saga) {
+                    steps.executed.insert(node);
                 }
             }
             SagaEvent::Compensated(saga) => {
-                if let Some(steps) = self.open.get_mut(&saga) {
-                    steps.done.remove(&node);
+                if let Some(steps) = self.active.get_mut(&saga) {
+                    steps.executed.remove(&node);
                 }
             }
-            SagaEvent::Refused(_) => (),
-            SagaEvent::Ended(saga, outcome) => return self.on_end(saga, outcome, moment),
+            SagaEvent::Rejected(_) => (),
+            SagaEvent::Finished(saga, outcome) => return self.on_end(saga, outcome, moment),
         }
         Ok(())
     }

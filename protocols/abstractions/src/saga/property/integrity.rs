@@ -23,20 +23,24 @@ pub struct Integrity {
 }
 
 impl Property<Sagas> for Integrity {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Sagas>) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        let (node, saga, compensates) = match *fact {
-            Observation::Indicated(node, SagaEvent::Done(saga)) => (node, *saga, false),
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Sagas>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        let (node, saga, compensates) = match *observation {
+            Observation::Indicated(node, SagaEvent::Executed(saga)) => (node, *saga, false),
             Observation::Indicated(node, SagaEvent::Compensated(saga)) => (node, *saga, true),
             _ => return Ok(()),
         };
         let known = self.steps.get(&(node, saga)).copied();
-        let says_again = known.is_some_and(|(_, was_compensated)| was_compensated == compensates)
+        let is_repeated = known.is_some_and(|(_, was_compensated)| was_compensated == compensates)
             && self.failures.recovery_at(node, moment).is_some();
-        if self.failures.is_untrusted(node) || says_again {
+        if self.failures.is_untrusted(node) || is_repeated {
             return Ok(());
         }
-        let what = match (known, compensates) {
+        let description = match (known, compensates) {
             (None, false) | (Some((_, false)), true) => {
                 self.steps.insert((node, saga), (moment, compensates));
                 return Ok(());
@@ -49,7 +53,7 @@ impl Property<Sagas> for Integrity {
         };
         Err(Violation {
             conflicts_with: known.map(|(since, _)| since),
-            ..Violation::new(moment, &[node], format!("node {} {what}", node.0))
+            ..Violation::new(moment, &[node], format!("node {} {description}", node.0))
         })
     }
 

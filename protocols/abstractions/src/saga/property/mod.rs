@@ -6,7 +6,7 @@
 mod all_or_nothing;
 mod integrity;
 mod isolation;
-mod measures;
+mod saga_metrics;
 mod termination;
 #[cfg(test)]
 mod tests;
@@ -19,11 +19,11 @@ use super::port::Sagas;
 pub use all_or_nothing::AllOrNothing;
 pub use integrity::Integrity;
 pub use isolation::Isolation;
-pub use measures::Measures;
+pub use saga_metrics::SagaMetrics;
 pub use termination::Termination;
 
 /// The properties that a scenario can assert for sagas.
-pub const ASKABLE: &[PropertyInfo] = &[
+pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo::new(
         "termination",
         PropertyKind::Liveness,

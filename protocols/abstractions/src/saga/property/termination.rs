@@ -14,31 +14,35 @@ use crate::saga::port::{SagaEvent, SagaId, Sagas};
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Termination {
     failures: FailurePattern,
-    open: Obligations<SagaId>,
+    active: Obligations<SagaId>,
     ended: u64,
 }
 
 impl Property<Sagas> for Termination {
-    fn observe(&mut self, moment: Moment, fact: &Observation<'_, Sagas>) -> Result<(), Violation> {
-        self.failures.observe(moment, fact);
-        match *fact {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Sagas>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
-            Observation::Indicated(node, SagaEvent::Begun { saga, .. }) => {
-                self.open.add(*saga, moment, node, ());
+            Observation::Indicated(node, SagaEvent::Started { saga, .. }) => {
+                self.active.add(*saga, moment, node, ());
             }
-            Observation::Indicated(_, SagaEvent::Ended(saga, _)) => {
-                self.ended += u64::from(self.open.discharge(saga, moment));
+            Observation::Indicated(_, SagaEvent::Finished(saga, _)) => {
+                self.ended += u64::from(self.active.discharge(saga, moment));
             }
             Observation::Byzantine(node) | Observation::Excluded(node) => {
-                self.open.cancel_for_node(node)
+                self.active.cancel_for_node(node)
             }
-            Observation::Omitted(node) => self.open.exempt(node),
-            Observation::Disrupted(until) => self.open.suspend(moment, until),
+            Observation::Omitted(node) => self.active.exempt(node),
+            Observation::Disrupted(until) => self.active.suspend(moment, until),
             Observation::Requested(..)
             | Observation::Indicated(..)
             | Observation::Recovered(_)
             | Observation::Healed
-            | Observation::Away(_)
+            | Observation::Absent(_)
             | Observation::Crashed(_) => (),
         }
         Ok(())
@@ -46,9 +50,9 @@ impl Property<Sagas> for Termination {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.ended, "saga");
-        self.open.finish(end, "saga", held, |saga, _, fate| {
-            let fate = fate.describe("ended", "has not ended");
-            format!("saga {saga} had begun, and {fate}")
+        self.active.finish(end, "saga", held, |saga, _, status| {
+            let status = status.describe("ended", "has not ended");
+            format!("saga {saga} had begun, and {status}")
         })
     }
 }

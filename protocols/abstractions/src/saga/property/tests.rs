@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Observation;
 
-use super::{ASKABLE, checker};
+use super::{ASSERTABLE, checker};
 use crate::atomic_commit::TransactionOutcome;
 use crate::saga::{SagaEvent, SagaId};
 use crate::test_support::{is_violated, violated_properties};
@@ -21,36 +21,36 @@ const fn saga(seq: u32) -> SagaId {
     }
 }
 
-const fn begun(number: u32) -> (NodeId, SagaEvent) {
-    let (saga, steps) = (saga(number), 2);
-    (COORDINATOR, SagaEvent::Begun { saga, steps })
+const fn begun(seq: u32) -> (NodeId, SagaEvent) {
+    let (saga, steps) = (saga(seq), 2);
+    (COORDINATOR, SagaEvent::Started { saga, steps })
 }
 
-const fn ended(number: u32, outcome: TransactionOutcome) -> (NodeId, SagaEvent) {
-    (COORDINATOR, SagaEvent::Ended(saga(number), outcome))
+const fn ended(seq: u32, outcome: TransactionOutcome) -> (NodeId, SagaEvent) {
+    (COORDINATOR, SagaEvent::Finished(saga(seq), outcome))
 }
 
-const fn done(node: u32, number: u32) -> (NodeId, SagaEvent) {
-    (NodeId(node), SagaEvent::Done(saga(number)))
+const fn done(node: u32, seq: u32) -> (NodeId, SagaEvent) {
+    (NodeId(node), SagaEvent::Executed(saga(seq)))
 }
 
-const fn refused(node: u32, number: u32) -> (NodeId, SagaEvent) {
-    (NodeId(node), SagaEvent::Refused(saga(number)))
+const fn refused(node: u32, seq: u32) -> (NodeId, SagaEvent) {
+    (NodeId(node), SagaEvent::Rejected(saga(seq)))
 }
 
-const fn compensated(node: u32, number: u32) -> (NodeId, SagaEvent) {
-    (NodeId(node), SagaEvent::Compensated(saga(number)))
+const fn compensated(node: u32, seq: u32) -> (NodeId, SagaEvent) {
+    (NodeId(node), SagaEvent::Compensated(saga(seq)))
 }
 
-fn violated(told: &[(NodeId, SagaEvent)]) -> Vec<&'static str> {
-    let facts = told
+fn violated(history: &[(NodeId, SagaEvent)]) -> Vec<&'static str> {
+    let observations = history
         .iter()
-        .map(|(node, said)| Observation::Indicated(*node, said));
-    violated_properties(ASKABLE, checker, &facts.collect::<Vec<_>>())
+        .map(|(node, event)| Observation::Indicated(*node, event));
+    violated_properties(ASSERTABLE, checker, &observations.collect::<Vec<_>>())
 }
 
 #[test]
-fn each_broken_promise_is_seen_by_its_checker_alone() {
+fn each_violation_is_detected_only_by_its_checker() {
     let (commit, abort) = (
         ended(0, TransactionOutcome::Commit),
         ended(0, TransactionOutcome::Abort),
@@ -61,26 +61,32 @@ fn each_broken_promise_is_seen_by_its_checker_alone() {
     assert_eq!(with(&[]), ["termination"]);
     assert_eq!(with(&[compensated(2, 0), commit]), ["all_or_nothing"]);
     assert_eq!(with(&[compensated(2, 0), abort]), ["all_or_nothing"]);
-    let back = [compensated(2, 0), compensated(1, 0), abort];
-    assert_eq!(with(&back), [""; 0]);
-    assert_eq!(with(&[&back[..], &back[1..]].concat()), ["integrity"]);
+    let rollback = [compensated(2, 0), compensated(1, 0), abort];
+    assert_eq!(with(&rollback), [""; 0]);
+    assert_eq!(
+        with(&[&rollback[..], &rollback[1..]].concat()),
+        ["integrity"]
+    );
     assert_eq!(with(&[done(1, 0), commit]), ["integrity"]);
     let never_done = [begun(0), compensated(1, 0), abort];
     assert_eq!(violated(&never_done), ["integrity"]);
 }
 
 #[test]
-fn who_is_refused_because_of_what_is_taken_back_was_not_isolated() {
+fn rejection_caused_by_compensated_step_violates_isolation() {
     let (first, second) = ([begun(0), done(1, 0)], [begun(1), refused(1, 1)]);
     let (ends, aborts) = (
         ended(1, TransactionOutcome::Abort),
         ended(0, TransactionOutcome::Abort),
     );
-    let back = [refused(2, 0), compensated(1, 0), aborts, ends];
-    let dirty = [&first[..], &second, &back].concat();
+    let rollback = [refused(2, 0), compensated(1, 0), aborts, ends];
+    let dirty = [&first[..], &second, &rollback].concat();
     assert_eq!(violated(&dirty), ["isolation"]);
-    let kept = [done(2, 0), ended(0, TransactionOutcome::Commit), ends];
-    assert_eq!(violated(&[&first[..], &second, &kept].concat()), [""; 0]);
+    let committed = [done(2, 0), ended(0, TransactionOutcome::Commit), ends];
+    assert_eq!(
+        violated(&[&first[..], &second, &committed].concat()),
+        [""; 0]
+    );
 }
 
 #[test]
@@ -96,18 +102,18 @@ fn a_saga_cannot_change_its_outcome() {
 #[test]
 fn isolation_counts_a_step_that_is_first_reported_in_a_recovery() {
     let (service, compensation) = (NodeId(1), SagaEvent::Compensated(saga(0)));
-    let facts = [
+    let observations = [
         (0, Observation::Crashed(service)),
         (1, Observation::Recovered(service)),
         (
             1,
-            Observation::Indicated(service, &SagaEvent::Done(saga(0))),
+            Observation::Indicated(service, &SagaEvent::Executed(saga(0))),
         ),
         (
             2,
-            Observation::Indicated(service, &SagaEvent::Refused(saga(1))),
+            Observation::Indicated(service, &SagaEvent::Rejected(saga(1))),
         ),
         (3, Observation::Indicated(service, &compensation)),
     ];
-    assert!(is_violated(checker("isolation"), &facts));
+    assert!(is_violated(checker("isolation"), &observations));
 }

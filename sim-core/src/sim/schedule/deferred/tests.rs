@@ -51,12 +51,12 @@ impl Protocol for Flood {
                         _ if self.always_broadcast => Group::All,
                         0 => Group::All,
                         1 => Group::Others,
-                        2 => Group::Neighbours,
-                        _ => Group::NeighboursBut(from),
+                        2 => Group::Neighbors,
+                        _ => Group::NeighborsExcept(from),
                     };
                     fx.send(group, Wave(n));
-                    let after = u64::from(fx.me().0 % 7);
-                    fx.arm(n, SimDuration::from_millis(after));
+                    let delay_ms = u64::from(fx.me().0 % 7);
+                    fx.arm(n, SimDuration::from_millis(delay_ms));
                     fx.send(from, Wave(0));
                 }
             }
@@ -76,7 +76,7 @@ fn setup(distribution: &Delay, faults: &[Fault]) -> Setup {
     setup.limits.max_events = u64::MAX;
     setup.limits.max_time = SimDuration::MAX;
     setup.faults = faults.to_vec();
-    setup.counted_faults = 1;
+    setup.fault_count = 1;
     setup
 }
 
@@ -86,7 +86,7 @@ fn run(setup: &Setup, window: u64) -> (SimOutcome, u64) {
     sim.engine.scheduler.deferred.window_size = window;
     let outcome = sim.run();
     assert!(
-        sim.engine.scheduler.deferred.len() == 0 || outcome.stop_reason != StopReason::Quiescent
+        sim.engine.scheduler.deferred.is_empty() || outcome.stop_reason != StopReason::Quiescent
     );
     (outcome, sim.engine.scheduler.deferred.multicast_count)
 }
@@ -123,7 +123,7 @@ fn faults() -> Vec<(Trigger, Action, FaultDuration)> {
         node: NodeId(node),
         disk_lost: false,
     };
-    let half = Probability::ratio(1, 2).expect("1/2 is a valid probability");
+    let half = Probability::ratio(1, 2).expect("1/2 should be a valid probability");
     vec![
         (
             Trigger::AfterSends(NodeId(3), 70),
@@ -161,8 +161,8 @@ fn faults() -> Vec<(Trigger, Action, FaultDuration)> {
 fn outcome_is_independent_of_window_size() {
     for distribution in distributions() {
         let setup = setup(&distribution, &[]);
-        let (baseline, sent) = run(&setup, u64::MAX);
-        assert_eq!(sent, 0);
+        let (baseline, deferred_count) = run(&setup, u64::MAX);
+        assert_eq!(deferred_count, 0);
         assert_eq!(baseline.stop_reason, StopReason::Quiescent);
         assert!(
             baseline.counters.received > 20_000,
@@ -170,7 +170,7 @@ fn outcome_is_independent_of_window_size() {
             baseline.counters
         );
         for window in [1, 3, 40, 500, 3_000, 20_000] {
-            let (outcome, sent) = run(&setup, window);
+            let (outcome, deferred_count) = run(&setup, window);
             assert_eq!(
                 format!("{outcome:?}"),
                 format!("{baseline:?}"),
@@ -178,8 +178,8 @@ fn outcome_is_independent_of_window_size() {
             );
             let expected = if window < 1_000 { 200 } else { 1 };
             assert!(
-                sent >= expected,
-                "{sent} multicasts were deferred: {distribution:?}, {window}"
+                deferred_count >= expected,
+                "{deferred_count} multicasts were deferred: {distribution:?}, {window}"
             );
         }
     }
@@ -254,7 +254,7 @@ fn recording_does_not_change_outcome() {
                     format!("{baseline:?}"),
                     "{distribution:?}, {memory}"
                 );
-                assert_eq!(trace.records.len() as u64, outcome.events);
+                assert_eq!(trace.events.len() as u64, outcome.events);
             }
         }
     }
@@ -268,11 +268,11 @@ fn queue_holds_only_one_window() {
     setup.network.default_channel.latency =
         distribution.expect("the delay distribution should be valid");
     setup.limits.max_events = 600_000;
-    let all = Flood {
+    let broadcaster = Flood {
         always_broadcast: true,
         ..Flood::default()
     };
-    let mut sim = Sim::new(setup, |_| all.clone());
+    let mut sim = Sim::new(setup, |_| broadcaster.clone());
     sim.engine.scheduler.deferred.window_size = 20_000;
     let outcome = sim.run();
     assert_eq!(outcome.stop_reason, StopReason::Events);
@@ -282,6 +282,6 @@ fn queue_holds_only_one_window() {
     );
     assert!(
         pending > 300_000 && queued < 40_000,
-        "{queued} of {pending}"
+        "only one window should be queued, but {queued} of {pending} events are"
     );
 }

@@ -55,7 +55,7 @@ fn draw(random: &mut ChaCha8Rng) -> u64 {
 
 #[test]
 fn entry_is_16_bytes() {
-    // The accounted size of a message in flight depends on this.
+    // The memory limit assumes this size for each queue entry.
     assert_eq!(size_of::<QueueEntry>(), 16);
 }
 
@@ -120,7 +120,7 @@ fn push_at_current_time_goes_after_pending_ties() {
     (0..200).for_each(|_| queue.push(77_000));
     (0..200).for_each(|_| queue.push(77_001));
     for _ in 0..1000 {
-        let now = queue.pop().expect("pops and pushes alternate");
+        let now = queue.pop().expect("the queue should not be empty");
         queue.push(now);
     }
     queue.drain();
@@ -141,14 +141,14 @@ fn push_in_the_past_panics() {
         node: 0,
         handle: 0,
     });
-    let late = std::panic::catch_unwind(move || {
+    let push_result = std::panic::catch_unwind(move || {
         queue.push(QueueEntry {
             at: 8,
             node: 0,
             handle: 0,
         })
     });
-    assert!(late.is_err());
+    assert!(push_result.is_err());
 }
 
 #[test]
@@ -168,14 +168,14 @@ fn bottom_spills_when_inserts_get_expensive() {
     for _ in 0..10_000 {
         queue.push((draw(&mut random) % 1000) << 20);
     }
-    assert!(queue.queue.bottom.len() < 4 * SHIFT_MAX);
+    assert!(queue.queue.bottom.len() < 4 * MAX_SHIFT);
     queue.drain();
 }
 
 #[test]
 fn lowering_the_horizon_after_next_at_preserves_order() {
     // `next_at` moves the horizon far past the last popped time and leaves entries on the low levels. Pushing earlier
-    // entries then causes a spill, after which the old low levels no longer hold the earliest entries.
+    // entries then causes a spill. After the spill, the old low levels no longer hold the earliest entries.
     let (mut queue, mut random) = (CheckedQueue::default(), ChaCha8Rng::seed_from_u64(3));
     queue.push(5);
     for _ in 0..500 {
@@ -195,7 +195,7 @@ fn lowering_the_horizon_after_next_at_preserves_order() {
 #[test]
 fn steady_state_does_not_allocate() {
     // The only allocations are the fixed-size chunks and the ring buffer of `bottom`.
-    let (mut pair, mut random) = (EventQueue::new(), ChaCha8Rng::seed_from_u64(4));
+    let (mut event_queue, mut random) = (EventQueue::new(), ChaCha8Rng::seed_from_u64(4));
     let mut run_rounds = |queue: &mut EventQueue, count: u32| {
         for handle in 0..count {
             let now = if handle < 3000 && queue.len() < 3000 {
@@ -210,16 +210,16 @@ fn steady_state_does_not_allocate() {
             });
         }
     };
-    run_rounds(&mut pair, 100_000);
-    let allocated = |queue: &EventQueue| {
+    run_rounds(&mut event_queue, 100_000);
+    let allocation_sizes = |queue: &EventQueue| {
         let wheel = &queue.wheel;
         assert_eq!(wheel.entries.len(), wheel.links.len() * CHUNK_LEN);
         let capacity = wheel.entries.capacity() + wheel.links.capacity();
         (wheel.links.len(), capacity + queue.bottom.capacity())
     };
-    let before = allocated(&pair);
-    run_rounds(&mut pair, 300_000);
-    assert_eq!(allocated(&pair), before);
+    let before = allocation_sizes(&event_queue);
+    run_rounds(&mut event_queue, 300_000);
+    assert_eq!(allocation_sizes(&event_queue), before);
     // At most one chunk per slot is partially filled, so 3000 entries in about twenty slots need fewer than 150
     // chunks.
     assert!(before.0 < 200, "{before:?}");
@@ -294,8 +294,8 @@ proptest! {
             queue.push(start);
             queue.pop();
         }
-        for (step, law) in steps.into_iter().zip(distributions.into_iter().cycle()) {
-            let mut push = |queue: &mut CheckedQueue, now: u64| queue.push(now.saturating_add(law.delay(draw(&mut random))));
+        for (step, delays) in steps.into_iter().zip(distributions.into_iter().cycle()) {
+            let mut push = |queue: &mut CheckedQueue, now: u64| queue.push(now.saturating_add(delays.delay(draw(&mut random))));
             match step {
                 Step::Push(count) => (0..count).for_each(|_| push(&mut queue, now)),
                 Step::Pop(count) => (0..count).for_each(|_| now = queue.pop().unwrap_or(now)),

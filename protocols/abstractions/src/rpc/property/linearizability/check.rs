@@ -4,24 +4,25 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::history::{History, Operation, PendingCount, Response};
-use super::search::{Goal, PossibleState, Search, SearchResult, Steps};
+use super::search::{Goal, PossibleState, Search, SearchResult, StepBudget};
 use crate::rpc::service::Service;
 
-/// The divisor that limits each probe of the binary search for the first illegal response to a fraction of the
-/// remaining steps.
-const PART: u64 = 3;
-/// The base step budget for finding legal replies, which only improve the violation message.
-const OTHER_REPLIES: u64 = 10_000;
+/// The first illegal response is found by binary search. Each probe of that search may use the remaining steps divided
+/// by this number.
+const PROBE_BUDGET_DIVISOR: u64 = 3;
+/// The base step budget for finding legal replies. These replies appear only in the violation message and do not affect
+/// the verdict.
+const LEGAL_REPLY_STEPS: u64 = 10_000;
 /// The additional step budget per call for finding legal replies.
-const OTHER_REPLIES_PER_CALL: u64 = 1_000;
+const LEGAL_REPLY_STEPS_PER_CALL: u64 = 1_000;
 /// The maximum number of alternative replies to try in place of an illegal one.
-const INSTEAD: usize = 16;
+const CANDIDATE_REPLIES_MAX: usize = 16;
 /// The base step budget for finding all final states of a history.
-const CUT: u64 = 256;
+const COMPACTION_STEPS: u64 = 256;
 /// The additional step budget per call and initial state for finding all final states.
-const CUT_PER_CALL: u64 = 8;
+const COMPACTION_STEPS_PER_CALL: u64 = 8;
 /// The maximum number of final states that may replace a history. If there are more, the history is kept.
-const POSSIBLE_MAX: usize = 64;
+const FINAL_STATES_MAX: usize = 64;
 
 /// The result of a linearizability check.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -29,19 +30,19 @@ pub enum Verdict<R> {
     /// Some linearization of the calls produces all replies.
     Linearizable,
     /// No linearization exists.
-    Unexplained(Unexplained<R>),
+    NotLinearizable(IllegalResponse<R>),
     /// The search exhausted its step or memory budget.
-    Undecided,
+    Inconclusive,
 }
 
 /// The first response that makes a history non-linearizable. The prefix of the history before this response is
 /// linearizable.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Unexplained<R> {
+pub struct IllegalResponse<R> {
     /// The index of the operation in the history.
-    pub place: usize,
+    pub index: usize,
     /// The replies that would have been legal, sorted. The list may be incomplete.
-    pub instead: Vec<R>,
+    pub legal_replies: Vec<R>,
 }
 
 /// Checks whether a history is linearizable, using at most `steps` search steps.
@@ -52,36 +53,35 @@ pub fn check<S: Service>(history: &[Operation<S>], steps: u64) -> Verdict<S::Rep
     check_within(history, steps, u64::MAX)
 }
 
-/// Checks a history like [`check`], but returns [`Verdict::Undecided`] rather than retain more than about `memory`
-/// bytes.
+/// Like [`check`], but returns [`Verdict::Inconclusive`] if the search needs more than about `memory` bytes.
 #[must_use]
 pub fn check_within<S: Service>(
     history: &[Operation<S>],
     steps: u64,
     memory: u64,
 ) -> Verdict<S::Reply> {
-    Start::new().check(
+    InitialConditions::new().check(
         history,
-        &mut Steps {
+        &mut StepBudget {
             memory,
-            ..Steps::new(steps)
+            ..StepBudget::new(steps)
         },
     )
 }
 
 /// The initial conditions of a history, which summarize all earlier operations on the object.
 #[derive(Clone, Debug, Hash)]
-pub(super) struct Start<S: Service> {
+pub(super) struct InitialConditions<S: Service> {
     /// The possible states of the object.
     pub(super) possible: Vec<PossibleState<S>>,
     /// The earlier operations that are still pending and may yet take effect.
     pub(super) pending: Vec<PendingCount<S::Request>>,
 }
 
-impl<S: Service> Start<S> {
+impl<S: Service> InitialConditions<S> {
     /// Returns the initial conditions of a new object.
     pub(super) fn new() -> Self {
-        Start {
+        InitialConditions {
             possible: vec![PossibleState {
                 state: S::State::default(),
                 used: Vec::new(),
@@ -90,13 +90,17 @@ impl<S: Service> Start<S> {
         }
     }
 
-    pub(super) fn check(&self, history: &[Operation<S>], steps: &mut Steps) -> Verdict<S::Reply> {
+    pub(super) fn check(
+        &self,
+        history: &[Operation<S>],
+        steps: &mut StepBudget,
+    ) -> Verdict<S::Reply> {
         match self.search(history, u64::MAX, steps) {
-            SearchResult::Explained(_) => Verdict::Linearizable,
-            SearchResult::Impossible(furthest) => {
-                Verdict::Unexplained(self.name(history, furthest, steps))
+            SearchResult::Linearizable(_) => Verdict::Linearizable,
+            SearchResult::NotLinearizable(furthest) => {
+                Verdict::NotLinearizable(self.first_illegal_response(history, furthest, steps))
             }
-            SearchResult::Undecided => Verdict::Undecided,
+            SearchResult::Inconclusive => Verdict::Inconclusive,
         }
     }
 
@@ -109,33 +113,37 @@ impl<S: Service> Start<S> {
     pub(super) fn after(
         &self,
         history: &[Operation<S>],
-        steps: &mut Steps,
-    ) -> Result<Option<Self>, Unexplained<S::Reply>> {
+        steps: &mut StepBudget,
+    ) -> Result<Option<Self>, IllegalResponse<S::Reply>> {
         let all = History::new(&self.pending, history, u64::MAX);
         let size = (history.len() * self.possible.len()) as u64;
-        let explored = steps.up_to(CUT + CUT_PER_CALL * size, |steps| {
-            Search::new(&all).explore(&self.possible, Goal::All, steps)
-        });
-        match explored {
-            SearchResult::Explained(possible) if possible.len() <= POSSIBLE_MAX => {
+        let result = steps.with_limit(
+            COMPACTION_STEPS + COMPACTION_STEPS_PER_CALL * size,
+            |steps| Search::new(&all).explore(&self.possible, Goal::All, steps),
+        );
+        match result {
+            SearchResult::Linearizable(possible) if possible.len() <= FINAL_STATES_MAX => {
                 let pending = all.pending.iter().map(|group| group.count()).collect();
-                let mut start = Start { possible, pending };
+                let mut start = InitialConditions { possible, pending };
                 start.drop_used();
                 Ok(Some(start))
             }
-            SearchResult::Impossible(furthest) => Err(self.name(history, furthest, steps)),
-            SearchResult::Explained(_) | SearchResult::Undecided => Ok(None),
+            SearchResult::NotLinearizable(furthest) => {
+                Err(self.first_illegal_response(history, furthest, steps))
+            }
+            SearchResult::Linearizable(_) | SearchResult::Inconclusive => Ok(None),
         }
     }
 
-    /// Removes the pending operations that have taken effect in every possible state, and then the empty groups.
+    /// Removes the pending operations that have taken effect in every possible state. Then removes the groups that have
+    /// become empty.
     fn drop_used(&mut self) {
-        for (place, pending) in self.pending.iter_mut().enumerate() {
-            let used = self.possible.iter().map(|possible| possible.used[place]);
-            let by_all = used.min().unwrap_or(0);
-            pending.count -= by_all;
+        for (index, pending) in self.pending.iter_mut().enumerate() {
+            let used = self.possible.iter().map(|possible| possible.used[index]);
+            let used_by_all = used.min().unwrap_or(0);
+            pending.count -= used_by_all;
             for possible in &mut self.possible {
-                possible.used[place] -= by_all;
+                possible.used[index] -= used_by_all;
             }
         }
         for possible in &mut self.possible {
@@ -147,73 +155,84 @@ impl<S: Service> Start<S> {
     }
 
     /// Searches for a linearization of the prefix of `history` that ends at time `until`.
-    fn search(&self, history: &[Operation<S>], until: u64, steps: &mut Steps) -> SearchResult<S> {
+    fn search(
+        &self,
+        history: &[Operation<S>],
+        until: u64,
+        steps: &mut StepBudget,
+    ) -> SearchResult<S> {
         let history = History::new(&self.pending, history, until);
         Search::new(&history).explore(&self.possible, Goal::One, steps)
     }
 
     /// Finds the first illegal response of a non-linearizable history by binary search over its prefixes.
     ///
-    /// The prefix before `furthest` is linearizable, so the result is the response at that time or a later one. It is
-    /// usually the one at `furthest`, which is therefore tried first. A probe that runs out of steps counts as
-    /// non-linearizable, so the result may be too early.
-    fn name(
+    /// The prefix before time `furthest` is linearizable, so the first illegal response occurs at `furthest` or later.
+    /// It usually occurs exactly at `furthest`, so that time is probed first. If a probe runs out of steps, its prefix
+    /// counts as non-linearizable, so the reported response may precede the actual first illegal one.
+    fn first_illegal_response(
         &self,
         history: &[Operation<S>],
         furthest: u64,
-        steps: &mut Steps,
-    ) -> Unexplained<S::Reply> {
-        let ended = |(place, operation): (usize, &Operation<S>)| match operation.response {
-            Response::Returned(ended, _) if ended >= furthest => Some((ended, place)),
+        steps: &mut StepBudget,
+    ) -> IllegalResponse<S::Reply> {
+        let ended = |(index, operation): (usize, &Operation<S>)| match operation.response {
+            Response::Returned(ended, _) if ended >= furthest => Some((ended, index)),
             _ => None,
         };
         let mut ends: Vec<_> = history.iter().enumerate().filter_map(ended).collect();
         ends.sort();
         let (mut low, mut high, mut next) = (0, ends.len() - 1, 0);
         while low < high {
-            let explored = steps.up_to(steps.left / PART, |steps| {
+            let result = steps.with_limit(steps.remaining / PROBE_BUDGET_DIVISOR, |steps| {
                 self.search(history, ends[next].0, steps)
             });
-            if matches!(explored, SearchResult::Explained(_)) {
+            if matches!(result, SearchResult::Linearizable(_)) {
                 low = next + 1;
             } else {
                 high = next;
             }
             next = usize::midpoint(low, high);
         }
-        let (until, place) = ends[high];
-        let most = OTHER_REPLIES + OTHER_REPLIES_PER_CALL * history.len() as u64;
-        let instead = steps.up_to(most, |steps| self.instead(history, until, place, steps));
-        Unexplained { place, instead }
+        let (until, index) = ends[high];
+        let budget = LEGAL_REPLY_STEPS + LEGAL_REPLY_STEPS_PER_CALL * history.len() as u64;
+        let legal_replies = steps.with_limit(budget, |steps| {
+            self.legal_replies(history, until, index, steps)
+        });
+        IllegalResponse {
+            index,
+            legal_replies,
+        }
     }
 
-    /// Returns replies of the operation at `index` that would make the prefix up to `until` linearizable.
-    fn instead(
+    /// Returns alternative replies for the operation at `index`. Each of them would make the history linearizable up to
+    /// time `until`.
+    fn legal_replies(
         &self,
         history: &[Operation<S>],
         until: u64,
-        place: usize,
-        steps: &mut Steps,
+        index: usize,
+        steps: &mut StepBudget,
     ) -> Vec<S::Reply> {
-        let begun = history[place].begun;
+        let begun = history[index].invoked_at;
         let mut history = History::new(&self.pending, history, until);
         let mut returned = history.returned.iter();
-        let Some(at) = returned.position(|returned| returned.operation.begun == begun) else {
+        let Some(at) = returned.position(|returned| returned.operation.invoked_at == begun) else {
             return Vec::new();
         };
         let mut search = Search::new(&history).watching(at);
         search.explore(&self.possible, Goal::One, steps);
-        let mut instead = core::mem::take(&mut search.instead);
-        instead.truncate(INSTEAD);
-        let mut fitting = Vec::new();
-        for reply in &instead {
+        let mut legal_replies = core::mem::take(&mut search.alternative_replies);
+        legal_replies.truncate(CANDIDATE_REPLIES_MAX);
+        let mut confirmed = Vec::new();
+        for reply in &legal_replies {
             history.returned[at].reply = reply;
-            let explored = Search::new(&history).explore(&self.possible, Goal::One, steps);
-            if matches!(explored, SearchResult::Explained(_)) {
-                fitting.push(reply.clone());
+            let result = Search::new(&history).explore(&self.possible, Goal::One, steps);
+            if matches!(result, SearchResult::Linearizable(_)) {
+                confirmed.push(reply.clone());
             }
         }
-        fitting.sort();
-        fitting
+        confirmed.sort();
+        confirmed
     }
 }

@@ -12,12 +12,13 @@ pub struct Operation<S: Service> {
     /// The request that the client sent.
     pub request: S::Request,
     /// The invocation time.
-    pub begun: u64,
+    pub invoked_at: u64,
     /// The response, if one is known.
     pub response: Response<S::Reply>,
-    /// A hint for the linearization point, or [`Self::NO_GUESS`]. The search tries this time first. The hint affects
-    /// only the speed of the search, not whether the history is linearizable.
-    pub guess: u64,
+    /// An estimate of the linearization point, or [`Self::NO_HINT`] if there is none. The search first tries to
+    /// linearize the operation at the estimated time. The hint affects only the speed of the search, not whether the
+    /// history is linearizable.
+    pub hint: u64,
 }
 
 /// The response to a call.
@@ -33,11 +34,11 @@ pub enum Response<R> {
 
 impl<S: Service> Operation<S> {
     /// The value for an operation that has no linearization point hint.
-    pub const NO_GUESS: u64 = u64::MAX;
+    pub const NO_HINT: u64 = u64::MAX;
 }
 
-/// Pending operations that have the same request and were invoked before the history. They are interchangeable, so only
-/// their number is stored.
+/// Pending operations that have the same request and were invoked before the history starts. They are interchangeable,
+/// so only their count is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct PendingCount<Q> {
     pub(super) request: Q,
@@ -66,8 +67,8 @@ pub(super) struct Returned<'a, S: Service> {
 pub(super) struct PendingGroup<'a, Q> {
     pub(super) request: &'a Q,
     /// The invocation times, in ascending order. Operations from before the history have time 0.
-    begun: Vec<u64>,
-    guesses: Vec<u64>,
+    invoked_at: Vec<u64>,
+    hints: Vec<u64>,
 }
 
 impl<'a, S: Service> History<'a, S> {
@@ -80,16 +81,19 @@ impl<'a, S: Service> History<'a, S> {
     ) -> Self {
         let group = |request, count| PendingGroup {
             request,
-            begun: vec![0; count as usize],
-            guesses: Vec::new(),
+            invoked_at: vec![0; count as usize],
+            hints: Vec::new(),
         };
         let (mut returned, mut pending) = (Vec::new(), Vec::new());
-        let mut places = BTreeMap::new();
+        let mut group_indexes = BTreeMap::new();
         for PendingCount { request, count } in earlier {
-            places.insert(request, pending.len());
+            group_indexes.insert(request, pending.len());
             pending.push(group(request, *count));
         }
-        for operation in operations.iter().take_while(|known| known.begun <= until) {
+        for operation in operations
+            .iter()
+            .take_while(|known| known.invoked_at <= until)
+        {
             match &operation.response {
                 Response::NotExecuted => (),
                 Response::Returned(ended, reply) if *ended <= until => returned.push(Returned {
@@ -100,21 +104,23 @@ impl<'a, S: Service> History<'a, S> {
                 // A pending read has no effect and no observed reply, so it can be dropped.
                 _ if S::is_read_only(&operation.request) => (),
                 _ => {
-                    let place = *places.entry(&operation.request).or_insert(pending.len());
-                    if place == pending.len() {
+                    let index = *group_indexes
+                        .entry(&operation.request)
+                        .or_insert(pending.len());
+                    if index == pending.len() {
                         pending.push(group(&operation.request, 0));
                     }
-                    pending[place].begun.push(operation.begun);
-                    if operation.guess < u64::MAX {
-                        pending[place].guesses.push(operation.guess);
+                    pending[index].invoked_at.push(operation.invoked_at);
+                    if operation.hint < u64::MAX {
+                        pending[index].hints.push(operation.hint);
                     }
                 }
             }
         }
         for group in &mut pending {
-            group.guesses.sort();
+            group.hints.sort();
         }
-        let counts = pending.iter().map(|group| group.begun.len());
+        let counts = pending.iter().map(|group| group.invoked_at.len());
         let pending_count = u32::try_from(counts.sum::<usize>()).unwrap_or(u32::MAX);
         History {
             returned,
@@ -129,18 +135,19 @@ impl<Q: Clone> PendingGroup<'_, Q> {
     pub(super) fn count(&self) -> PendingCount<Q> {
         PendingCount {
             request: self.request.clone(),
-            count: u32::try_from(self.begun.len()).unwrap_or(u32::MAX),
+            count: u32::try_from(self.invoked_at.len()).unwrap_or(u32::MAX),
         }
     }
 
-    /// Returns the invocation time of the next operation after the first `used` ones, or `None` if none remains.
-    pub(super) fn begun(&self, used: u32) -> Option<u64> {
-        self.begun.get(used as usize).copied()
+    /// Skips the first `used` operations and returns the invocation time of the next one. Returns `None` if no
+    /// operation remains.
+    pub(super) fn invoked_at(&self, used: u32) -> Option<u64> {
+        self.invoked_at.get(used as usize).copied()
     }
 
     /// Returns the first linearization point hint later than `after`, or `u64::MAX` if there is none.
-    pub(super) fn guess(&self, after: u64) -> u64 {
-        let next = self.guesses.partition_point(|guess| *guess <= after);
-        self.guesses.get(next).copied().unwrap_or(u64::MAX)
+    pub(super) fn hint(&self, after: u64) -> u64 {
+        let next = self.hints.partition_point(|hint| *hint <= after);
+        self.hints.get(next).copied().unwrap_or(u64::MAX)
     }
 }

@@ -13,14 +13,14 @@
 //! uses an explicit stack instead of recursion.
 //!
 //! If a minimal operation is a read or a rejected request, and it produces its recorded reply, it is always safe to
-//! linearize it next. The search then tries no alternatives. This does not hold for a write that happens to leave the
-//! state unchanged, because that write may be needed after another one.
+//! linearize it next. The search then tries no alternatives. The shortcut is not safe for a write that happens to leave
+//! the state unchanged, because the only valid order may place that write after a different write.
 //!
 //! A pending operation may or may not have taken effect. The search applies one only before a completed operation, and
-//! only if it changes the state. Of two paths to the same state, the one that uses a subset of the other's pending
-//! operations dominates. When no order produces the next reply, many configurations differ only in their pending
-//! operations. The search therefore uses iterative deepening: it allows at most one pending operation before each
-//! completed one, then two, then four, and finally any number.
+//! only if it changes the state. If two paths reach the same state and the first uses a subset of the second's pending
+//! operations, only the first is explored. When no order produces the next reply, many configurations differ only in
+//! their pending operations. The search therefore uses iterative deepening: it allows at most one pending operation
+//! before each completed one, then two, then four, and finally any number.
 //!
 //! If no linearization exists, there are often too many subsets of pending operations to try. The search therefore also
 //! solves a relaxed problem, in which a pending operation may take effect several times and only the total count is
@@ -37,14 +37,15 @@ use sim_core::kernel::time::LocalTime;
 use super::history::History;
 use crate::rpc::service::Service;
 
-/// The maximum number of sets of pending operations to memoize per configuration. Omitting one costs time but does not
-/// affect correctness.
-const REMEMBERED: usize = 16;
+/// The maximum number of pending-operation sets to memoize per configuration. If a set is not memoized, the search may
+/// repeat work, but its result is still correct.
+const MEMO_ENTRIES_MAX: usize = 16;
 
 /// The estimated size in bytes of a memoized configuration or a stack level, excluding its state.
 const CONFIGURATION_BYTES: u64 = 384;
 
-/// A possible state of an object, with the number of pending operations from each group that were applied to reach it.
+/// A possible state of an object. For each group of pending operations, `used` counts the operations that were applied
+/// to reach the state.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct PossibleState<S: Service> {
     pub(super) state: S::State,
@@ -64,50 +65,54 @@ pub(super) enum Goal {
 #[derive(Clone, Debug, Hash)]
 pub(super) enum SearchResult<S: Service> {
     /// The history is linearizable. The linearizations that were found end in these states.
-    Explained(Vec<PossibleState<S>>),
-    /// The history is not linearizable. The search did not get past the response at this time.
-    Impossible(u64),
+    Linearizable(Vec<PossibleState<S>>),
+    /// The history is not linearizable. Holds the time of the furthest response that the search reached.
+    NotLinearizable(u64),
     /// The search exhausted its step or memory budget.
-    Undecided,
+    Inconclusive,
 }
 
 /// The remaining and consumed budget of a search. One step tries one operation in one configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Steps {
-    pub(super) left: u64,
+pub(super) struct StepBudget {
+    pub(super) remaining: u64,
     pub(super) taken: u64,
     /// The maximum estimated memory of one search, in bytes.
     pub(super) memory: u64,
 }
 
-impl Steps {
-    pub(super) const fn new(left: u64) -> Self {
-        Steps {
-            left,
+impl StepBudget {
+    pub(super) const fn new(remaining: u64) -> Self {
+        StepBudget {
+            remaining,
             taken: 0,
             memory: u64::MAX,
         }
     }
 
     const fn take(&mut self) -> bool {
-        if self.left == 0 {
+        if self.remaining == 0 {
             return false;
         }
-        self.left -= 1;
+        self.remaining -= 1;
         self.taken += 1;
         true
     }
 
     /// Runs `work` with at most `limit` of the remaining steps, and deducts the steps that it takes.
-    pub(super) fn up_to<T>(&mut self, most: u64, work: impl FnOnce(&mut Steps) -> T) -> T {
-        let mut some = Steps {
+    pub(super) fn with_limit<T>(
+        &mut self,
+        limit: u64,
+        work: impl FnOnce(&mut StepBudget) -> T,
+    ) -> T {
+        let mut budget = StepBudget {
             memory: self.memory,
-            ..Steps::new(self.left.min(most))
+            ..StepBudget::new(self.remaining.min(limit))
         };
-        let done = work(&mut some);
-        self.left -= some.taken;
-        self.taken += some.taken;
-        done
+        let result = work(&mut budget);
+        self.remaining -= budget.taken;
+        self.taken += budget.taken;
+        result
     }
 }
 
@@ -117,32 +122,34 @@ type Used = Rc<[u32]>;
 /// A depth-first search for the linearizations of one history.
 pub(super) struct Search<'a, S: Service> {
     history: &'a History<'a, S>,
-    states: States<S>,
+    states: StateInterner<S>,
     /// The search stack, with one level per completed operation in the current partial linearization.
-    path: Vec<Level>,
+    stack: Vec<Level>,
     /// The explored configurations, each with the minimal sets of pending operations that reached it.
     seen: BTreeMap<(u32, Rc<Linearized>), Vec<Used>>,
-    ends: Vec<(u32, Used)>,
-    /// The latest time before which some partial linearization produces all replies.
+    final_states: Vec<(u32, Used)>,
+    /// The time of the furthest response that the search has reached. Some partial linearization produces all earlier
+    /// replies.
     furthest: u64,
     /// The restriction on pending operations in the current pass.
-    reach: Reach,
+    mode: SearchMode,
     /// Whether the current pass skipped a branch because of its depth bound.
-    cut_short: bool,
+    pruned: bool,
     /// The index of a completed operation whose alternative replies are collected in `alternative_replies`.
     watched: Option<usize>,
-    pub(super) instead: Vec<S::Reply>,
+    pub(super) alternative_replies: Vec<S::Reply>,
 }
 
 /// The restriction on pending operations in one pass of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Reach {
-    /// Between two completed operations, the order may deviate from the hints for at most this many pending operations.
-    Near(u32),
+enum SearchMode {
+    /// Between two completed operations, the search may deviate from the hints at most this many times. Applying a
+    /// pending operation that has no matching hint is a deviation, and so is skipping one that has.
+    Bounded(u32),
     /// A pending operation may take effect several times.
     Relaxed,
     /// No restriction: the search is exhaustive.
-    All,
+    Exhaustive,
 }
 
 /// A level of the depth-first search, which covers all partial linearizations with the same set of completed
@@ -152,15 +159,15 @@ struct Level {
     /// The minimal operations among the remaining completed ones, sorted by hint. Reads come first if hints are equal
     /// or missing.
     minimal: Vec<usize>,
-    /// The earliest response time of a minimal operation. That operation must precede all operations that were invoked
-    /// later.
+    /// The earliest response time among the minimal operations. The operation with that response must precede all
+    /// operations that were invoked after this time.
     horizon: u64,
     /// The earliest hint of a minimal operation. Pending operations with earlier hints are tried first.
-    until: u64,
+    earliest_hint: u64,
     /// The stack of configurations that are being explored.
     expansions: Vec<Expansion>,
     /// A queue of configurations with more pending operations, which are explored afterward.
-    later: VecDeque<Configuration>,
+    deferred: VecDeque<Configuration>,
 }
 
 /// The result of applying a partial linearization.
@@ -170,7 +177,7 @@ struct Configuration {
     /// The number of applied pending operations in each group.
     used: Used,
     /// The number of deviations from the hints since the last completed operation.
-    chain: u32,
+    deviations: u32,
     /// The latest hint that the partial linearization has passed.
     now: u64,
 }
@@ -200,15 +207,15 @@ impl<'a, S: Service> Search<'a, S> {
     pub(super) fn new(history: &'a History<'a, S>) -> Self {
         Search {
             history,
-            states: States::new(),
-            path: Vec::new(),
+            states: StateInterner::new(),
+            stack: Vec::new(),
             seen: BTreeMap::new(),
-            ends: Vec::new(),
+            final_states: Vec::new(),
             furthest: 0,
-            reach: Reach::All,
-            cut_short: false,
+            mode: SearchMode::Exhaustive,
+            pruned: false,
             watched: None,
-            instead: Vec::new(),
+            alternative_replies: Vec::new(),
         }
     }
 
@@ -224,82 +231,82 @@ impl<'a, S: Service> Search<'a, S> {
         &mut self,
         starts: &[PossibleState<S>],
         goal: Goal,
-        steps: &mut Steps,
+        steps: &mut StepBudget,
     ) -> SearchResult<S> {
         let first = [
-            Reach::Near(1),
-            Reach::Relaxed,
-            Reach::Near(2),
-            Reach::Near(4),
+            SearchMode::Bounded(1),
+            SearchMode::Relaxed,
+            SearchMode::Bounded(2),
+            SearchMode::Bounded(4),
         ];
-        for reach in first.into_iter().filter(|_| goal == Goal::One) {
-            let explored = steps.up_to(steps.left / 8, |steps| {
-                self.explore_within(reach, starts, goal, steps)
+        for mode in first.into_iter().filter(|_| goal == Goal::One) {
+            let result = steps.with_limit(steps.remaining / 8, |steps| {
+                self.explore_within(mode, starts, goal, steps)
             });
-            match explored {
-                SearchResult::Explained(_) if reach != Reach::Relaxed => return explored,
-                SearchResult::Impossible(_) if !self.cut_short => return explored,
+            match result {
+                SearchResult::Linearizable(_) if mode != SearchMode::Relaxed => return result,
+                SearchResult::NotLinearizable(_) if !self.pruned => return result,
                 _ => (),
             }
         }
-        self.explore_within(Reach::All, starts, goal, steps)
+        self.explore_within(SearchMode::Exhaustive, starts, goal, steps)
     }
 
     fn explore_within(
         &mut self,
-        reach: Reach,
+        mode: SearchMode,
         starts: &[PossibleState<S>],
         goal: Goal,
-        steps: &mut Steps,
+        steps: &mut StepBudget,
     ) -> SearchResult<S> {
-        (self.reach, self.cut_short) = (reach, false);
-        self.path.clear();
+        (self.mode, self.pruned) = (mode, false);
+        self.stack.clear();
         self.seen.clear();
         for start in starts {
             let mut used = start.used.clone();
             used.resize(self.history.pending.len(), 0);
-            if reach == Reach::Relaxed {
+            if mode == SearchMode::Relaxed {
                 used = vec![used.iter().sum()];
             }
             let configuration = Configuration {
-                state: self.states.number(start.state.clone()),
+                state: self.states.intern(start.state.clone()),
                 used: used.into(),
-                chain: 0,
+                deviations: 0,
                 now: 0,
             };
             self.enter(Rc::default(), configuration);
-            while !self.path.is_empty() && (goal == Goal::All || self.ends.is_empty()) {
+            while !self.stack.is_empty() && (goal == Goal::All || self.final_states.is_empty()) {
                 if !self.advance(steps) {
-                    self.ends.clear();
-                    return SearchResult::Undecided;
+                    self.final_states.clear();
+                    return SearchResult::Inconclusive;
                 }
             }
         }
-        if self.ends.is_empty() {
-            return SearchResult::Impossible(self.furthest);
+        if self.final_states.is_empty() {
+            return SearchResult::NotLinearizable(self.furthest);
         }
         let possible = |(state, used): (u32, Used)| PossibleState {
             state: self.states.get(state).clone(),
             used: used.to_vec(),
         };
-        SearchResult::Explained(self.ends.drain(..).map(possible).collect())
+        SearchResult::Linearizable(self.final_states.drain(..).map(possible).collect())
     }
 
     /// Tries one more operation at the top level, or backtracks. Returns `false` if the step or memory budget is
     /// exhausted.
-    fn advance(&mut self, steps: &mut Steps) -> bool {
-        let Some(level) = self.path.last_mut() else {
+    fn advance(&mut self, steps: &mut StepBudget) -> bool {
+        let Some(level) = self.stack.last_mut() else {
             return true;
         };
-        let next = level.next(self.history, self.reach, &mut self.cut_short);
+        let next = level.next(self.history, self.mode, &mut self.pruned);
         let Some((configuration, next)) = next else {
-            match level.later.pop_front() {
-                Some(configuration) => level.expand(self.history, self.reach, configuration),
-                None => drop(self.path.pop()),
+            match level.deferred.pop_front() {
+                Some(configuration) => level.expand(self.history, self.mode, configuration),
+                None => drop(self.stack.pop()),
             }
             return true;
         };
-        let configurations = self.seen.len() + self.path.len();
+        let configurations = self.seen.len() + self.stack.len();
         let bytes = self.states.bytes + configurations as u64 * CONFIGURATION_BYTES;
         if bytes > steps.memory || !steps.take() {
             return false;
@@ -313,8 +320,8 @@ impl<'a, S: Service> Search<'a, S> {
     }
 
     /// Applies a completed operation, and descends one level if the operation produces its recorded reply.
-    fn linearize(&mut self, mut configuration: Configuration, place: usize) {
-        let returned = &self.history.returned[place];
+    fn linearize(&mut self, mut configuration: Configuration, index: usize) {
+        let returned = &self.history.returned[index];
         let mut state = self.states.get(configuration.state).clone();
         let reply = S::apply(
             &mut state,
@@ -322,27 +329,27 @@ impl<'a, S: Service> Search<'a, S> {
             LocalTime::default(),
         );
         if reply != *returned.reply {
-            let is_watched = self.watched == Some(place) && self.reach != Reach::Relaxed;
-            if is_watched && !self.instead.contains(&reply) {
-                self.instead.push(reply);
+            let is_watched = self.watched == Some(index) && self.mode != SearchMode::Relaxed;
+            if is_watched && !self.alternative_replies.contains(&reply) {
+                self.alternative_replies.push(reply);
             }
             return;
         }
         let before = configuration.state;
-        configuration.state = self.states.number(state);
-        configuration.chain = 0;
+        configuration.state = self.states.intern(state);
+        configuration.deviations = 0;
         let request = &returned.operation.request;
         if configuration.state == before
             && (S::is_read_only(request) || !S::took_effect(request, &reply))
-            && let Some(level) = self.path.last_mut()
+            && let Some(level) = self.stack.last_mut()
         {
             level.expansions.pop();
         }
-        if returned.operation.guess < u64::MAX {
-            configuration.now = configuration.now.max(returned.operation.guess);
+        if returned.operation.hint < u64::MAX {
+            configuration.now = configuration.now.max(returned.operation.hint);
         }
-        if let Some(level) = self.path.last() {
-            self.enter(Rc::new(level.linearized.with(place)), configuration);
+        if let Some(level) = self.stack.last() {
+            self.enter(Rc::new(level.linearized.with(index)), configuration);
         }
     }
 
@@ -356,19 +363,19 @@ impl<'a, S: Service> Search<'a, S> {
         if state == *before {
             return;
         }
-        configuration.state = self.states.number(state);
-        let counted = if self.reach == Reach::Relaxed {
+        configuration.state = self.states.intern(state);
+        let counted = if self.mode == SearchMode::Relaxed {
             0
         } else {
             group
         };
         Rc::make_mut(&mut configuration.used)[counted] += 1;
-        let Some(level) = self.path.last_mut() else {
+        let Some(level) = self.stack.last_mut() else {
             return;
         };
         match is_new(&mut self.seen, &level.linearized, &configuration) {
-            true if first => level.expand(self.history, self.reach, configuration),
-            true => level.later.push_back(configuration),
+            true if first => level.expand(self.history, self.mode, configuration),
+            true => level.deferred.push_back(configuration),
             false => (),
         }
     }
@@ -382,65 +389,65 @@ impl<'a, S: Service> Search<'a, S> {
         let count = self.history.returned.len();
         if linearized.missing(count).next().is_some() {
             let mut level = Level::new(self.history, linearized);
-            if self.reach != Reach::Relaxed {
+            if self.mode != SearchMode::Relaxed {
                 self.furthest = self.furthest.max(level.horizon);
             }
-            level.expand(self.history, self.reach, configuration);
-            self.path.push(level);
+            level.expand(self.history, self.mode, configuration);
+            self.stack.push(level);
         } else {
             let Configuration { state, used, .. } = configuration;
-            self.ends
-                .retain(|(end, more)| *end != state || !covers(&used, more));
-            self.ends.push((state, used));
+            self.final_states
+                .retain(|(end, more)| *end != state || !dominates(&used, more));
+            self.final_states.push((state, used));
         }
     }
 }
 
-/// Memoizes the configuration and returns `true`, unless it was already reached with a subset of its pending
-/// operations.
+/// Memoizes the configuration and returns `true`. If the search has already reached the configuration with a subset of
+/// its pending operations, returns `false` instead.
 fn is_new(
     seen: &mut BTreeMap<(u32, Rc<Linearized>), Vec<Used>>,
     linearized: &Rc<Linearized>,
     Configuration { state, used, .. }: &Configuration,
 ) -> bool {
     let known = seen.entry((*state, linearized.clone())).or_default();
-    if known.iter().any(|fewer| covers(fewer, used)) {
+    if known.iter().any(|fewer| dominates(fewer, used)) {
         return false;
     }
-    known.retain(|more| !covers(used, more));
-    if known.len() < REMEMBERED {
+    known.retain(|more| !dominates(used, more));
+    if known.len() < MEMO_ENTRIES_MAX {
         known.push(used.clone());
     }
     true
 }
 
 /// Returns whether `fewer` uses at most as many pending operations as `more` in every group.
-fn covers(fewer: &[u32], more: &[u32]) -> bool {
+fn dominates(fewer: &[u32], more: &[u32]) -> bool {
     fewer.iter().zip(more).all(|(fewer, more)| fewer <= more)
 }
 
 impl Level {
     fn new<S: Service>(history: &History<'_, S>, linearized: Rc<Linearized>) -> Self {
-        let (mut minimal, mut horizon, mut until) = (Vec::new(), u64::MAX, u64::MAX);
-        for place in linearized.missing(history.returned.len()) {
-            let returned = &history.returned[place];
-            if returned.operation.begun > horizon {
+        let (mut minimal, mut horizon, mut earliest_hint) = (Vec::new(), u64::MAX, u64::MAX);
+        for index in linearized.missing(history.returned.len()) {
+            let returned = &history.returned[index];
+            if returned.operation.invoked_at > horizon {
                 break;
             }
             horizon = horizon.min(returned.ended);
-            until = until.min(returned.operation.guess);
+            earliest_hint = earliest_hint.min(returned.operation.hint);
             let is_read = S::is_read_only(&returned.operation.request);
-            let guess = returned.operation.guess;
-            minimal.push((guess, !is_read, returned.ended, place));
+            let hint = returned.operation.hint;
+            minimal.push((hint, !is_read, returned.ended, index));
         }
         minimal.sort();
         Level {
             linearized,
             horizon,
-            until,
-            minimal: minimal.into_iter().map(|(.., place)| place).collect(),
+            earliest_hint,
+            minimal: minimal.into_iter().map(|(.., index)| index).collect(),
             expansions: Vec::new(),
-            later: VecDeque::new(),
+            deferred: VecDeque::new(),
         }
     }
 
@@ -448,17 +455,17 @@ impl Level {
     fn expand<S: Service>(
         &mut self,
         history: &History<'_, S>,
-        reach: Reach,
+        mode: SearchMode,
         configuration: Configuration,
     ) {
-        let is_relaxed = reach == Reach::Relaxed;
+        let is_relaxed = mode == SearchMode::Relaxed;
         let may_be_next = |group: &usize| {
             let used = match is_relaxed {
                 true if configuration.used[0] >= history.pending_count => return false,
                 true => 0,
                 false => configuration.used[*group],
             };
-            let begun = history.pending[*group].begun(used);
+            let begun = history.pending[*group].invoked_at(used);
             begun.is_some_and(|begun| begun <= self.horizon)
         };
         self.expansions.push(Expansion {
@@ -473,27 +480,27 @@ impl Level {
     fn next<S: Service>(
         &mut self,
         history: &History<'_, S>,
-        reach: Reach,
-        cut_short: &mut bool,
+        mode: SearchMode,
+        pruned: &mut bool,
     ) -> Option<(Configuration, Next)> {
-        let chain_max = match reach {
-            Reach::Near(chain_max) => chain_max,
-            Reach::Relaxed | Reach::All => u32::MAX,
+        let max_deviations = match mode {
+            SearchMode::Bounded(max_deviations) => max_deviations,
+            SearchMode::Relaxed | SearchMode::Exhaustive => u32::MAX,
         };
         while let Some(expansion) = self.expansions.last_mut() {
             let configuration = &mut expansion.configuration;
-            if expansion.has_due && configuration.now < self.until {
-                let guess =
-                    |group: &usize| (history.pending[*group].guess(configuration.now), *group);
-                let next = expansion.pending.iter().map(guess).min();
-                if let Some((guess, group)) = next.filter(|(guess, _)| *guess < self.until) {
-                    configuration.now = guess;
+            if expansion.has_due && configuration.now < self.earliest_hint {
+                let hint =
+                    |group: &usize| (history.pending[*group].hint(configuration.now), *group);
+                let next = expansion.pending.iter().map(hint).min();
+                if let Some((hint, group)) = next.filter(|(hint, _)| *hint < self.earliest_hint) {
+                    configuration.now = hint;
                     let due = configuration.clone();
-                    configuration.chain += 1;
-                    if due.chain <= chain_max {
+                    configuration.deviations += 1;
+                    if due.deviations <= max_deviations {
                         return Some((due, Next::Due(group)));
                     }
-                    *cut_short = true;
+                    *pruned = true;
                 }
                 expansion.has_due = false;
             }
@@ -501,11 +508,11 @@ impl Level {
                 expansion.tried += 1;
                 return Some((configuration.clone(), Next::Returned(*operation)));
             }
-            if configuration.chain >= chain_max && !expansion.pending.is_empty() {
-                *cut_short = true;
+            if configuration.deviations >= max_deviations && !expansion.pending.is_empty() {
+                *pruned = true;
             } else if let Some(group) = expansion.pending.pop() {
                 let mut configuration = configuration.clone();
-                configuration.chain += 1;
+                configuration.deviations += 1;
                 return Some((configuration, Next::Pending(group)));
             }
             self.expansions.pop();
@@ -515,7 +522,7 @@ impl Level {
 }
 
 /// An interner that assigns a number to each distinct state.
-struct States<S: Service> {
+struct StateInterner<S: Service> {
     states: Vec<S::State>,
     /// The state numbers, indexed by digest. Digests may collide.
     numbers: BTreeSet<(u64, u32)>,
@@ -523,9 +530,9 @@ struct States<S: Service> {
     bytes: u64,
 }
 
-impl<S: Service> States<S> {
+impl<S: Service> StateInterner<S> {
     const fn new() -> Self {
-        States {
+        StateInterner {
             states: Vec::new(),
             numbers: BTreeSet::new(),
             bytes: 0,
@@ -536,7 +543,7 @@ impl<S: Service> States<S> {
         &self.states[number as usize]
     }
 
-    fn number(&mut self, state: S::State) -> u32 {
+    fn intern(&mut self, state: S::State) -> u32 {
         let Digest {
             hash: digest, size, ..
         } = digest(&state);
@@ -547,7 +554,8 @@ impl<S: Service> States<S> {
         let number = u32::try_from(self.states.len())
             .expect("the step budget should bound the number of states");
         self.numbers.insert((digest, number));
-        // A short string takes about eleven times its encoded size: a header and a heap block.
+        // In memory, a short string takes about eleven times its encoded size, because it needs a header and a heap
+        // block.
         self.bytes += 128 + 12 * u64::from(size);
         self.states.push(state);
         number
@@ -564,14 +572,14 @@ struct Linearized {
 
 impl Linearized {
     /// Returns a copy of the set with the operation at `index` added.
-    fn with(&self, place: usize) -> Self {
+    fn with(&self, index: usize) -> Self {
         let Linearized {
             mut full,
             mut words,
         } = self.clone();
-        let word = place / 64 - full;
+        let word = index / 64 - full;
         words.resize(words.len().max(word + 1), 0);
-        words[word] |= 1 << (place % 64);
+        words[word] |= 1 << (index % 64);
         let more = words.iter().take_while(|word| **word == u64::MAX).count();
         words.drain(..more);
         full += more;
@@ -580,9 +588,9 @@ impl Linearized {
 
     /// Returns the indexes below `count` that are not in the set, in ascending order.
     fn missing(&self, count: usize) -> impl Iterator<Item = usize> + '_ {
-        let is_missing = |place: &usize| {
-            let word = self.words.get(place / 64 - self.full);
-            word.is_none_or(|word| word >> (place % 64) & 1 == 0)
+        let is_missing = |index: &usize| {
+            let word = self.words.get(index / 64 - self.full);
+            word.is_none_or(|word| word >> (index % 64) & 1 == 0)
         };
         (self.full * 64..count).filter(is_missing)
     }

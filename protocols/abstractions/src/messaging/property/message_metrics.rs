@@ -1,0 +1,139 @@
+//! Metrics for processed messages: end-to-end latency, throughput, delivery attempts and dead letters.
+
+use alloc::collections::BTreeMap;
+use alloc::vec;
+
+use sim_core::kernel::histogram::Histogram;
+use sim_core::kernel::property::{
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation,
+};
+use sim_core::kernel::time::SimTime;
+
+use super::repeat_tracker::RepeatTracker;
+use crate::messaging::MessageId;
+use crate::messaging::port::{MessageEvent, Messaging, RemovalReason};
+
+/// An observer that measures message processing. It stores the publish time of each message in flight.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct MessageMetrics {
+    repeat_tracker: RepeatTracker,
+    published: BTreeMap<MessageId, SimTime>,
+    latency: Histogram,
+    effects: u64,
+    processed: u64,
+    dead_letters: u64,
+    deliveries: u64,
+}
+
+impl MessageMetrics {
+    /// The metrics that this observer reports.
+    pub const METRICS: &'static [Metric] = &[
+        Metric::durations(
+            "end_to_end_latency",
+            "time from publishing a message until it is processed",
+        ),
+        Metric::number(
+            "effects",
+            "number of times that messages were processed, including replays and duplicates",
+        ),
+        Metric::number(
+            "processed_per_second",
+            "processed messages per second of virtual time",
+        ),
+        Metric::number(
+            "deliveries_per_message",
+            "mean number of attempts per processed or dead-lettered message",
+        ),
+        Metric::number(
+            "dead_letter_ratio",
+            "fraction of the processed or dead-lettered messages that were dead-lettered",
+        ),
+    ];
+}
+
+impl Property<Messaging> for MessageMetrics {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.repeat_tracker.observe(moment, observation);
+        match observation {
+            Observation::Indicated(node, _) if self.repeat_tracker.is_untrusted(*node) => (),
+            Observation::Indicated(_, MessageEvent::Published(id)) => {
+                self.published.insert(*id, moment.at);
+            }
+            Observation::Indicated(_, MessageEvent::Rejected(id)) => {
+                self.published.remove(id);
+            }
+            Observation::Indicated(_, MessageEvent::Routed { id, queues }) => {
+                if let Some(published) = self.published.remove(id) {
+                    let copies = queues.iter().map(|queue| id.in_queue(*queue));
+                    self.published.extend(copies.map(|copy| (copy, published)));
+                }
+            }
+            Observation::Indicated(
+                node,
+                event @ (MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. }),
+            ) => {
+                let is_new = !self.repeat_tracker.may_repeat(*node, moment);
+                self.effects += u64::from(is_new || self.published.contains_key(id));
+                // Measure only the first processing. Later ones are duplicates or replays.
+                if let Some(published) = self.published.remove(id) {
+                    self.latency.add(published, moment);
+                    self.processed += 1;
+                    self.deliveries += match event {
+                        MessageEvent::Processed { attempt, .. } => u64::from(*attempt),
+                        _ => 1,
+                    };
+                }
+            }
+            Observation::Indicated(
+                _,
+                MessageEvent::Removed {
+                    id,
+                    reason,
+                    failures,
+                },
+            ) => {
+                let is_known = self.published.remove(id).is_some();
+                if is_known && *reason == RemovalReason::DeadLettered {
+                    self.dead_letters += 1;
+                    self.deliveries += u64::from(*failures);
+                }
+            }
+            _ => (),
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let ratio = |name, numerator, denominator| Measurement {
+            name,
+            value: MeasuredValue::Ratio {
+                numerator,
+                denominator,
+            },
+        };
+        let mut measurements = vec![Measurement {
+            name: "end_to_end_latency",
+            value: MeasuredValue::Durations(self.latency.clone()),
+        }];
+        measurements.push(Measurement {
+            name: "effects",
+            value: MeasuredValue::Count(self.effects),
+        });
+        measurements.extend(Measurement::per_second(
+            "processed_per_second",
+            self.processed,
+            end,
+        ));
+        let attempted = self.processed + self.dead_letters;
+        if attempted > 0 {
+            measurements.push(ratio("deliveries_per_message", self.deliveries, attempted));
+            measurements.push(ratio("dead_letter_ratio", self.dead_letters, attempted));
+        }
+        CheckResult::Measured(measurements)
+    }
+}

@@ -1,0 +1,416 @@
+//! Builds a type-erased engine from a concrete protocol type and the protocol-independent configuration of a scenario.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::rc::Rc;
+
+use abstractions::byzantine::{Byzantine, ByzantineBehavior};
+use abstractions::link::{AnyLink, Keyring, LinkConfig, Ttl};
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::overlay::Overlay;
+use sim_core::kernel::port::{Port, Req};
+use sim_core::kernel::property::{
+    CheckResult, ExcludeNodes, Metric, Moment, MostNodes, Observation, Property, ReportExemptions,
+    RunEnd, Violation,
+};
+use sim_core::kernel::protocol::{Node, Protocol};
+use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::kernel::wire;
+use sim_core::sim::{AnyEngine, InstanceConfig, Job, PropertyVerdict, Setup, Sim};
+
+use crate::port_spec::{PortSpec, property_specs};
+use crate::protocol_spec::ProtocolSpec;
+
+/// A function that returns the keyring of each node.
+pub type Keys = Rc<dyn Fn(NodeId) -> Keyring>;
+
+/// The configuration of a cluster, excluding its protocol.
+pub struct Experiment {
+    /// Network, faults and limits.
+    pub setup: Setup,
+    /// The behaviors of each node that becomes Byzantine during the run. Bit `i` of a node's behavior mask enables
+    /// entry `i` of its list.
+    pub behaviors: BTreeMap<NodeId, Vec<ByzantineBehavior>>,
+    /// The layers between the protocol and the network.
+    pub links: Links,
+    /// Whether a message can reach the protocol more than once.
+    pub may_duplicate: bool,
+    /// The keyring of each node.
+    pub keys: Keys,
+    /// The workload. Jobs refer to the protocol's operations by index.
+    pub jobs: Vec<ScheduledJob>,
+    /// The properties to check and the metrics to collect.
+    pub monitor_config: MonitorConfig,
+    /// In a real-time run, the part of the cluster that this instance of the program runs. `None` in a simulation.
+    pub instance: Option<InstanceConfig>,
+    /// If set, the history in which to record every observation passed to the checkers.
+    pub history: Option<SharedHistory>,
+    /// Receives the [`RunEnd`] when the run finishes, but only if `history` is set.
+    pub recorded_end: Rc<RefCell<Option<RunEnd>>>,
+}
+
+/// A workload job.
+pub struct ScheduledJob {
+    /// The operation's index, its schedule and its target nodes.
+    pub job: Job<usize>,
+    /// Whether each repetition includes its sequence number in the payload.
+    pub numbered: bool,
+}
+
+/// The properties and metrics requested at a protocol's port.
+#[derive(Clone)]
+pub struct MonitorConfig {
+    /// The properties to check.
+    pub properties: Vec<RequestedProperty>,
+    /// The metrics to collect.
+    pub metrics: Vec<&'static str>,
+    /// Whether any requested metric is a gauge.
+    pub gauges: bool,
+    /// Whether the memory metric is requested.
+    pub memory: bool,
+    /// The overlay of the cluster.
+    pub overlay: Overlay,
+    /// The round duration of a round-based protocol.
+    pub period: Option<SimDuration>,
+}
+
+/// A property to check in a run.
+#[derive(Clone, Debug)]
+pub struct RequestedProperty {
+    /// The property's name.
+    pub name: String,
+    /// The deadline for pending liveness obligations.
+    pub within: SimDuration,
+    /// The nodes to which the property applies.
+    pub scope: NodeScope,
+}
+
+/// The nodes to which a property applies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NodeScope {
+    /// All nodes.
+    All,
+    /// The listed nodes, in ascending order.
+    Only(Vec<NodeId>),
+    /// Any sufficiently large subset of the nodes. Holds the minimum size, in thousandths of the cluster size.
+    Most(u32),
+}
+
+/// The layers between a protocol and the network.
+#[derive(Clone, Copy, Debug)]
+pub struct Links {
+    /// The point-to-point link.
+    pub link: LinkConfig,
+    /// The TTL for flooding. If `None`, messages go only to neighbors.
+    pub flooding: Option<Ttl>,
+}
+
+/// An observation recorded at the port by one instance of a real-time cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordedObservation {
+    /// The time and event of the observation.
+    pub moment: Moment,
+    /// The observation, with its payload encoded.
+    pub observation: EncodedObservation,
+}
+
+/// A type-erased [`Observation`] with encoded payloads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EncodedObservation {
+    /// A node received a request.
+    Requested(NodeId, Vec<u8>),
+    /// A node emitted an indication.
+    Indicated(NodeId, Vec<u8>),
+    /// A node is not a member of the group.
+    Absent(NodeId),
+    /// A node crashed or left the group.
+    Crashed(NodeId),
+    /// A node recovered.
+    Recovered(NodeId),
+    /// A node became Byzantine.
+    Byzantine(NodeId),
+    /// A node omitted a message for the first time.
+    Omitted(NodeId),
+    /// A temporary fault fired. Holds the time at which the fault ends.
+    Disrupted(SimTime),
+    /// A partition healed or a pause ended.
+    Healed,
+}
+
+/// The observations that an instance has recorded so far.
+pub type SharedHistory = Rc<RefCell<Vec<RecordedObservation>>>;
+
+/// Stacks a protocol's layers on the links and attaches the workload and checkers. Byzantine behavior is injected above
+/// the links, because a Byzantine node holds its own keys.
+pub(crate) fn assemble_engine<'s, R: ProtocolSpec>(
+    spec: &R,
+    requests: &[Req<R::Port>],
+    mut experiment: Experiment,
+) -> Box<AnyEngine<'s>> {
+    let mut spec = spec.clone();
+    if experiment.may_duplicate {
+        spec.expect_duplicates();
+    }
+    let behaviors = std::mem::take(&mut experiment.behaviors);
+    let layers = move |node: NodeId| {
+        let node_behaviors = behaviors.get(&node).cloned().unwrap_or_default();
+        Byzantine::new(spec.clone().layers(node), node_behaviors)
+    };
+    let (links, keys) = (experiment.links, Rc::clone(&experiment.keys));
+    build_simulation(experiment, requests, move |node| {
+        layers(node).over::<AnyLink<_, R::Links>>(match links {
+            Links {
+                link,
+                flooding: None,
+            } => AnyLink::new(link, keys(node)),
+            Links {
+                link,
+                flooding: Some(ttl),
+            } => AnyLink::flooding(link, keys(node), ttl),
+        })
+    })
+}
+
+fn build_simulation<'s, N: Node<Offers: PortSpec>>(
+    experiment: Experiment,
+    requests: &[Req<N::Offers>],
+    program: impl Fn(NodeId) -> N + 'static,
+) -> Box<AnyEngine<'s>> {
+    let Experiment {
+        setup,
+        jobs,
+        monitor_config,
+        instance,
+        history,
+        recorded_end,
+        ..
+    } = experiment;
+    let mut sim = match instance {
+        None => Sim::new(setup, program),
+        Some(instance) => Sim::real_time(setup, instance, program),
+    };
+    for ScheduledJob { job, numbered } in jobs {
+        sim.add_job(Job {
+            request: requests[job.request].clone(),
+            nth_request: if numbered {
+                N::Offers::nth_request
+            } else {
+                |request, _| request.clone()
+            },
+            at: job.at,
+            repeat: job.repeat,
+            nodes: job.nodes,
+        });
+    }
+    for monitor in monitor_config.monitors() {
+        match monitor {
+            Monitor::Port(property, within) => sim.watch(property, within),
+            Monitor::Metrics(property) => sim.measure(property),
+            Monitor::Invariant(name) => {
+                let exists = sim.watch_invariant(name);
+                assert!(
+                    exists,
+                    "the parser should have validated the invariant names"
+                );
+            }
+        }
+    }
+    if monitor_config.gauges {
+        sim.watch_gauges();
+    }
+    if monitor_config.memory {
+        sim.watch_memory();
+    }
+    if let Some(history) = history {
+        sim.watch(
+            Box::new(HistoryRecorder(history, recorded_end)),
+            SimDuration::ZERO,
+        );
+    }
+    sim.into_erased()
+}
+
+/// A checker or observer attached to a run.
+enum Monitor<'w, P: Port> {
+    /// A checker for a port property, with its liveness deadline.
+    Port(Box<dyn Property<P>>, SimDuration),
+    /// An observer that computes metrics at the port.
+    Metrics(Box<dyn Property<P>>),
+    /// The named invariant over node states.
+    Invariant(&'w str),
+}
+
+impl MonitorConfig {
+    /// Returns the checkers in property order, followed by the observers for the requested metrics.
+    fn monitors<P: PortSpec>(&self) -> Vec<Monitor<'_, P>> {
+        let (known, overlay) = (property_specs::<P>(), &self.overlay);
+        let is_requested = |metric: &Metric| self.metrics.contains(&metric.name);
+        let observers = P::observers().into_iter();
+        let observers = observers
+            .filter(|observer| observer.metrics.iter().any(is_requested))
+            .map(|observer| Monitor::Metrics((observer.observer)(overlay, self.period)));
+        let checkers = self.properties.iter().map(|requested| {
+            let RequestedProperty {
+                name,
+                within,
+                scope,
+            } = requested;
+            let Some(spec) = known.iter().find(|spec| spec.info.name == name) else {
+                return Monitor::Invariant(name);
+            };
+            let property: Box<dyn Property<P>> =
+                Box::new(ReportExemptions::new((spec.checker)(overlay)));
+            Monitor::Port(
+                match scope {
+                    NodeScope::All => property,
+                    NodeScope::Most(permille) => {
+                        let nodes = u64::from(overlay.nodes());
+                        let max_exempt = nodes * u64::from(1_000 - permille) / 1_000;
+                        Box::new(MostNodes::new(
+                            property,
+                            usize::try_from(max_exempt).unwrap_or(0),
+                        ))
+                    }
+                    NodeScope::Only(included) => {
+                        let all = (0..overlay.nodes()).map(NodeId);
+                        let others = all.filter(|node| included.binary_search(node).is_err());
+                        Box::new(ExcludeNodes::new(property, others.collect()))
+                    }
+                },
+                *within,
+            )
+        });
+        checkers.chain(observers).collect()
+    }
+
+    /// Checks the recorded history of a finished run.
+    pub(crate) fn check_history<P: PortSpec>(
+        &self,
+        observations: &[RecordedObservation],
+        end: &RunEnd,
+    ) -> Vec<PropertyVerdict> {
+        let verdict = |monitor: Monitor<'_, P>| {
+            let (mut property, within) = match monitor {
+                Monitor::Port(property, within) => (property, within),
+                Monitor::Metrics(property) => (property, SimDuration::MAX),
+                Monitor::Invariant(_) => {
+                    let reason =
+                        "not checked: nodes in separate processes have no global state snapshot";
+                    return PropertyVerdict {
+                        result: CheckResult::Pending(reason.to_owned()),
+                        violated_at: None,
+                        recovery_time: None,
+                    };
+                }
+            };
+            for RecordedObservation {
+                moment,
+                observation,
+            } in observations
+            {
+                if let Some(Err(violation)) = observe_encoded(&mut *property, *moment, observation)
+                {
+                    return PropertyVerdict {
+                        result: CheckResult::Violated(violation),
+                        violated_at: Some(*moment),
+                        recovery_time: None,
+                    };
+                }
+            }
+            let end = RunEnd {
+                within,
+                ..end.clone()
+            };
+            PropertyVerdict::from_property(&mut *property, &end)
+        };
+        self.monitors().into_iter().map(verdict).collect()
+    }
+}
+
+/// A property that always holds and records every observation.
+#[derive(Clone)]
+struct HistoryRecorder(SharedHistory, Rc<RefCell<Option<RunEnd>>>);
+
+/// Hashes nothing. Memory use is measured by hashing, and the history belongs to the caller, so it must not count
+/// against the memory limit.
+impl Hash for HistoryRecorder {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl<P: Port> Property<P> for HistoryRecorder {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        let observation = match observation {
+            Observation::Requested(node, request) => {
+                EncodedObservation::Requested(*node, wire::encode(request))
+            }
+            Observation::Indicated(node, indication) => {
+                EncodedObservation::Indicated(*node, wire::encode(indication))
+            }
+            Observation::Absent(node) => EncodedObservation::Absent(*node),
+            Observation::Crashed(node) => EncodedObservation::Crashed(*node),
+            Observation::Recovered(node) => EncodedObservation::Recovered(*node),
+            Observation::Byzantine(node) => EncodedObservation::Byzantine(*node),
+            Observation::Omitted(node) => EncodedObservation::Omitted(*node),
+            Observation::Disrupted(until) => EncodedObservation::Disrupted(*until),
+            Observation::Healed => EncodedObservation::Healed,
+            // The recorder applies to all nodes, so none is excluded.
+            Observation::Excluded(_) => return Ok(()),
+        };
+        self.0.borrow_mut().push(RecordedObservation {
+            moment,
+            observation,
+        });
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        self.1.replace(Some(end.clone()));
+        CheckResult::NotExercised
+    }
+}
+
+/// Decodes `observation` and passes it to `property`. Returns `None` if the payload is invalid for the port `P`.
+fn observe_encoded<P: Port>(
+    property: &mut dyn Property<P>,
+    moment: Moment,
+    observation: &EncodedObservation,
+) -> Option<Result<(), Violation>> {
+    Some(match observation {
+        EncodedObservation::Requested(node, bytes) => property.observe(
+            moment,
+            &Observation::Requested(*node, &wire::decode(bytes)?),
+        ),
+        EncodedObservation::Indicated(node, bytes) => property.observe(
+            moment,
+            &Observation::Indicated(*node, &wire::decode(bytes)?),
+        ),
+        EncodedObservation::Absent(node) => property.observe(moment, &Observation::Absent(*node)),
+        EncodedObservation::Crashed(node) => property.observe(moment, &Observation::Crashed(*node)),
+        EncodedObservation::Recovered(node) => {
+            property.observe(moment, &Observation::Recovered(*node))
+        }
+        EncodedObservation::Byzantine(node) => {
+            property.observe(moment, &Observation::Byzantine(*node))
+        }
+        EncodedObservation::Omitted(node) => property.observe(moment, &Observation::Omitted(*node)),
+        EncodedObservation::Disrupted(until) => {
+            property.observe(moment, &Observation::Disrupted(*until))
+        }
+        EncodedObservation::Healed => property.observe(moment, &Observation::Healed),
+    })
+}
+
+impl fmt::Debug for Experiment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Experiment")
+            .field("setup", &self.setup)
+            .field("links", &self.links)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,186 @@
+//! The built-in metrics, which the engine collects in every run.
+
+use sim_core::kernel::property::Windowing;
+use sim_core::sim::MessageCount;
+
+use super::{MetricValue, Metrics};
+use crate::format::MetricUnit;
+
+/// A function that extracts a metric from a run. Returns `None` if the value is unknown.
+type MetricExtractor = fn(&Metrics) -> Option<MetricValue>;
+
+/// A metric available in every run.
+pub(super) struct BuiltinMetric {
+    pub(super) name: &'static str,
+    pub(super) extract: MetricExtractor,
+    pub(super) unit: MetricUnit,
+    pub(super) windowing: Windowing,
+    /// A function that returns the metric's value for one message kind. `None` if the metric is not a sum over
+    /// messages.
+    pub(super) extract_for_kind: Option<fn(MessageCount) -> u64>,
+    pub(super) description: &'static str,
+}
+
+const fn builtin_metric(
+    name: &'static str,
+    extract: MetricExtractor,
+    description: &'static str,
+) -> BuiltinMetric {
+    BuiltinMetric {
+        name,
+        extract,
+        unit: MetricUnit::Number,
+        windowing: Windowing::Delta,
+        extract_for_kind: None,
+        description,
+    }
+}
+
+/// The metrics available in every run, in display order.
+pub(super) const BUILTIN_METRICS: &[BuiltinMetric] = &[
+    BuiltinMetric {
+        extract_for_kind: Some(|copies| copies.to_others),
+        ..builtin_metric(
+            "messages",
+            |run| Some(run.counters.messages.into()),
+            "messages sent to other nodes, one per receiver, excluding network duplicates",
+        )
+    },
+    BuiltinMetric {
+        extract_for_kind: Some(|copies| copies.with_self),
+        ..builtin_metric(
+            "messages_with_self",
+            |run| Some(run.counters.messages_with_self.into()),
+            "messages sent, including those that nodes sent to themselves",
+        )
+    },
+    builtin_metric(
+        "sends",
+        |run| Some(run.counters.sends.into()),
+        "messages to other nodes that the protocol passed to its links, excluding link-level retransmissions, \
+            acknowledgments and forwarding",
+    ),
+    BuiltinMetric {
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            "steps",
+            |run| run.steps.map(|steps| u64::from(steps).into()),
+            "latency of the last delivery, in message delays",
+        )
+    },
+    builtin_metric(
+        "bytes",
+        |run| Some(run.counters.bytes.into()),
+        "bytes sent to other nodes, in the canonical encoding",
+    ),
+    builtin_metric(
+        "frames",
+        |run| Some(run.counters.frames.into()),
+        "frames transmitted: one per multicast on a bus, otherwise one per message",
+    ),
+    builtin_metric(
+        "received",
+        |run| Some(run.counters.received.into()),
+        "messages received from other nodes, including network duplicates",
+    ),
+    builtin_metric(
+        "lost",
+        |run| Some(run.counters.lost.into()),
+        "messages dropped by random loss",
+    ),
+    builtin_metric(
+        "duplicated",
+        |run| Some(run.counters.duplicated.into()),
+        "duplicates created by the network",
+    ),
+    builtin_metric(
+        "corrupted",
+        |run| Some(run.counters.corrupted.into()),
+        "messages dropped because they were corrupted in transit",
+    ),
+    builtin_metric(
+        "overflowed",
+        |run| Some(run.counters.overflowed.into()),
+        "messages dropped because the channel's queue was full",
+    ),
+    builtin_metric(
+        "partitioned",
+        |run| Some(run.counters.partitioned.into()),
+        "messages dropped by a partition",
+    ),
+    builtin_metric(
+        "held",
+        |run| Some(run.counters.held.into()),
+        "messages held until a partition healed",
+    ),
+    builtin_metric(
+        "omitted",
+        |run| Some(run.counters.omitted.into()),
+        "messages dropped by send or receive omission faults",
+    ),
+    builtin_metric(
+        "forgeries_rejected",
+        |run| Some(run.counters.forgeries_rejected.into()),
+        "forged messages rejected by an assumed authenticated link",
+    ),
+    builtin_metric(
+        "no_channel",
+        |run| Some(run.counters.no_channel.into()),
+        "messages addressed to a node that is not a neighbor",
+    ),
+    builtin_metric(
+        "to_crashed",
+        |run| Some(run.counters.to_crashed.into()),
+        "messages that arrived at a crashed node",
+    ),
+    BuiltinMetric {
+        windowing: Windowing::LastValue,
+        ..builtin_metric(
+            "in_flight",
+            |run| Some(run.in_flight.into()),
+            "messages in flight, including those held by a partition",
+        )
+    },
+    builtin_metric(
+        "writes",
+        |run| Some(run.counters.writes.into()),
+        "writes to stable storage that became durable",
+    ),
+    builtin_metric(
+        "recoveries",
+        |run| Some(run.counters.recoveries.into()),
+        "node recoveries after a crash",
+    ),
+    builtin_metric(
+        "requests",
+        |run| Some(run.counters.requests.into()),
+        "workload requests submitted to running nodes",
+    ),
+    builtin_metric(
+        "indications",
+        |run| Some(run.counters.indications.into()),
+        "indications at the top-level port: deliveries, decisions, suspicions and call progress",
+    ),
+    builtin_metric(
+        "traffic",
+        |run| {
+            let copies = run.counters.kinds.get("Data").to_others;
+            (copies > 0).then_some(MetricValue::Ratio(copies, u64::from(run.nodes)))
+        },
+        "average number of payload (Data) messages that a node sent to other nodes",
+    ),
+    builtin_metric(
+        "events",
+        |run| Some(run.events.into()),
+        "events, as numbered in the trace",
+    ),
+    BuiltinMetric {
+        unit: MetricUnit::Time,
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            "virtual_time",
+            |run| Some(run.virtual_time_ns.into()),
+            "virtual time at the end of the run",
+        )
+    },
+];

@@ -1,0 +1,123 @@
+//! Helpers for messages: spelling suggestions, lists and sanitizing of user input.
+
+pub(crate) use sim_core::kernel::text::is_printable;
+
+/// Former scenario keywords, with one `old new` pair per line.
+const RENAMED: &str = include_str!("renamed.txt");
+
+/// Returns the candidate to suggest for the unknown `name`. If `name` is a renamed keyword and its new name is a
+/// candidate, returns the new name. In all other cases, returns the most similar candidate, or `None` if none is close
+/// enough.
+#[must_use]
+pub fn closest_match<'a>(
+    name: &str,
+    candidates: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
+    // The distance metrics take quadratic time, and a name this long is not a typo.
+    if name.len() > 64 {
+        return None;
+    }
+    let candidates: Vec<&str> = candidates.into_iter().collect();
+    let replacement = RENAMED
+        .lines()
+        .filter_map(|line| line.split_once(' '))
+        .find(|(old, new)| *old == name && candidates.contains(new));
+    if let Some((_, new)) = replacement {
+        return Some(new);
+    }
+    let lower = name.to_lowercase();
+    let mut best: Option<(usize, &str)> = None;
+    // Skip very long candidates. They cannot be similar to `name`, and the edit distance needs memory proportional to
+    // the product of the two lengths.
+    for candidate in candidates.into_iter().filter(|other| other.len() <= 4_096) {
+        let other = candidate.to_lowercase();
+        let distance = strsim::damerau_levenshtein(&lower, &other);
+        // Allow one edit in a two-letter name, but none in a one-letter name. Without this rule, `n` would be
+        // suggested for `k`.
+        let is_close = distance <= 2.min(name.chars().count() / 2)
+            || strsim::jaro_winkler(&lower, &other) >= 0.85;
+        if is_close && best.is_none_or(|(best_distance, _)| distance < best_distance) {
+            best = Some((distance, candidate));
+        }
+    }
+    best.map(|(_, candidate)| candidate)
+}
+
+/// Joins names as `a, b, c`, truncating a long list.
+pub(crate) fn join_names<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
+    let names: Vec<String> = names
+        .into_iter()
+        .map(|name| sanitize_input(name.as_ref()))
+        .collect();
+    let omitted = names.len().saturating_sub(JOINED_NAMES_MAX);
+    let mut text = names[..names.len() - omitted].join(", ");
+    if omitted > 0 {
+        text.push_str(&format!(", and {omitted} more"));
+    }
+    text
+}
+
+/// Like `join_names`, but returns `none` for an empty list.
+pub(crate) fn join_names_or_none<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
+    match join_names(names) {
+        names if names.is_empty() => "none".to_owned(),
+        names => names,
+    }
+}
+
+const JOINED_NAMES_MAX: usize = 24;
+
+/// Truncates and sanitizes user input for use in a one-line message.
+pub(crate) fn sanitize_input(text: &str) -> String {
+    sanitize(text, INPUT_BYTES_MAX)
+}
+
+/// Sanitizes `text` for a terminal and truncates it to about `max_bytes` bytes.
+pub(crate) fn sanitize(text: &str, max_bytes: usize) -> String {
+    let mut out = String::new();
+    for c in text.chars() {
+        if out.len() >= max_bytes {
+            out.push('…');
+            break;
+        }
+        if is_printable(c) {
+            out.push(c)
+        } else {
+            out.extend(c.escape_unicode())
+        }
+    }
+    out
+}
+
+const INPUT_BYTES_MAX: usize = 40;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn suggests_the_replacement_of_a_keyword_only_where_it_is_valid() {
+        assert_eq!(closest_match("quality", ["durable", "qos"]), Some("qos"));
+        assert_eq!(closest_match("quality", ["durable"]), None);
+    }
+
+    #[test]
+    fn suggests_only_close_matches() {
+        let fields = ["latency", "loss", "duplicate"];
+        assert_eq!(closest_match("los", fields), Some("loss"));
+        assert_eq!(closest_match("Latency", fields), Some("latency"));
+        assert_eq!(closest_match("dupicate", fields), Some("duplicate"));
+        assert_eq!(closest_match("x", ["n", "k"]), None);
+        assert_eq!(closest_match("bandwidth", fields), None);
+        assert_eq!(
+            closest_match("delivery_rate", ["delivery_ratio", "messages"]),
+            Some("delivery_ratio")
+        );
+    }
+
+    #[test]
+    fn user_input_is_truncated_and_escaped() {
+        assert_eq!(sanitize_input("a\u{1b}[31m\n"), "a\\u{1b}[31m\\u{a}");
+        assert_eq!(sanitize_input(&"x".repeat(1000)).chars().count(), 41);
+    }
+}

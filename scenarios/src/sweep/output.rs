@@ -1,0 +1,231 @@
+//! Writes the output files of a completed sweep.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use serde_json::{Map, Value, json};
+use stats::{Mean, percentile};
+
+use super::assertions::{SweepAssertionResult, evaluate_assertions};
+use super::plan::SweepDescription;
+use super::points::{SweepPoint, group_by_point};
+use super::row::{
+    INCONCLUSIVE, LEADING_COLUMNS, RunRow, THEORY_PREFIX, UNREACHED, VERDICT, VIOLATED,
+    format_number,
+};
+use super::shard_file::MergedSweep;
+use super::unmet::VerdictCounts;
+use crate::run_directory::{self, error_with_path};
+
+/// The results of a completed sweep.
+#[derive(Clone, Debug)]
+pub struct SweepResults {
+    /// Results of the sweep assertions.
+    pub assertions: Vec<SweepAssertionResult>,
+    /// Contents of `sweep.json`.
+    pub document: Value,
+}
+
+/// Evaluates the sweep assertions and writes `runs.jsonl`, `runs.csv`, `points.csv` and `sweep.json` to `directory`.
+///
+/// # Errors
+/// Returns any I/O error, with the path in its message.
+pub fn write_results(directory: &Path, merged: &MergedSweep) -> io::Result<SweepResults> {
+    let MergedSweep {
+        description,
+        builds,
+        rows,
+        ..
+    } = merged;
+    let assertions = evaluate_assertions(description, rows);
+    let columns = all_columns(rows);
+    let (mut lines, mut table) = (String::new(), csv_line(columns.iter()));
+    for row in rows {
+        let row = row.project(&columns);
+        lines.push_str(&row.to_json_line());
+        lines.push('\n');
+        table.push_str(&csv_line(row.values()));
+    }
+    fs::create_dir_all(directory).map_err(|error| error_with_path(directory, &error))?;
+    write_file(&directory.join("runs.jsonl"), &lines)?;
+    write_file(&directory.join("runs.csv"), &table)?;
+    write_file(&directory.join("points.csv"), &points_csv(rows, &columns))?;
+    let expect = assertions.iter().map(|result| {
+        json!({ "text": result.text, "verdict": result.verdict.as_str(), "detail": result.detail, "fits": result.fits })
+    });
+    let expect: Vec<Value> = expect.collect();
+    let mut document = serde_json::to_value(description).map_err(io::Error::other)?;
+    document["expect"] = Value::from(expect);
+    document["builds"] = Value::from(builds.clone());
+    let mut text = serde_json::to_string_pretty(&document).map_err(io::Error::other)?;
+    text.push('\n');
+    write_file(&directory.join("sweep.json"), &text)?;
+    Ok(SweepResults {
+        assertions,
+        document,
+    })
+}
+
+/// Returns the union of the columns of all rows. Variants may measure different metrics.
+fn all_columns(rows: &[RunRow]) -> Vec<&str> {
+    let (mut params, mut others): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
+    for group in rows.chunk_by(RunRow::has_same_columns) {
+        let (row_params, row_others) = group[0].split_columns();
+        for (all, row_columns) in [(&mut params, row_params), (&mut others, row_others)] {
+            for name in row_columns {
+                if !all.contains(&name) {
+                    all.push(name);
+                }
+            }
+        }
+    }
+    let (theory, others): (Vec<&str>, Vec<&str>) = others
+        .into_iter()
+        .partition(|name| name.starts_with(THEORY_PREFIX));
+    LEADING_COLUMNS
+        .into_iter()
+        .chain(params)
+        .chain(others)
+        .chain(theory)
+        .collect()
+}
+
+/// Returns the parameter columns and the metric columns.
+fn split_columns<'r>(columns: &[&'r str]) -> (Vec<&'r str>, Vec<&'r str>) {
+    let verdict = columns.iter().position(|name| *name == VERDICT);
+    let (params, measured) = columns.split_at(verdict.unwrap_or(columns.len()));
+    let is_metric = |name: &&&str| {
+        ![VERDICT, UNREACHED, VIOLATED, INCONCLUSIVE].contains(*name)
+            && !name.starts_with(THEORY_PREFIX)
+    };
+    let metrics = measured.iter().filter(is_metric).copied().collect();
+    (params[LEADING_COLUMNS.len()..].to_vec(), metrics)
+}
+
+/// Returns a JSON summary of each point: verdict counts, unmet assertions with their seeds, and the mean of each
+/// metric.
+#[must_use]
+pub fn point_summaries(description: &SweepDescription, rows: &[RunRow]) -> Value {
+    let (_, metrics) = split_columns(&all_columns(rows));
+    let summarize = |point: &SweepPoint<'_>| {
+        let row = point.rows[0];
+        let axes = description.axes.iter().map(|axis| {
+            let text = row
+                .param_column(&axis.name)
+                .and_then(|column| row.json(column));
+            let value = text.and_then(|text| serde_json::from_str(text).ok());
+            (axis.name.clone(), value.unwrap_or(Value::Null))
+        });
+        let means = metrics.iter().filter_map(|metric| {
+            let mean = Mean::from_samples(&point.numbers(metric))?;
+            Some(((*metric).to_owned(), json!(mean.value)))
+        });
+        let unmet = point.unmet_assertions().into_iter().map(|result| {
+            let seeds = result.rows.iter().filter_map(|row| row.json("seed"));
+            let seeds: Vec<Value> = seeds.filter_map(|seed| seed.parse().ok()).collect();
+            let verdict = if result.is_violation {
+                "violated"
+            } else {
+                "inconclusive"
+            };
+            json!({ "expect": result.subject, "verdict": verdict, "seeds": seeds })
+        });
+        let VerdictCounts {
+            passed,
+            failed,
+            inconclusive,
+        } = point.verdict_counts();
+        json!({
+            "variant": point.variant(),
+            "params": Map::from_iter(axes),
+            "runs": point.rows.len(),
+            "passed": passed,
+            "failed": failed,
+            "inconclusive": inconclusive,
+            "unmet_assertions": unmet.collect::<Vec<_>>(),
+            "means": Map::from_iter(means),
+        })
+    };
+    group_by_point(rows).iter().map(summarize).collect()
+}
+
+/// Builds `points.csv`, which has one line of statistics per point and metric.
+fn points_csv(rows: &[RunRow], columns: &[&str]) -> String {
+    let (params, metrics) = split_columns(columns);
+    let first = ["point", "variant", "protocol"];
+    let last = [
+        "passed",
+        "failed",
+        "inconclusive",
+        "metric",
+        "runs",
+        "mean",
+        "ci_low",
+        "ci_high",
+        "std_dev",
+        "min",
+        "p50",
+        "p90",
+        "p99",
+        "max",
+        "theory",
+    ];
+    let header = first.iter().chain(&params).chain(&last);
+    let mut table = csv_line(header);
+    for point in group_by_point(rows) {
+        let key_columns = first.iter().chain(&params);
+        let tally = point.verdict_counts();
+        let counts = [tally.passed, tally.failed, tally.inconclusive];
+        let point_cells: Vec<String> = key_columns
+            .map(|name| point.rows[0].get(name).unwrap_or_default())
+            .chain(counts.map(|count| count.to_string()))
+            .collect();
+        for (metric, samples) in metrics.iter().zip(point.columns(&metrics)) {
+            let Some(line) = statistics_cells(&point, metric, samples) else {
+                continue;
+            };
+            table.push_str(&csv_line(point_cells.iter().cloned().chain(line)));
+        }
+    }
+    table
+}
+
+/// Returns the cells of one `points.csv` line, starting at the `metric` column. Returns `None` if there are no samples.
+fn statistics_cells(
+    point: &SweepPoint<'_>,
+    metric: &str,
+    mut samples: Vec<f64>,
+) -> Option<Vec<String>> {
+    let mean = Mean::from_samples(&samples)?;
+    // Sort once instead of once per percentile.
+    samples.sort_by(f64::total_cmp);
+    let (low, high) = mean.interval.unzip();
+    let ranks = [0, 500, 900, 990, 1000].map(|thousandths| percentile(&samples, thousandths));
+    let theory = point.rows[0].number(&format!("{THEORY_PREFIX}{metric}"));
+    let statistics = [Some(mean.value), low, high, mean.std_dev];
+    let statistics = statistics.into_iter().chain(ranks).chain([theory]);
+    let mut line = vec![metric.to_owned(), samples.len().to_string()];
+    line.extend(statistics.map(|statistic| statistic.map_or(String::new(), format_number)));
+    Some(line)
+}
+
+/// Formats one CSV line (RFC 4180).
+fn csv_line(cells: impl Iterator<Item = impl AsRef<str>>) -> String {
+    let mut line = String::with_capacity(256);
+    for cell in cells {
+        let cell = cell.as_ref();
+        match cell.contains([',', '"', '\n', '\r']) {
+            true => line.extend(["\"", &cell.replace('"', "\"\""), "\""]),
+            false => line.push_str(cell),
+        }
+        line.push(',');
+    }
+    line.pop();
+    line.push('\n');
+    line
+}
+
+fn write_file(path: &Path, text: &str) -> io::Result<()> {
+    run_directory::write_atomically(path, text.as_bytes())
+}

@@ -1,0 +1,81 @@
+// The overview widget above the lanes. It draws the overview, outlines the viewport, and scrolls the diagram on click or drag.
+
+import { MetricCharts } from "./metric_charts.ts";
+import type { Diagram } from "./diagram.ts";
+import { byId } from "./dom.ts";
+import { Overview, height, needsOverview } from "./overview.ts";
+import type { Axis, Rows } from "./rows.ts";
+import type { Run } from "./run.ts";
+
+/** Event count at which drawing the overview takes longer than a frame. */
+const DEFER_EVENTS_MIN = 10_000;
+
+/** The overview of the active run. */
+export class OverviewWidget {
+  private readonly map = byId<HTMLCanvasElement>("map");
+  private readonly cache = new Map<Run, Overview>();
+  private readonly charts = new MetricCharts();
+  private run: Run | null = null;
+  private overview: Overview | null = null;
+  private axis: Axis = "time";
+  private rows: Rows | null = null;
+
+  /** `add` is called with the clicked node, to give that node a lane. */
+  constructor(private readonly diagram: () => Diagram, add: (node: number) => void) {
+    const { map } = this;
+    map.addEventListener("pointerdown", (pointer) => {
+      map.setPointerCapture(pointer.pointerId);
+      if (this.overview) add(this.overview.node(pointer.offsetY / map.clientHeight));
+      this.seek(pointer);
+    });
+    map.addEventListener("pointermove", (pointer) => pointer.buttons === 1 && this.seek(pointer));
+    byId("charts").addEventListener("pointerdown", (pointer) => this.seek(pointer));
+    byId("charts").addEventListener("pointermove", (pointer) => pointer.buttons === 1 && this.seek(pointer));
+    addEventListener("resize", () => this.draw());
+    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.draw());
+  }
+
+  /** Shows the overview if the run needs one. For long runs, drawing is deferred so that the lanes appear first. */
+  show(run: Run, axis: Axis): void {
+    if (this.run === run && this.axis === axis) return;
+    [this.run, this.axis] = [run, axis];
+    this.overview = this.cache.get(run) ?? null;
+    byId("overview").hidden = !needsOverview(run);
+    if (!needsOverview(run)) return;
+    this.map.style.height = `${height(run)}px`;
+    if (this.overview || run.count < DEFER_EVENTS_MIN) this.draw();
+    else requestAnimationFrame(() => setTimeout(() => this.draw()));
+  }
+
+  /** Outlines the range that is visible in the viewport. */
+  frame(rows: Rows): void {
+    this.rows = rows;
+    const { overview } = this;
+    const { first } = rows;
+    if (!overview || first.length === 0) return;
+    const [from, to] = this.diagram().visibleRows().map((row) => overview.eventPosition(first[Math.min(row, first.length - 1)], this.axis));
+    const { style } = byId("frame");
+    [style.left, style.width] = [`${from * 100}%`, `${(to - from) * 100}%`];
+  }
+
+  private draw(): void {
+    const { map, run } = this;
+    if (!run || !needsOverview(run)) return;
+    const overview = this.overview ?? new Overview(run);
+    this.overview = overview;
+    this.cache.set(run, overview);
+    const [width, pixelRatio] = [map.parentElement?.clientWidth ?? 0, window.devicePixelRatio || 1];
+    [map.width, map.height] = [width * pixelRatio, overview.height * pixelRatio];
+    const ctx = map.getContext("2d") as CanvasRenderingContext2D;
+    ctx.scale(pixelRatio, pixelRatio);
+    overview.draw(ctx, width, this.axis, this.diagram().palette);
+    this.charts.draw(run, overview, width, this.axis, this.diagram().palette);
+    byId("caption").textContent = overview.caption;
+    map.setAttribute("aria-label", overview.caption);
+    if (this.rows) this.frame(this.rows);
+  }
+
+  private seek(pointer: PointerEvent): void {
+    if (this.overview) this.diagram().reveal(this.overview.event(pointer.offsetX / this.map.clientWidth, this.axis), true);
+  }
+}
