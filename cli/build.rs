@@ -6,14 +6,14 @@ use std::io::Write as _;
 use std::path::Path;
 use std::{env, fs, io};
 
-const LIBRARY: &str = "../scenarios";
+const LIBRARY: &str = "../scenarios/library";
 
 fn main() -> Result<(), Box<dyn Error>> {
     writeln!(io::stdout(), "cargo::rerun-if-changed={LIBRARY}")?;
     let library = Path::new(LIBRARY);
     let mut paths = Vec::new();
     for topic in visible_entries(library)? {
-        if topic == "src" || !library.join(&topic).is_dir() {
+        if !library.join(&topic).is_dir() {
             continue;
         }
         // Subdirectories hold the failures that `check` saved, which are not part of the library.

@@ -64,11 +64,11 @@ use ron::ser::PrettyConfig;
 
 pub use {protocols, scenarios, serde, sim_core};
 
+#[cfg(feature = "builtin")]
+pub use builtin::builtin_registry;
 pub use macros::payload;
 pub use scenarios::registry::Registry;
 pub use scenarios::testing;
-#[cfg(feature = "shipped")]
-pub use shipped::builtin_registry;
 
 /// Imports for a module that implements a protocol and its specification.
 pub mod prelude {

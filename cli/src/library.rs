@@ -5,8 +5,12 @@ use stormglass::scenarios::library::LibraryFile;
 macro_rules! library_file {
     ($path:literal) => {
         LibraryFile {
-            path: concat!("scenarios/", $path),
-            text: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/", $path)),
+            path: concat!("scenarios/library/", $path),
+            text: include_str!(concat!(
+                env!("CARGO_MANIFEST_DIR"),
+                "/../scenarios/library/",
+                $path
+            )),
         }
     };
 }

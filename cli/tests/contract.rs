@@ -41,12 +41,14 @@ fn run_json(arguments: &[&str]) -> Value {
 fn library_scenarios_match_the_cost_table() {
     type Cost = fn(u64) -> (u64, u64);
     let table: [(&str, &[&str], Cost); 3] = [
-        ("scenarios/multicast/best-effort.ron", &[], |n| (n - 1, n)),
-        ("scenarios/multicast/eager.ron", &[], |n| {
+        ("scenarios/library/multicast/best-effort.ron", &[], |n| {
+            (n - 1, n)
+        }),
+        ("scenarios/library/multicast/eager.ron", &[], |n| {
             (n * (n - 1), n * n)
         }),
         (
-            "scenarios/multicast/eager.ron",
+            "scenarios/library/multicast/eager.ron",
             &["--variant", "literal"],
             |n| (n * n - 1, n * (n + 1)),
         ),
@@ -80,7 +82,7 @@ fn library_scenarios_match_the_cost_table() {
 #[test]
 fn json_contains_documented_fields() {
     let document = run_json(&[
-        "scenarios/multicast/eager-sender-crash.ron",
+        "scenarios/library/multicast/eager-sender-crash.ron",
         "--all-variants",
     ]);
     assert_eq!(document["schema"], "stormglass.run/1");
@@ -124,9 +126,10 @@ fn json_contains_documented_fields() {
         .iter()
         .find(|reason| reason["cause"] == "faults[0]")
         .expect("the explanation should mention the crash");
-    let file =
-        fs::read_to_string(repository_root().join("scenarios/multicast/eager-sender-crash.ron"))
-            .expect("the scenario file should be readable");
+    let file = fs::read_to_string(
+        repository_root().join("scenarios/library/multicast/eager-sender-crash.ron"),
+    )
+    .expect("the scenario file should be readable");
     let line = usize::try_from(
         crash["line"]
             .as_u64()
@@ -151,7 +154,12 @@ fn json_contains_documented_fields() {
 fn killed_run_leaves_a_partial_trace() {
     let directory = TempDir::new().expect("the temporary directory should be created");
     let mut run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
-        .args(["run", "scenarios/multicast/eager.ron", "-p", "n=2000"])
+        .args([
+            "run",
+            "scenarios/library/multicast/eager.ron",
+            "-p",
+            "n=2000",
+        ])
         .args(["--trace", "full", "--quiet", "--runs-dir"])
         .arg(directory.path())
         .current_dir(repository_root())
@@ -223,7 +231,7 @@ fn spawn_long_run(directory: &Path) -> Child {
     let run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
         .args([
             "run",
-            "scenarios/multicast/eager.ron",
+            "scenarios/library/multicast/eager.ron",
             "-p",
             "n=3000",
             "--runs-dir",
@@ -272,7 +280,7 @@ fn concurrent_identical_runs_share_a_run_directory() {
         let run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
             .args([
                 "run",
-                "scenarios/multicast/eager.ron",
+                "scenarios/library/multicast/eager.ron",
                 "-p",
                 "n=30",
                 "--runs-dir",

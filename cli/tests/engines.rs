@@ -23,8 +23,8 @@ fn print_skip_notice(check: &str, reason: &str) {
 }
 
 fn scenario_path() -> String {
-    let file =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/push-gossip-reach.ron");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../scenarios/library/sweeps/push-gossip-reach.ron");
     file.display().to_string()
 }
 

@@ -162,7 +162,7 @@ fn commands_follow_a_latest_pointer_file() {
 fn crlf_line_endings_give_the_same_results() {
     let results = |newline: &str| {
         let directory = TempDir::new().expect("the temporary directory should be created");
-        let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
+        let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library");
         for topic in ["links", "overlays"] {
             for entry in
                 fs::read_dir(library.join(topic)).expect("the directory should be readable")

@@ -29,7 +29,7 @@ fn expect_usage_error(dir: &Path, arguments: &[&str]) -> String {
 }
 
 fn library_path(file: &str) -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library");
     path.join(file).display().to_string()
 }
 

@@ -22,7 +22,8 @@ const EXPECT: [&str; 2] = [
 ];
 
 fn sweep_command(out: &Path, extra_args: &[&str]) -> Command {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/eager-messages.ron");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../scenarios/library/sweeps/eager-messages.ron");
     let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
     command
         .arg("sweep")
@@ -140,8 +141,8 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
     );
     let seed_args = ["--seeds", "7"];
     let sweep = |out: &Path, extra_args: &[&str]| {
-        let file =
-            Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/eager-messages.ron");
+        let file = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../scenarios/library/sweeps/eager-messages.ron");
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         command
             .arg("sweep")
@@ -226,7 +227,8 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
 #[test]
 fn list_matches_table_order_and_runs_execute_individually() {
     let out = TempDir::new().expect("the temporary directory should be created");
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/eager-messages.ron");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../scenarios/library/sweeps/eager-messages.ron");
     let command = |extra_args: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         command
@@ -294,7 +296,8 @@ fn different_build_repeats_completed_runs() {
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         (output.status.code(), stderr)
     };
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sweeps/eager-messages.ron");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../scenarios/library/sweeps/eager-messages.ron");
     let file = file.display().to_string();
     let sweep = |program: &Path, out: &Path, extra_args: &[&str]| {
         let out = out.display().to_string();

@@ -3,7 +3,7 @@
 //! A layer is a plain value that implements [`Protocol`](sim_core::kernel::protocol::Protocol). Each module's
 //! documentation gives the algorithm's source, the ports that it requires and provides, its cost, and its limitations.
 //!
-//! Ports and their property checkers are in the `abstractions` crate. This crate is `no_std` and does not depend on a
+//! Ports and their property checkers are in the `spec` crate. This crate is `no_std` and does not depend on a
 //! runtime, so the same layers run in the simulator and over UDP.
 
 #![no_std]
@@ -11,8 +11,8 @@
 
 extern crate alloc;
 
-pub(crate) use abstractions::seen;
-pub use abstractions::{byzantine, link, replicated_log, signature};
+pub(crate) use spec::seen;
+pub use spec::{byzantine, link, replicated_log, signature};
 
 pub mod atomic_commit;
 pub mod clock;

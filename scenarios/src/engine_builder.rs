@@ -6,8 +6,6 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
-use abstractions::byzantine::{Byzantine, ByzantineBehavior};
-use abstractions::link::{AnyLink, Keyring, LinkConfig, Ttl};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::{Port, Req};
@@ -19,6 +17,8 @@ use sim_core::kernel::protocol::{Node, Protocol};
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::kernel::wire;
 use sim_core::sim::{AnyEngine, InstanceConfig, Job, PropertyVerdict, Setup, Sim};
+use spec::byzantine::{Byzantine, ByzantineBehavior};
+use spec::link::{AnyLink, Keyring, LinkConfig, Ttl};
 
 use crate::port_spec::{PortSpec, property_specs};
 use crate::protocol_spec::ProtocolSpec;

@@ -3,7 +3,7 @@
 /// A built-in file: a scenario, or a graph that a scenario references.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LibraryFile {
-    /// The path in the repository: `scenarios/multicast/eager.ron`.
+    /// The path in the repository: `scenarios/library/multicast/eager.ron`.
     pub path: &'static str,
     /// The file's content.
     pub text: &'static str,
@@ -51,7 +51,7 @@ mod tests {
     #[test]
     fn extracts_name_and_summary() {
         let file = LibraryFile {
-            path: "scenarios/links/lost-acks.ron",
+            path: "scenarios/library/links/lost-acks.ron",
             text: "Scenario(\n    name: \"lost-acks\",\n    about: \"An ack is lost. Again.\",\n)",
         };
         assert_eq!(

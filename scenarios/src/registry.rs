@@ -2,7 +2,6 @@
 
 use std::marker::PhantomData;
 
-use abstractions::link::{AnyFrame, Hop};
 use serde::Deserialize;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::invariant::Invariant;
@@ -12,6 +11,7 @@ use sim_core::kernel::property::{Metric, PropertyInfo as PropertyAbout, RunEnd};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
+use spec::link::{AnyFrame, Hop};
 
 use crate::engine_builder::{Experiment, MonitorConfig, RecordedObservation, assemble_engine};
 use crate::format::{

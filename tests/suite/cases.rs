@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use builtin::builtin_registry;
 use scenarios::testing::runs;
-use shipped::builtin_registry;
 
 #[test]
 fn small_cases_have_expected_verdicts() {
@@ -35,6 +35,6 @@ fn an_exemption_is_reported_only_if_the_verdict_depends_on_it() {
         [r#"2 of 2 correct nodes delivered "x"; exempt after omitting messages: node 2"#]
     );
     // In this scenario the sender with the omission fault also delivers the message, so it needs no exemption.
-    let relayed = summaries("../scenarios/processes/send-omission.ron");
+    let relayed = summaries("../scenarios/library/processes/send-omission.ron");
     assert!(!relayed.concat().contains("exempt"), "{relayed:?}");
 }

@@ -2,9 +2,9 @@
 
 use std::ops::ControlFlow;
 
+use builtin::builtin_registry;
 use scenarios::format::{FaultFamily, Scenario, Sources};
 use scenarios::search::{Chaos, Failure, ScenarioLoader, Search, SearchSeeds, shrink};
-use shipped::builtin_registry;
 
 use crate::golden::library_dir;
 use crate::library::with_seed;

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 
+use builtin::builtin_registry;
 use scenarios::format::{
     LinkSpec, Overrides, Scenario, Severity, Sources, describe, examples, read, render_diagnostic,
 };
 use scenarios::run::RunOptions;
-use shipped::builtin_registry;
 
 use crate::golden::library_runs;
 

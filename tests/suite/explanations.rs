@@ -1,8 +1,8 @@
 //! Explanations of violations list the contributing causes and nothing else.
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::RunOptions;
-use shipped::builtin_registry;
 
 /// Runs a scenario with the given `fields` and returns the explanation of its first violation, one step per line. If a
 /// fault caused a step, the fault follows in brackets.

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{LazyLock, Mutex};
 use std::thread;
 
+use builtin::builtin_registry;
 use scenarios::testing::{TestRun, is_large, runs};
-use shipped::builtin_registry;
 use sim_core::trace::format_fingerprint;
 
 pub fn library_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library")
 }
 
 /// Returns the library's scenario files, sorted by path. Large scenarios belong to the release suite and are excluded.

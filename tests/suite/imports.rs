@@ -54,10 +54,10 @@ fn crates_depend_only_on_lower_layers() {
     let workspace_crates = [
         "stormglass",
         "sim-core",
-        "abstractions",
+        "spec",
         "protocols",
         "scenarios",
-        "shipped",
+        "builtin",
         "stats",
         "viz",
         "udp",
@@ -65,13 +65,13 @@ fn crates_depend_only_on_lower_layers() {
     ];
     let allowed: [(&str, &[&str]); 10] = [
         ("sim-core", &[]),
-        ("protocols/abstractions", &["sim-core"]),
-        ("protocols", &["sim-core", "abstractions"]),
-        ("stats", &["sim-core"]),
-        ("scenarios", &["sim-core", "abstractions", "stats"]),
-        ("shipped", &["sim-core", "protocols", "scenarios"]),
-        ("udp", &["sim-core", "abstractions"]),
-        ("cluster", &["sim-core", "abstractions", "scenarios", "udp"]),
+        ("protocols/spec", &["sim-core"]),
+        ("protocols", &["sim-core", "spec"]),
+        ("sim-core/stats", &["sim-core"]),
+        ("scenarios", &["sim-core", "spec", "stats"]),
+        ("protocols/builtin", &["sim-core", "protocols", "scenarios"]),
+        ("udp", &["sim-core", "spec"]),
+        ("udp/cluster", &["sim-core", "spec", "scenarios", "udp"]),
         ("viz", &["sim-core", "stats"]),
         (
             "cli",
@@ -80,7 +80,7 @@ fn crates_depend_only_on_lower_layers() {
                 "protocols",
                 "stats",
                 "scenarios",
-                "shipped",
+                "builtin",
                 "viz",
                 "udp",
                 "cluster",
@@ -161,7 +161,7 @@ fn the_trace_never_imports_the_engine() {
 
 #[test]
 fn protocols_import_no_driver() {
-    for directory in ["protocols/src", "protocols/abstractions/src"] {
+    for directory in ["protocols/src", "protocols/spec/src"] {
         assert_no_code_contains(
             directory,
             &["sim::", "trace::", "std::"],
@@ -179,11 +179,11 @@ fn only_the_cli_prints() {
     for directory in [
         "sim-core/src",
         "protocols/src",
-        "protocols/abstractions/src",
+        "protocols/spec/src",
         "scenarios/src",
-        "shipped/src",
-        "stats/src",
-        "cluster/src",
+        "protocols/builtin/src",
+        "sim-core/stats/src",
+        "udp/cluster/src",
         "viz/src",
     ] {
         assert_no_code_contains(directory, &patterns, "library crates must not print");
@@ -210,10 +210,10 @@ fn only_real_network_code_uses_sockets() {
     for directory in [
         "sim-core/src",
         "protocols/src",
-        "protocols/abstractions/src",
+        "protocols/spec/src",
         "scenarios/src",
-        "shipped/src",
-        "stats/src",
+        "protocols/builtin/src",
+        "sim-core/stats/src",
         "viz/src",
     ] {
         assert_no_code_contains(
@@ -229,11 +229,11 @@ fn no_crate_has_unsafe_code() {
     for (name, file) in [
         ("sim-core", "lib.rs"),
         ("protocols", "lib.rs"),
-        ("protocols/abstractions", "lib.rs"),
+        ("protocols/spec", "lib.rs"),
         ("scenarios", "lib.rs"),
         ("udp", "lib.rs"),
-        ("cluster", "lib.rs"),
-        ("shipped", "lib.rs"),
+        ("udp/cluster", "lib.rs"),
+        ("protocols/builtin", "lib.rs"),
         ("cli", "lib.rs"),
         ("cli", "main.rs"),
     ] {

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::thread;
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{RunOptions, Verdict};
-use shipped::builtin_registry;
 
 use crate::golden::{all_files, library_runs, runs_by_file};
 

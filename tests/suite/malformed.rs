@@ -1,11 +1,11 @@
 //! Malformed scenario files either parse or produce a diagnostic with a source location, and never cause a panic.
 
+use builtin::builtin_registry;
 use proptest::prelude::*;
 use scenarios::format::{
     Diagnostic, Overrides, ReadResult, Severity, Sources, read, render_diagnostic,
     render_diagnostic_line,
 };
-use shipped::builtin_registry;
 
 use crate::golden::files;
 

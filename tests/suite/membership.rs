@@ -1,8 +1,8 @@
 //! Dynamic membership: obligations of nodes that join and leave, and how they are reported.
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{AssertionStatus, RunOptions, keys_from_seed};
-use shipped::builtin_registry;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::{BootState, InstanceConfig, Output};

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use builtin::builtin_registry;
 use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
 use scenarios::run::{AssertionResult, AssertionStatus, Run, RunOptions, run};
 use scenarios::testing::TestRun;
-use shipped::builtin_registry;
 
 use crate::golden::runs_by_file;
 

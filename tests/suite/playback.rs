@@ -1,8 +1,8 @@
 //! Stepping through a run reproduces it and shows the changes made by each event.
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{AssertionStatus, Playback, RunOptions, playback, run};
-use shipped::builtin_registry;
 use sim_core::kernel::id::NodeId;
 use sim_core::trace::TraceEventKind;
 

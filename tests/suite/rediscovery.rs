@@ -2,9 +2,9 @@
 
 use std::ops::ControlFlow;
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchSeeds};
-use shipped::builtin_registry;
 
 use crate::golden::all_files;
 

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, TraceLevel, read};
 use scenarios::run::{Replications, RunOptions, run};
-use shipped::builtin_registry;
 
 use crate::golden::runs_by_file;
 

@@ -3,6 +3,7 @@
 
 use std::fmt::Write as _;
 
+use builtin::builtin_registry;
 use protocols::rpc::property::{ASSERTABLE, checker};
 use protocols::rpc::{
     Backoff, Call, CallEvent, CallOutcome, CallPolicy, Capacity, Client, Combined, Counter,
@@ -13,7 +14,6 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{Run, RunOptions, Verdict};
-use shipped::builtin_registry;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
@@ -409,7 +409,7 @@ fn effects_are_exactly_once_wherever_the_server_crashes() {
 
 /// Runs a variant of a library scenario with the given seed.
 fn run_library_scenario(path: &str, variant: &str, seed: u64) -> Run {
-    let text = std::fs::read_to_string(format!("../scenarios/rpc/{path}.ron"))
+    let text = std::fs::read_to_string(format!("../scenarios/library/rpc/{path}.ron"))
         .expect("the scenario file should be readable");
     let mut sources = Sources::new();
     let file = sources.add(path, text);

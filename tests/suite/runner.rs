@@ -240,7 +240,7 @@ fn run_builtin(text: &str) -> Run {
         &sources,
         file,
         &Overrides::default(),
-        shipped::builtin_registry().entries(),
+        builtin::builtin_registry().entries(),
     );
     let scenario = parsed
         .scenario

@@ -4,8 +4,8 @@
 //! cargo test --release -p stormglass-tests scale -- --ignored
 //! ```
 
+use builtin::builtin_registry;
 use scenarios::testing::{is_large, runs};
-use shipped::builtin_registry;
 
 use crate::golden::all_files;
 

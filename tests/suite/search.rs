@@ -3,10 +3,10 @@
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, RegistryEntry, Scenario, Sources, read};
 use scenarios::run::{RunOptions, run};
 use scenarios::search::{Chaos, Failure, FaultFamily, ScenarioLoader, Search, SearchSeeds, shrink};
-use shipped::builtin_registry;
 
 pub fn scenario_loader<'s>(
     sources: &'s Sources,

@@ -6,12 +6,12 @@ use std::fs;
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use builtin::builtin_registry;
 use proptest::prelude::*;
 use scenarios::format::{Overrides, Sources};
 use scenarios::sweep::{
     self, BuildSelection, MergedSweep, Plan, RunRow, Shard, ShardError, ShardFile,
 };
-use shipped::builtin_registry;
 use tempfile::TempDir;
 
 /// A cheap sweep that uses every feature: two axes, a condition, randomness, a requested metric and a goal.

@@ -2,10 +2,10 @@
 
 use std::io::{self, Write};
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{Run, RunOptions};
 use scenarios::trace::{TraceHeader, TraceReader, TraceWriter};
-use shipped::builtin_registry;
 use sim_core::kernel::canonical::StableHasher;
 use sim_core::trace::text;
 

@@ -1,8 +1,8 @@
 //! Assertions over a time window, and reports of stale reads.
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{Run, RunOptions, Verdict};
-use shipped::builtin_registry;
 
 fn run(text: &str) -> Run {
     let mut sources = Sources::new();

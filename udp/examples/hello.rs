@@ -6,9 +6,9 @@ use std::error::Error;
 use std::io::Write;
 use std::net::UdpSocket;
 
-use abstractions::link::{PerfectLink, RetransmissionConfig};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
+use spec::link::{PerfectLink, RetransmissionConfig};
 use udp::peers::{Peer, Peers};
 
 /// A protocol that broadcasts each request to the other nodes and delivers every message that it receives. It runs over

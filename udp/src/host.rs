@@ -3,7 +3,7 @@
 //!
 //! ```no_run
 //! # use std::path::Path;
-//! # use abstractions::link::{PerfectLink, RetransmissionConfig};
+//! # use spec::link::{PerfectLink, RetransmissionConfig};
 //! # use sim_core::kernel::prelude::*;
 //! # use sim_core::kernel::text::Text;
 //! # use udp::peers::Peers;
@@ -41,12 +41,12 @@ mod tests;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use abstractions::link::Keyring;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::protocol::Node;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::{BootState, InstanceConfig, Sim};
 use sim_core::trace::MODEL_VERSION;
+use spec::link::Keyring;
 
 use crate::event_loop::{BoundSockets, TransportConfig};
 use crate::keys::SecretKey;
@@ -99,7 +99,7 @@ pub struct NodeContext {
 ///
 /// ```no_run
 /// # use std::path::Path;
-/// # use abstractions::link::{AuthenticFairLoss, Authenticator, PerfectLink, RetransmissionConfig};
+/// # use spec::link::{AuthenticFairLoss, Authenticator, PerfectLink, RetransmissionConfig};
 /// # use sim_core::kernel::prelude::*;
 /// # use sim_core::kernel::text::Text;
 /// # use udp::{Host, keys::SecretKey, peers::Peers, store::OpenMode};

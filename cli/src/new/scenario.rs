@@ -396,7 +396,7 @@ const ONE_CRASH: &str = "    faults: [Crash(node: 4, at: \"2ms\")],
 const CRASH: &str = "    faults: [Crash(node: 1, at: \"2s\")],
 ";
 
-#[cfg(all(test, feature = "shipped"))]
+#[cfg(all(test, feature = "builtin"))]
 mod tests {
     use super::*;
     use scenarios::run::Verdict;
@@ -404,7 +404,7 @@ mod tests {
     /// Every template must pass and must assert something about its protocol.
     #[test]
     fn generated_scenario_passes_for_every_protocol() {
-        let registry = shipped::builtin_registry();
+        let registry = builtin::builtin_registry();
         let mut failures = Vec::new();
         for entry in registry.entries() {
             let text = generate_scenario(registry, *entry, "mine");

@@ -5,8 +5,8 @@ use std::path::Path;
 
 /// Makes the scenario library available as `directory/scenarios`.
 pub fn add_library(directory: &Path) {
-    let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
-    let target = directory.join("scenarios");
+    let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library");
+    let target = directory.join("scenarios/library");
     #[cfg(unix)]
     if std::os::unix::fs::symlink(&library, &target).is_ok() {
         return;

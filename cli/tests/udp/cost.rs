@@ -1,7 +1,7 @@
 //! Checks that without faults, a protocol sends exactly as many messages over UDP as in the simulator.
 
+use builtin::builtin_registry;
 use serde_json::Value;
-use shipped::builtin_registry;
 
 use crate::library::{by_protocol, small_scenarios};
 use crate::workspace::{TestWorkspace, parallel_map};

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use builtin::builtin_registry;
 use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
 use scenarios::run::RunOptions;
-use shipped::builtin_registry;
 
 use crate::workspace::{CommandOutput, TestWorkspace, library_dir, parallel_map};
 
@@ -92,7 +92,10 @@ fn load_if_small(path: &Path) -> Option<LibraryScenario> {
         .strip_prefix(library_dir())
         .expect("the file is in the library");
     (duration_ns <= DURATION_MAX_NS).then(|| LibraryScenario {
-        file: Path::new("scenarios").join(relative).display().to_string(),
+        file: Path::new("scenarios/library")
+            .join(relative)
+            .display()
+            .to_string(),
         protocol: name(&scenario.protocol_text).to_owned(),
         nodes: scenario.nodes,
         duration_ns,
@@ -233,7 +236,10 @@ fn scenario_library_passes_over_udp() {
         let relative = path
             .strip_prefix(library_dir())
             .expect("the file is in the library");
-        let file = Path::new("scenarios").join(relative).display().to_string();
+        let file = Path::new("scenarios/library")
+            .join(relative)
+            .display()
+            .to_string();
         let only_simulated = [
             "eager-thousand-nodes",
             "partial-synchrony",

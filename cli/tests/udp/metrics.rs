@@ -56,7 +56,7 @@ fn assert_consistent(lines: &[(Value, LoopStats)]) {
 fn metrics_are_consistent() {
     let workspace = TestWorkspace::new();
     let arguments = [
-        "scenarios/links/stubborn.ron",
+        "scenarios/library/links/stubborn.ron",
         "--set",
         r#"stop.at="2200ms""#,
     ];
@@ -76,8 +76,12 @@ fn metrics_are_consistent() {
 #[test]
 fn per_process_metrics_sum_to_run_totals() {
     let workspace = TestWorkspace::new();
-    let (code, run) =
-        workspace.run_udp_json(&["scenarios/multicast/eager.ron", "-p", "n=4", "--processes"]);
+    let (code, run) = workspace.run_udp_json(&[
+        "scenarios/library/multicast/eager.ron",
+        "-p",
+        "n=4",
+        "--processes",
+    ]);
     assert_eq!(code, Some(0), "{run}");
     let (mut messages, mut sent, mut received) = (0, 0, 0);
     for node in 0..4 {

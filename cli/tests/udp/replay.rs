@@ -90,7 +90,7 @@ fn compared_output_count(replay: &CommandOutput) -> u64 {
 /// Executes a run and returns its only recording.
 fn record_run() -> (TestWorkspace, PathBuf) {
     let workspace = TestWorkspace::new();
-    let run = workspace.run(&["udp", "run", "scenarios/multicast/eager.ron"]);
+    let run = workspace.run(&["udp", "run", "scenarios/library/multicast/eager.ron"]);
     assert_eq!(run.code, Some(0), "{run:?}");
     let path = workspace.latest_path("all-0.recording");
     (workspace, path)

@@ -31,7 +31,7 @@ fn restarted_nodes_are_reachable_on_their_new_ports() {
 #[test]
 fn ip_multicast_works_with_the_portable_event_loop() {
     for mode in [&[][..], &["--processes"]] {
-        let arguments = [&["udp", "run", "scenarios/overlays/bus.ron"], mode].concat();
+        let arguments = [&["udp", "run", "scenarios/library/overlays/bus.ron"], mode].concat();
         let result = TestWorkspace::portable().run(&arguments);
         assert_eq!(result.code, Some(0), "{result:?}");
     }

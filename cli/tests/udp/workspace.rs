@@ -223,7 +223,7 @@ pub fn parallel_map<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync
 
 /// Returns the directory of the scenario library.
 pub fn library_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library")
 }
 
 /// Returns a peers file for `nodes` nodes. No other test uses its local addresses, so no other process can take a

@@ -7,7 +7,7 @@
 mod three_phase;
 mod two_phase;
 
-pub use abstractions::atomic_commit::*;
+pub use spec::atomic_commit::*;
 pub use three_phase::{ThreePhase, ThreePhaseMessage, ThreePhaseSettings, ThreePhaseTimer};
 pub use two_phase::{
     TransactionLog, TransactionLogRecord, TwoPhase, TwoPhaseMessage, TwoPhaseSettings,

@@ -23,9 +23,9 @@ use core::marker::PhantomData;
 
 use alloc::collections::BTreeSet;
 
-use abstractions::atomic_commit::{AtomicCommit, TransactionOutcome};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::atomic_commit::{AtomicCommit, TransactionOutcome};
 
 use super::two_phase::{TransactionLog, TransactionLogRecord};
 use crate::consensus::{Decide, Propose};

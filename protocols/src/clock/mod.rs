@@ -2,5 +2,5 @@
 
 mod timestamping;
 
-pub use abstractions::clock::*;
+pub use spec::clock::*;
 pub use timestamping::Timestamping;

@@ -13,8 +13,8 @@
 
 use core::marker::PhantomData;
 
-use abstractions::clock::{Clocked, Indication, Timed};
 use sim_core::kernel::prelude::*;
+use spec::clock::{Clocked, Indication, Timed};
 
 use super::Clock;
 use crate::multicast::{Broadcast, Deliver, Multicast};

@@ -18,9 +18,9 @@ use core::marker::PhantomData;
 
 use alloc::collections::BTreeMap;
 
-use abstractions::consensus::{Bit, Consensus, Decide, Propose, Randomized};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::consensus::{Bit, Consensus, Decide, Propose, Randomized};
 
 /// Settings for Ben-Or's algorithm. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -7,9 +7,9 @@
 mod ben_or;
 mod paxos;
 
-pub use abstractions::consensus::*;
 pub use ben_or::{BenOr, Bug as BenOrBug, Message as BenOrMessage, Settings as BenOrSettings};
 pub use paxos::{
     Ballot, Bug as PaxosBug, DiskWrite, Message as PaxosMessage, Paxos, PersistentState,
     RetryTimer, Settings as PaxosSettings, Vote,
 };
+pub use spec::consensus::*;

@@ -20,9 +20,9 @@ use alloc::collections::BTreeSet;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::detector::{Accurate, Detector, DetectorEvent};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::detector::{Accurate, Detector, DetectorEvent};
 
 /// A wire message of the request-reply failure detectors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -19,9 +19,9 @@ use core::hash::Hash;
 
 use alloc::vec::Vec;
 
-use abstractions::detector::{Detector, DetectorEvent, EventuallyAccurate};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::detector::{Detector, DetectorEvent, EventuallyAccurate};
 
 /// A heartbeat message.
 ///

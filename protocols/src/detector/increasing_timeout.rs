@@ -14,8 +14,8 @@
 
 use alloc::collections::BTreeSet;
 
-use abstractions::detector::{Detector, DetectorEvent, EventuallyAccurate};
 use sim_core::kernel::prelude::*;
+use spec::detector::{Detector, DetectorEvent, EventuallyAccurate};
 
 use super::exclude_on_timeout::{HeartbeatMessage, Period};
 

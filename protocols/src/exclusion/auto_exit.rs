@@ -4,9 +4,9 @@
 
 use core::fmt;
 
-use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 /// The timer that fires when the hold time has elapsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

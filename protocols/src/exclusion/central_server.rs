@@ -14,9 +14,9 @@
 use alloc::collections::VecDeque;
 use core::fmt;
 
-use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 /// A message between a client and the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -15,9 +15,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
-use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 use crate::clock::{Clock, LamportClock, LamportTime};
 

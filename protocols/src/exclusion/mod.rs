@@ -10,10 +10,10 @@ mod maekawa;
 mod ricart_agrawala;
 mod token_ring;
 
-pub use abstractions::exclusion::*;
 pub use auto_exit::{AutoExit, ExitTimer};
 pub use central_server::{CentralServer, Message as CentralServerMessage};
 pub use lamport::{LamportExclusion, Message as LamportMessage};
 pub use maekawa::{Bug as MaekawaBug, Maekawa, Message as MaekawaMessage};
 pub use ricart_agrawala::{Message as RicartAgrawalaMessage, RicartAgrawala};
+pub use spec::exclusion::*;
 pub use token_ring::{ForwardTimer, Token, TokenRing};

@@ -12,9 +12,9 @@ use alloc::collections::BTreeSet;
 use core::fmt;
 use core::mem::take;
 
-use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 use crate::clock::{Clock, LamportClock, LamportTime};
 

@@ -10,9 +10,9 @@
 
 use core::fmt;
 
-use abstractions::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 /// The token, which is the only message of the algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

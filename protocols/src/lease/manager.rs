@@ -29,9 +29,9 @@ use alloc::collections::VecDeque;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::lease::{Indication, Lease, Request};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::lease::{Indication, Lease, Request};
 
 /// Lease settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -2,5 +2,5 @@
 
 mod manager;
 
-pub use abstractions::lease::*;
 pub use manager::{LeaseManager, Message, RequestId, Settings, Timer};
+pub use spec::lease::*;

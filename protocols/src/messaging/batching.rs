@@ -4,9 +4,9 @@
 
 use alloc::vec::Vec;
 
-use abstractions::messaging::{MessageEvent, MessageId, MessagingRequest};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
+use spec::messaging::{MessageEvent, MessageId, MessagingRequest};
 
 use super::message::{ConfirmStatus, ProducerMessage};
 use super::outbox::{OutboxWrite, PublishStrategy};

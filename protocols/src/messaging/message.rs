@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use abstractions::messaging::{MessageBody, MessageId, Publish, Replay};
 use serde::{Deserialize, Serialize};
+use spec::messaging::{MessageBody, MessageId, Publish, Replay};
 
 use super::transaction::TransactionMessage;
 

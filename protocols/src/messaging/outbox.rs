@@ -7,10 +7,10 @@
 use alloc::collections::BTreeMap;
 use core::fmt;
 
-use abstractions::messaging::{MessageId, Publish};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
+use spec::messaging::{MessageId, Publish};
 
 use super::transaction::LockTable;
 use crate::atomic_commit::TransactionOutcome;

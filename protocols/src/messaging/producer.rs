@@ -16,12 +16,12 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::messaging::{
-    MessageBody, MessageEvent, MessageId, Messaging, MessagingRequest, ProducerId, Publish,
-};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
+use spec::messaging::{
+    MessageBody, MessageEvent, MessageId, Messaging, MessagingRequest, ProducerId, Publish,
+};
 
 use super::message::ProducerMessage;
 use super::outbox::{Outbox, OutboxWrite, PublishStrategy};

@@ -14,10 +14,10 @@
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use core::fmt;
 
-use abstractions::messaging::{MessageEvent, MessageId, MessagingRequest, ProducerId, Publish};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
+use spec::messaging::{MessageEvent, MessageId, MessagingRequest, ProducerId, Publish};
 
 use super::message::{ConfirmStatus, ProducerMessage};
 use super::outbox::OutboxWrite;

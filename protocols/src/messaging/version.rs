@@ -4,7 +4,7 @@
 //! Source: Kleppmann 2017, chapter 4. A message carries its version in a header such as `version=2`. The default is
 //! version 1. A consumer starts at release 1, and each restart upgrades it to the next release.
 
-use abstractions::messaging::{Publish, split_header};
+use spec::messaging::{Publish, split_header};
 
 /// The reaction of a consumer to a message with an unknown version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -8,8 +8,8 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use abstractions::multicast::Deliver;
 use sim_core::kernel::prelude::*;
+use spec::multicast::Deliver;
 
 use super::eager::DataMessage;
 use crate::seen::SeenSet;

@@ -8,8 +8,8 @@
 use core::convert::identity;
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Multicast, Reliable, Uniform};
 use sim_core::kernel::prelude::*;
+use spec::multicast::{BestEffort, Multicast, Reliable, Uniform};
 
 use super::basic::Basic;
 use super::eager::{DataMessage, Eager, Originator, Relaying};
@@ -155,9 +155,9 @@ fn lift_effect<P: Payload, G: Guarantee, M: Algorithm<P>>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use abstractions::multicast::{Broadcast, Deliver};
     use alloc::vec::Vec;
     use sim_core::kernel::test_harness::TestHarness;
+    use spec::multicast::{Broadcast, Deliver};
 
     type AnyReliable = AnyMulticast<u8, Reliable>;
 

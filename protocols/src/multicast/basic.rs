@@ -12,8 +12,8 @@
 
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 use sim_core::kernel::prelude::*;
+use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 
 /// The stateless best-effort broadcast layer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

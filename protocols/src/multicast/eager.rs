@@ -14,9 +14,9 @@
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 
 use crate::seen::SeenSet;
 

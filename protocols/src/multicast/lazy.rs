@@ -19,8 +19,8 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 use sim_core::kernel::prelude::*;
+use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 
 use super::eager::DataMessage;
 use crate::detector::{Accurate, Detector, DetectorEvent};

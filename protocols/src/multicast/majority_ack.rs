@@ -15,8 +15,8 @@
 
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast, Uniform};
 use sim_core::kernel::prelude::*;
+use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast, Uniform};
 
 use super::ack_tracker::AckTracker;
 use super::eager::DataMessage;

@@ -76,7 +76,6 @@ pub mod ip;
 mod lazy;
 mod majority_ack;
 
-pub use abstractions::multicast::*;
 pub use all_ack::AllAck;
 pub use any::{AnyMulticast, AnyMulticastMessage, MulticastKind};
 pub use basic::Basic;
@@ -88,3 +87,4 @@ pub use eager::{DataMessage, Eager, Originator, Relaying};
 pub use ip::IpMulticast;
 pub use lazy::Lazy;
 pub use majority_ack::MajorityAck;
+pub use spec::multicast::*;

@@ -17,10 +17,10 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::publish_subscribe::{Request, Topic, WatchCounter};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
+use spec::publish_subscribe::{Request, Topic, WatchCounter};
 
 use super::message::{Message, Published};
 use super::store::{SessionChange, SessionStore};

@@ -14,9 +14,9 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::publish_subscribe::{Indication, PubSub, Request};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::publish_subscribe::{Indication, PubSub, Request};
 
 use super::broker::QoS;
 use super::message::{Message, Published};

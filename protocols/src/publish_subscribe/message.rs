@@ -2,9 +2,9 @@
 
 use core::fmt;
 
-use abstractions::publish_subscribe::{Request, Topic};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
+use spec::publish_subscribe::{Request, Topic};
 
 use crate::messaging::MessageId;
 

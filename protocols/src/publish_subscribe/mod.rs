@@ -11,8 +11,8 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use abstractions::publish_subscribe::*;
 pub use broker::{Broker, BrokerSettings, QoS, RedeliveryTimer};
 pub use client::{Client, ClientSettings, EventReceived, ReceivedEvents, RequestRetryTimer};
 pub use message::{Message, Published};
+pub use spec::publish_subscribe::*;
 pub use store::{SessionChange, SessionStore};

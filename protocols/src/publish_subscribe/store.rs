@@ -4,10 +4,10 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt;
 
-use abstractions::publish_subscribe::{Topic, TopicFilter, Watch};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
+use spec::publish_subscribe::{Topic, TopicFilter, Watch};
 
 use super::message::Published;
 use crate::messaging::{MessageId, ProducerId};

@@ -8,10 +8,10 @@ use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use abstractions::messaging::HeaderCondition;
 use sim_core::kernel::canonical::digest;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::text::Text;
+use spec::messaging::HeaderCondition;
 
 use crate::messaging::{MessageProperties, Publish};
 use crate::publish_subscribe::matches;

@@ -16,7 +16,6 @@ mod store;
 mod tests;
 
 pub use crate::messaging::UnknownVersionPolicy;
-pub use abstractions::messaging::HeaderCondition;
 pub use broker::{Broker, BrokerTimer};
 pub use consumer::{
     AckMode, Consumer, ConsumerSettings, ConsumerTimer, Inbox, InboxEntry, PollSettings,
@@ -28,4 +27,5 @@ pub use mirror::{MirrorMessage, MirrorSettings};
 pub use settings::{
     BrokerSettings, ConfirmMode, Overflow, QueueLimit, QueueOrdering, QueueSettings,
 };
+pub use spec::messaging::HeaderCondition;
 pub use store::{QueueChange, QueueStore, StoredMessage};

@@ -21,9 +21,9 @@ use core::cmp::Ordering;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::register::{Register, RegisterOperation, Reply};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::register::{Register, RegisterOperation, Reply};
 
 use super::timestamp::{Timestamp, TimestampKind};
 use crate::clock::{Clock, HybridClock, HybridTime, VersionVector};

@@ -4,9 +4,9 @@ mod last_writer_wins;
 mod quorum;
 mod timestamp;
 
-pub use abstractions::register::*;
 pub use last_writer_wins::{LastWriterWins, Update};
 pub use quorum::{
     QuorumMessage, QuorumRegister, QuorumSettings, RequestTargets, StoredValue, Version, Versioned,
 };
+pub use spec::register::*;
 pub use timestamp::{Timestamp, TimestampKind};

@@ -21,9 +21,9 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec;
 use alloc::vec::Vec;
 
-use abstractions::register::{Atomic, Register, RegisterOperation, Reply};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::register::{Atomic, Register, RegisterOperation, Reply};
 
 use crate::gossip::send_to_random_peers;
 

@@ -9,8 +9,8 @@ mod balancing;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use abstractions::rpc::{CallOutcome, FailureCause, IdempotencyKey, Service};
 use sim_core::kernel::prelude::*;
+use spec::rpc::{CallOutcome, FailureCause, IdempotencyKey, Service};
 
 use super::breaker::{CircuitBreaker, Permit};
 use super::budget::RetryBudget;

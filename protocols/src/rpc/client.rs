@@ -16,10 +16,8 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
-use abstractions::rpc::{
-    Call, CallEvent, CallOutcome, ClientPort, FollowUp, IdempotencyKey, Service,
-};
 use sim_core::kernel::prelude::*;
+use spec::rpc::{Call, CallEvent, CallOutcome, ClientPort, FollowUp, IdempotencyKey, Service};
 
 use super::caller::{Caller, CompletedCall, NewCall};
 use super::message::{Message, Timer};

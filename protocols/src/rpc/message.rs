@@ -2,9 +2,9 @@
 
 use core::fmt;
 
-use abstractions::rpc::IdempotencyKey;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::rpc::IdempotencyKey;
 
 /// The ID of a call between one caller and its servers. All attempts of a call share the ID, and the caller uses it to
 /// match replies to calls.

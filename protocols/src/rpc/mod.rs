@@ -31,7 +31,6 @@ mod server_state;
 mod tests;
 mod worker_pool;
 
-pub use abstractions::rpc::*;
 pub use backoff::{Backoff, Jitter};
 pub use breaker::{CircuitBreaker, Permit};
 pub use budget::RetryBudget;
@@ -43,4 +42,5 @@ pub use policy::{
 pub use replica::ReplicatedServer;
 pub use server::{Backends, FanOut, Server, Storage};
 pub use server_state::{CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState};
+pub use spec::rpc::*;
 pub use worker_pool::Capacity;

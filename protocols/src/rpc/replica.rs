@@ -19,9 +19,9 @@
 use alloc::collections::BTreeMap;
 use core::marker::PhantomData;
 
-use abstractions::rpc::{EffectNumber, Executed, IdempotencyKey, ServerPort, Service};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
+use spec::rpc::{EffectNumber, Executed, IdempotencyKey, ServerPort, Service};
 
 use super::message::{CallResult, Message, Waiter};
 use super::server_state::{

@@ -22,8 +22,8 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
-use abstractions::rpc::{Executed, IdempotencyKey, ServerPort, Service};
 use sim_core::kernel::prelude::*;
+use spec::rpc::{Executed, IdempotencyKey, ServerPort, Service};
 
 use super::caller::Caller;
 use super::message::{CallId, CallResult, Message, Timer, Waiter};

@@ -13,9 +13,9 @@
 use alloc::collections::BTreeMap;
 use core::fmt;
 
-use abstractions::rpc::{EffectNumber, Executed, IdempotencyKey, Service};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::rpc::{EffectNumber, Executed, IdempotencyKey, Service};
 
 /// Limits on the age and number of the completion records that a server keeps for deduplication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -15,9 +15,9 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::saga::{Begin, SagaEvent, SagaId, Sagas};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::saga::{Begin, SagaEvent, SagaId, Sagas};
 
 use super::bug::Bug;
 use super::message::Message;

@@ -2,8 +2,8 @@
 
 use core::fmt;
 
-use abstractions::saga::SagaId;
 use serde::{Deserialize, Serialize};
+use spec::saga::SagaId;
 
 /// A request from a coordinator, or a response or report from a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -18,10 +18,10 @@ mod service;
 #[cfg(test)]
 mod tests;
 
-pub use abstractions::saga::*;
 pub use bug::Bug;
 pub use coordinator::{
     Coordinator, CoordinatorSettings, RetryTimer, SagaLog, SagaLogRecord, SagaStage,
 };
 pub use message::Message;
 pub use service::{ReportTimer, SagaService, ServiceSettings, StepLog, StepRecord, StepStatus};
+pub use spec::saga::*;

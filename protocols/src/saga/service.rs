@@ -16,9 +16,9 @@ use alloc::collections::BTreeMap;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::saga::{SagaEvent, SagaId, Sagas};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::saga::{SagaEvent, SagaId, Sagas};
 
 use super::bug::Bug;
 use super::message::Message;

@@ -1,7 +1,7 @@
 //! Batching settings, shared by links and producers.
 
-use abstractions::link::BatchConfig;
 use sim_core::kernel::time::SimDuration;
+use spec::link::BatchConfig;
 
 use crate::reader::fields::Fields;
 use crate::reader::scalars::{integer, size, time};

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use abstractions::link::BatchConfig;
 use sim_core::kernel::time::SimDuration;
+use spec::link::BatchConfig;
 
 use super::entry::LinkGuarantee;
 use crate::reader::units::format_size;

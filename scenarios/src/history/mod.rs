@@ -10,11 +10,11 @@ mod operations;
 
 use std::fmt;
 
-use abstractions::rpc::Service;
-use abstractions::rpc::property::{
+use serde_json::Value;
+use spec::rpc::Service;
+use spec::rpc::property::{
     IllegalResponse, Operation, Response, STEPS, STEPS_PER_CALL, Verdict, check_within,
 };
-use serde_json::Value;
 
 pub use models::Model;
 use models::{Function, Mutex, Queue, Register, Set};

@@ -1,9 +1,9 @@
 //! Scenario bindings for atomic commit.
 
-use abstractions::atomic_commit::property::{ASSERTABLE, checker};
-use abstractions::atomic_commit::{AtomicCommit, TransactionOutcome};
-use abstractions::consensus::Propose;
-use abstractions::consensus::property::ConsensusMetrics;
+use spec::atomic_commit::property::{ASSERTABLE, checker};
+use spec::atomic_commit::{AtomicCommit, TransactionOutcome};
+use spec::consensus::Propose;
+use spec::consensus::property::ConsensusMetrics;
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation, one_of};

@@ -1,9 +1,9 @@
 //! Scenario bindings for multicast with clock timestamps on sends and deliveries.
 
-use abstractions::clock::property::{assertable, checker};
-use abstractions::clock::{AnyTime, Clocked};
-use abstractions::multicast::{BestEffort, Broadcast, Multicast};
 use sim_core::kernel::text::Text;
+use spec::clock::property::{assertable, checker};
+use spec::clock::{AnyTime, Clocked};
+use spec::multicast::{BestEffort, Broadcast, Multicast};
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation};

@@ -1,9 +1,9 @@
 //! Scenario bindings for consensus on strings and binary consensus.
 
-use abstractions::consensus::property::{ConsensusMetrics, Guarantees, assertable, checker};
-use abstractions::consensus::{Bit, Consensus, Propose, Randomized, Uniform};
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::text::Text;
+use spec::consensus::property::{ConsensusMetrics, Guarantees, assertable, checker};
+use spec::consensus::{Bit, Consensus, Propose, Randomized, Uniform};
 
 use super::{build_property_specs, is_guaranteed};
 use crate::format::{Fields, Variation, one_of, text};

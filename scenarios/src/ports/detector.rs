@@ -1,8 +1,8 @@
 //! Scenario bindings for failure detectors. They accept no requests, so there are no workload operations.
 
-use abstractions::detector::Detector;
-use abstractions::detector::property::{DetectorMetrics, Guarantees, assertable, checker};
 use sim_core::kernel::either::Never;
+use spec::detector::Detector;
+use spec::detector::property::{DetectorMetrics, Guarantees, assertable, checker};
 
 use super::{build_property_specs, is_guaranteed};
 use crate::format::Fields;

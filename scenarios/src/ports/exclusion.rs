@@ -1,7 +1,7 @@
 //! Scenario bindings for mutual exclusion.
 
-use abstractions::exclusion::property::{ASSERTABLE, ExclusionMetrics, checker};
-use abstractions::exclusion::{Exclusion, ExclusionRequest};
+use spec::exclusion::property::{ASSERTABLE, ExclusionMetrics, checker};
+use spec::exclusion::{Exclusion, ExclusionRequest};
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation};

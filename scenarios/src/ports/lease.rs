@@ -1,7 +1,7 @@
 //! Scenario bindings for leases.
 
-use abstractions::lease::property::{ASSERTABLE, checker};
-use abstractions::lease::{Lease, Request};
+use spec::lease::property::{ASSERTABLE, checker};
+use spec::lease::{Lease, Request};
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation};

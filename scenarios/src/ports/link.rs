@@ -1,8 +1,8 @@
 //! Scenario bindings for links that carry strings.
 
-use abstractions::link::property::{Guarantees, assertable, checker};
 use sim_core::kernel::port::{Group, Link, Transmit};
 use sim_core::kernel::text::Text;
+use spec::link::property::{Guarantees, assertable, checker};
 
 use super::{build_property_specs, is_guaranteed};
 use crate::format::{Fields, Variation, node, text};

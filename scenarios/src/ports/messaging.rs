@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use abstractions::messaging::property::{ASSERTABLE, AcceptanceMetrics, MessageMetrics, checker};
-use abstractions::messaging::{
-    MessageBody, MessageProperties, Messaging, MessagingCluster, MessagingRequest, Publish, Replay,
-    adapt_to_cluster,
-};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Req;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
+use spec::messaging::property::{ASSERTABLE, AcceptanceMetrics, MessageMetrics, checker};
+use spec::messaging::{
+    MessageBody, MessageProperties, Messaging, MessagingCluster, MessagingRequest, Publish, Replay,
+    adapt_to_cluster,
+};
 
 use super::build_property_specs;
 use crate::format::{

@@ -1,10 +1,8 @@
 //! Scenario bindings for multicast of strings.
 
-use abstractions::multicast::property::{
-    DeliveryLatency, Dissemination, Guarantees, assertable, checker,
-};
-use abstractions::multicast::{Broadcast, Multicast};
 use sim_core::kernel::text::Text;
+use spec::multicast::property::{DeliveryLatency, Dissemination, Guarantees, assertable, checker};
+use spec::multicast::{Broadcast, Multicast};
 
 use super::{build_property_specs, is_guaranteed};
 use crate::format::{Fields, Variation, text};

@@ -1,13 +1,13 @@
 //! Scenario bindings for publish-subscribe.
 
-use abstractions::messaging::HeaderCondition;
-use abstractions::publish_subscribe::property::{ASSERTABLE, NotificationLatency, checker};
-use abstractions::publish_subscribe::{
-    PubSubCluster, Request, Topic, TopicFilter, Watch, adapt_to_cluster,
-};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Req;
 use sim_core::kernel::text::Text;
+use spec::messaging::HeaderCondition;
+use spec::publish_subscribe::property::{ASSERTABLE, NotificationLatency, checker};
+use spec::publish_subscribe::{
+    PubSubCluster, Request, Topic, TopicFilter, Watch, adapt_to_cluster,
+};
 
 use super::build_property_specs;
 use crate::format::{

@@ -1,8 +1,8 @@
 //! Scenario bindings for replicated string registers.
 
-use abstractions::register::property::{Guarantees, RegisterMetrics, assertable, checker};
-use abstractions::register::{Register, RegisterOperation};
 use sim_core::kernel::text::Text;
+use spec::register::property::{Guarantees, RegisterMetrics, assertable, checker};
+use spec::register::{Register, RegisterOperation};
 
 use super::{build_property_specs, is_guaranteed};
 use crate::format::{Fields, Variation, text};

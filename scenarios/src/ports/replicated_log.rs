@@ -1,8 +1,8 @@
 //! Scenario bindings for replicated logs of strings.
 
-use abstractions::replicated_log::property::{ASSERTABLE, LogMetrics, checker};
-use abstractions::replicated_log::{LogRequest, ReplicatedLog};
 use sim_core::kernel::text::Text;
+use spec::replicated_log::property::{ASSERTABLE, LogMetrics, checker};
+use spec::replicated_log::{LogRequest, ReplicatedLog};
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation, node, text};

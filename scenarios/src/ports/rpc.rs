@@ -1,12 +1,12 @@
 //! Scenario bindings for remote procedure calls.
 
-use abstractions::rpc::property::{ASSERTABLE, Availability, CallMetrics, Latency, checker};
-use abstractions::rpc::{
+use sim_core::kernel::either::{Either, Never};
+use sim_core::kernel::text::Text;
+use spec::rpc::property::{ASSERTABLE, Availability, CallMetrics, Latency, checker};
+use spec::rpc::{
     Bank, BankRequest, Call, Combined, Counter, CounterRequest, FencedRegister, FencedRequest,
     KeyValue, KeyValueRequest, Rpc, Service,
 };
-use sim_core::kernel::either::{Either, Never};
-use sim_core::kernel::text::Text;
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation, constructor, flag, integer, signed_integer, text, time};

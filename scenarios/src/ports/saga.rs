@@ -1,9 +1,9 @@
 //! Scenario bindings for sagas.
 
-use abstractions::saga::property::{ASSERTABLE, SagaMetrics, checker};
-use abstractions::saga::{Begin, SagaCluster, adapt_to_cluster};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Req;
+use spec::saga::property::{ASSERTABLE, SagaMetrics, checker};
+use spec::saga::{Begin, SagaCluster, adapt_to_cluster};
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation};

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use abstractions::rpc::property::Availability;
 use sim_core::kernel::id::NodeId;
+use spec::rpc::property::Availability;
 
 use super::ExplanationStep;
 use crate::metrics::{MetricValue, Metrics};

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use abstractions::link::{
-    CongestionControl, DEFAULT_MAX_BACKLOG, Keyring, LinkConfig, RetransmissionConfig,
-    RetransmitUntil, Rto, StubbornConfig, Ttl,
-};
 use sim_core::kernel::property::{Metric, MetricKind};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::AnyEngine;
 use sim_core::trace::{Recorder, TraceSink};
+use spec::link::{
+    CongestionControl, DEFAULT_MAX_BACKLOG, Keyring, LinkConfig, RetransmissionConfig,
+    RetransmitUntil, Rto, StubbornConfig, Ttl,
+};
 
 use super::plan::{self, PlannedFaults};
 

@@ -4,10 +4,10 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use abstractions::byzantine::ByzantineBehavior;
-use abstractions::link::Keyring;
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::AnyEngine;
+use spec::byzantine::ByzantineBehavior;
+use spec::link::Keyring;
 
 use super::cluster::{LatencyMode, build_cluster};
 use super::{Run, RunOptions, plan, run_on};

@@ -1,11 +1,11 @@
 //! Helpers for the fuzz targets that read scenarios.
 
-use abstractions::consensus::{Consensus, Uniform};
-use abstractions::messaging::{self, Messaging};
-use abstractions::multicast::{Multicast, Reliable};
-use abstractions::publish_subscribe;
-use abstractions::replicated_log::ReplicatedLog;
-use abstractions::rpc::Rpc;
+use spec::consensus::{Consensus, Uniform};
+use spec::messaging::{self, Messaging};
+use spec::multicast::{Multicast, Reliable};
+use spec::publish_subscribe;
+use spec::replicated_log::ReplicatedLog;
+use spec::rpc::Rpc;
 use scenarios::Services;
 use scenarios::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
 use scenarios::format::{

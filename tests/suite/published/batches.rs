@@ -2,9 +2,9 @@
 //! batch is sent when it has `max_size` messages, or 5 ms after its first message. The mean batch size is then the mean
 //! of `min(max_size, 1 + Poisson(rate · 5))`.
 
+use builtin::builtin_registry;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{RunOptions, run};
-use shipped::builtin_registry;
 
 use super::{assert_within_tolerance, mean_and_error, seed_sets};
 

@@ -2,9 +2,9 @@
 
 use std::cmp::Ordering;
 
-use abstractions::clock::{AnyTime, Indication, Timestamp};
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
+use spec::clock::{AnyTime, Indication, Timestamp};
 
 use super::history::*;
 use super::multicast;

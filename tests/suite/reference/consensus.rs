@@ -1,10 +1,10 @@
 //! Consensus and non-blocking atomic commit (Cachin, Guerraoui and Rodrigues, chapter 5 and section 6.6).
 
-use abstractions::atomic_commit::TransactionOutcome;
-use abstractions::consensus::{Decide, Propose};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::PropertyInfo;
+use spec::atomic_commit::TransactionOutcome;
+use spec::consensus::{Decide, Propose};
 
 use super::history::{Verdict::*, *};
 

@@ -1,10 +1,10 @@
 //! Failure detectors (Chandra and Toueg 1996).
 
-use abstractions::detector::DetectorEvent::{self, Restore, Suspect};
 use scenarios::run::EncodedObservation;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::time::SimTime;
+use spec::detector::DetectorEvent::{self, Restore, Suspect};
 
 use super::history::{Verdict::*, *};
 

@@ -1,7 +1,7 @@
 //! Mutual exclusion and leases (Coulouris et al. 2011, 15.2).
 
-use abstractions::{exclusion, lease};
 use sim_core::kernel::property::PropertyInfo;
+use spec::{exclusion, lease};
 
 use super::history::{Verdict::*, *};
 

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use abstractions::messaging::MessageEvent::{self, *};
-use abstractions::messaging::{
-    MAX_QUEUES, MessageId, Messaging, MessagingCluster, MessagingRequest, RemovalReason,
-};
 use sim_core::kernel::either::Either::{Left, Right};
 use sim_core::kernel::port::{Ind, Req};
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
+use spec::messaging::MessageEvent::{self, *};
+use spec::messaging::{
+    MAX_QUEUES, MessageId, Messaging, MessagingCluster, MessagingRequest, RemovalReason,
+};
 
 use super::history::{Verdict::*, *};
 

@@ -30,27 +30,27 @@ use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use abstractions::atomic_commit::AtomicCommit;
-use abstractions::clock::{AnyTime, Clocked};
-use abstractions::consensus::{Bit, Consensus, Randomized, Uniform};
-use abstractions::detector::{Accurate, Detector};
-use abstractions::exclusion::Exclusion;
-use abstractions::lease::Lease;
-use abstractions::multicast::{BestEffort, Multicast};
-use abstractions::register::Register;
-use abstractions::replicated_log::ReplicatedLog;
+use builtin::builtin_registry;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use scenarios::engine_builder::{MonitorConfig, NodeScope, RequestedProperty};
 use scenarios::format::{FaultFamily, Overrides, Scenario, Sources, read};
 use scenarios::run::{EncodedObservation, RecordedObservation, record_history};
 use scenarios::search::{Chaos, ScenarioLoader, Search};
-use shipped::builtin_registry;
 use sim_core::kernel::port::{Ind, Net, Port, Req};
 use sim_core::kernel::property::{CheckResult, Disruptions, PropertyInfo, PropertyKind, RunEnd};
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;
 use sim_core::kernel::wire;
+use spec::atomic_commit::AtomicCommit;
+use spec::clock::{AnyTime, Clocked};
+use spec::consensus::{Bit, Consensus, Randomized, Uniform};
+use spec::detector::{Accurate, Detector};
+use spec::exclusion::Exclusion;
+use spec::lease::Lease;
+use spec::multicast::{BestEffort, Multicast};
+use spec::register::Register;
+use spec::replicated_log::ReplicatedLog;
 
 use crate::golden::files;
 use history::{History, Verdict};
@@ -131,13 +131,13 @@ const REFERENCES: &[Reference] = &[
         .with_precondition(rpc::is_well_formed),
     reference::<messaging::Port>("messaging", "no_lost_message", messaging::check)
         .with_precondition(messaging::is_well_formed),
-    reference::<abstractions::publish_subscribe::PubSubCluster>(
+    reference::<spec::publish_subscribe::PubSubCluster>(
         "pubsub",
         "no_unwanted_notification",
         publish_subscribe::check,
     )
     .with_precondition(publish_subscribe::is_well_formed),
-    reference::<abstractions::saga::SagaCluster>("saga", "all_or_nothing", saga::check)
+    reference::<spec::saga::SagaCluster>("saga", "all_or_nothing", saga::check)
         .with_precondition(saga::is_well_formed),
 ];
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use abstractions::multicast::{Broadcast, Deliver};
 use scenarios::run::EncodedObservation;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
+use spec::multicast::{Broadcast, Deliver};
 
 use super::history::{Verdict::*, *};
 

@@ -1,9 +1,9 @@
 //! Reference checkers for publish/subscribe.
 
-use abstractions::publish_subscribe::{Indication, PubSubCluster, Request, TopicFilter};
 use sim_core::kernel::either::{Either, Never};
 use sim_core::kernel::port::{Ind, Req};
 use sim_core::kernel::property::PropertyInfo;
+use spec::publish_subscribe::{Indication, PubSubCluster, Request, TopicFilter};
 
 use super::history::{Verdict::*, *};
 

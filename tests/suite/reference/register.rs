@@ -1,8 +1,8 @@
 //! Reference checkers for registers (Lamport 1986; Cachin, Guerraoui and Rodrigues, chapter 4).
 
-use abstractions::register::{RegisterOperation, Reply};
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
+use spec::register::{RegisterOperation, Reply};
 
 use super::history::{Verdict::*, *};
 use super::linearizability;

@@ -1,8 +1,8 @@
 //! Reference checkers for replicated logs (Ongaro and Ousterhout 2014).
 
-use abstractions::replicated_log::{LogIndication, LogRequest};
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
+use spec::replicated_log::{LogIndication, LogRequest};
 
 use super::history::*;
 

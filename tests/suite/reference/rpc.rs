@@ -2,15 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use abstractions::rpc::{
-    CallEvent, CallOutcome, EffectNumber, Executed, IdempotencyKey, Rpc, Service,
-};
 use scenarios::Services;
 use scenarios::run::EncodedObservation;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::{Ind, Req};
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::time::{LocalTime, SimDuration};
+use spec::rpc::{CallEvent, CallOutcome, EffectNumber, Executed, IdempotencyKey, Rpc, Service};
 
 use super::history::*;
 use super::linearizability;

@@ -1,11 +1,11 @@
 //! Reference checkers for sagas (Garcia-Molina and Salem 1987).
 
-use abstractions::atomic_commit::TransactionOutcome;
-use abstractions::saga::SagaEvent::{self, Compensated, Executed, Finished, Rejected, Started};
-use abstractions::saga::{SagaCluster, SagaId};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Ind;
 use sim_core::kernel::property::PropertyInfo;
+use spec::atomic_commit::TransactionOutcome;
+use spec::saga::SagaEvent::{self, Compensated, Executed, Finished, Rejected, Started};
+use spec::saga::{SagaCluster, SagaId};
 
 use super::history::{Verdict::*, *};
 

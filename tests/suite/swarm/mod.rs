@@ -9,10 +9,10 @@ mod causality;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
+use builtin::builtin_registry;
 use scenarios::format::{Scenario, Sources};
 use scenarios::run::{Run, RunOptions, run};
 use scenarios::search::{Chaos, Search, SearchSeeds};
-use shipped::builtin_registry;
 
 use crate::golden::library_runs;
 use crate::search::{never_cancel, scenario_loader};
@@ -81,7 +81,7 @@ fn search_every_protocol(runs: u64) {
     });
     assert!(
         missing.is_empty(),
-        "add a variant for {missing:?} to scenarios/chaos"
+        "add a variant for {missing:?} to scenarios/library/chaos"
     );
     assert!(
         4 * inconclusive < total,

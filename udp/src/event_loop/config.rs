@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
 
-use abstractions::link::Keyring;
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::AnyEngine;
+use spec::link::Keyring;
 
 use super::EventLoop;
 use crate::clock::Clock;

@@ -1,12 +1,12 @@
 use std::net::UdpSocket;
 use std::time::{Duration, Instant};
 
-use abstractions::link::{
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
+use spec::link::{
     AuthenticFairLoss, Authenticator, CongestionControl, DEFAULT_MAX_BACKLOG, LoggedLink,
     PerfectLink, RetransmissionConfig, Rto,
 };
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::text::Text;
 use tempfile::TempDir;
 
 use super::*;

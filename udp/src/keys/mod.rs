@@ -12,7 +12,6 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use abstractions::link::{Keyring, PairKeys};
 use base16ct::{lower, mixed};
 use hkdf::Hkdf;
 use rand::TryRng;
@@ -20,6 +19,7 @@ use rand::rngs::SysRng;
 use sha2::{Digest, Sha256};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::wire::encode;
+use spec::link::{Keyring, PairKeys};
 use x25519_dalek::StaticSecret;
 use zeroize::Zeroizing;
 

@@ -2,10 +2,10 @@
 
 use core::fmt;
 
-use abstractions::link::Keyring;
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use sim_core::kernel::id::NodeId;
+use spec::link::Keyring;
 
 /// Length of a tag in bytes.
 pub const TAG_LEN: usize = 16;

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use abstractions::link::Keyring;
 use proptest::prelude::*;
 use proptest::test_runner::Config;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -11,6 +10,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
+use spec::link::Keyring;
 
 use super::frame::{Frame, FrameHeader};
 use super::*;

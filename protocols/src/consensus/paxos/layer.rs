@@ -4,8 +4,8 @@ use core::marker::PhantomData;
 
 use alloc::collections::BTreeSet;
 
-use abstractions::consensus::{Consensus, Decide, Propose, Uniform};
 use sim_core::kernel::prelude::*;
+use spec::consensus::{Consensus, Decide, Propose, Uniform};
 
 use super::message::{Ballot, DiskWrite, Message, PersistentState, RetryTimer, Vote};
 

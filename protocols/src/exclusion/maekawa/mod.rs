@@ -20,9 +20,9 @@ mod tests;
 
 use core::fmt;
 
-use abstractions::exclusion::{Exclusion, ExclusionRequest};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::exclusion::{Exclusion, ExclusionRequest};
 
 use crate::clock::{Clock, LamportClock, LamportTime};
 use arbiter::Arbiter;

@@ -3,8 +3,8 @@
 use alloc::collections::BTreeSet;
 use core::mem::take;
 
-use abstractions::exclusion::ExclusionIndication;
 use sim_core::kernel::prelude::*;
+use spec::exclusion::ExclusionIndication;
 
 use super::quorum::quorum;
 use super::{Maekawa, Message};

@@ -20,9 +20,9 @@
 
 use core::fmt;
 
-use abstractions::multicast::{Broadcast, ByzantineReliable, Deliver, Multicast};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::multicast::{Broadcast, ByzantineReliable, Deliver, Multicast};
 
 use super::quorums::Quorums;
 use super::send_phase::SendPhase;

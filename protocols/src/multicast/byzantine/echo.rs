@@ -17,9 +17,9 @@
 
 use core::fmt;
 
-use abstractions::multicast::{Broadcast, Consistent, Deliver, Multicast};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::multicast::{Broadcast, Consistent, Deliver, Multicast};
 
 use super::quorums::Quorums;
 use super::send_phase::SendPhase;

@@ -21,9 +21,9 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt;
 
-use abstractions::multicast::{Broadcast, Consistent, Deliver, Multicast};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use spec::multicast::{Broadcast, Consistent, Deliver, Multicast};
 
 use super::quorums::Quorums;
 use super::send_phase::{SendPhase, check_origin};

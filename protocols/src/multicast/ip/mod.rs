@@ -56,10 +56,10 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use abstractions::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
+use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 
 pub use message::{IpMulticastMessage, SenderCount};
 use receive_window::ReceiveWindow;

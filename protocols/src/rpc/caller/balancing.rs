@@ -2,8 +2,8 @@
 
 use alloc::vec::Vec;
 
-use abstractions::rpc::Service;
 use sim_core::kernel::prelude::*;
+use spec::rpc::Service;
 
 use super::{Attempt, AttemptState, Caller};
 use crate::rpc::breaker::{CircuitBreaker, Permit};

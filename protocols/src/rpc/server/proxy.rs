@@ -3,8 +3,8 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use abstractions::rpc::{CallOutcome, IdempotencyKey, Service};
 use sim_core::kernel::prelude::*;
+use spec::rpc::{CallOutcome, IdempotencyKey, Service};
 
 use super::Server;
 use crate::rpc::caller::{Caller, CompletedCall, NewCall};

@@ -1,0 +1,49 @@
+//! The atomic commit port (Cachin, Guerraoui and Rodrigues, module 6.6, non-blocking atomic commit).
+
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::prelude::*;
+
+use crate::consensus::{Decide, Propose};
+
+/// A vote on a transaction, or the final decision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum TransactionOutcome {
+    /// No process applies the transaction.
+    Abort,
+    /// Every process applies the transaction.
+    Commit,
+}
+
+impl fmt::Display for TransactionOutcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            TransactionOutcome::Abort => "Abort",
+            TransactionOutcome::Commit => "Commit",
+        })
+    }
+}
+
+/// The port for a single transaction. Each process proposes its vote, and all processes decide on the same outcome.
+///
+/// # Examples
+///
+/// ```
+/// use spec::atomic_commit::{AtomicCommit, TransactionOutcome};
+/// use spec::consensus::{Decide, Propose};
+/// use sim_core::kernel::prelude::*;
+///
+/// // A transaction can commit only if every process votes to commit.
+/// let votes: [Req<AtomicCommit>; 2] = [Propose(TransactionOutcome::Commit), Propose(TransactionOutcome::Abort)];
+/// let unanimous = votes.iter().all(|vote| vote.0 == TransactionOutcome::Commit);
+/// let decision: Ind<AtomicCommit> = Decide(if unanimous { TransactionOutcome::Commit } else { TransactionOutcome::Abort });
+/// assert_eq!(decision, Decide(TransactionOutcome::Abort));
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct AtomicCommit;
+
+impl Port for AtomicCommit {
+    type Request = Propose<TransactionOutcome>;
+    type Indication = Decide<TransactionOutcome>;
+}

@@ -1,0 +1,66 @@
+//! The failure detector port (Cachin, Guerraoui and Rodrigues, §2.6). It has no requests, only indications.
+
+use core::fmt;
+use core::marker::PhantomData;
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::prelude::*;
+
+/// An indication that the detector started or stopped suspecting a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum DetectorEvent {
+    /// The detector suspects that the process has crashed. For a perfect detector, this is `<P, Crash | p>` and is
+    /// final. For an eventually perfect detector, it is `<◇P, Suspect | p>` and can be revoked.
+    Suspect(NodeId),
+    /// The detector no longer suspects the process: `<◇P, Restore | p>`.
+    Restore(NodeId),
+}
+
+impl fmt::Display for DetectorEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            DetectorEvent::Suspect(node) => write!(f, "Suspect {node}"),
+            DetectorEvent::Restore(node) => write!(f, "Restore {node}"),
+        }
+    }
+}
+
+/// The port of a failure detector with guarantee `G`.
+///
+/// # Examples
+///
+/// ```
+/// use std::collections::BTreeSet;
+///
+/// use spec::detector::DetectorEvent;
+/// use sim_core::kernel::prelude::*;
+///
+/// // Track the set of suspected processes.
+/// let mut suspected = BTreeSet::new();
+/// for event in [DetectorEvent::Suspect(NodeId(1)), DetectorEvent::Suspect(NodeId(2)), DetectorEvent::Restore(NodeId(1))] {
+///     match event {
+///         DetectorEvent::Suspect(node) => suspected.insert(node),
+///         DetectorEvent::Restore(node) => suspected.remove(&node),
+///     };
+/// }
+/// assert_eq!(suspected, BTreeSet::from([NodeId(2)]));
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Detector<G>(PhantomData<fn() -> G>);
+
+impl<G: Guarantee> Port for Detector<G> {
+    type Request = Never;
+    type Indication = DetectorEvent;
+}
+
+/// The perfect failure detector P, CGR module 2.6: strong completeness, strong accuracy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Accurate;
+
+/// The eventually perfect failure detector ◇P, CGR module 2.8: strong completeness, eventual strong accuracy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct EventuallyAccurate;
+
+impl Guarantee for Accurate {}
+impl Guarantee for EventuallyAccurate {}
+impl AtLeast<EventuallyAccurate> for Accurate {}

@@ -1,0 +1,133 @@
+//! The publish/subscribe port.
+
+use alloc::boxed::Box;
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::property::{Adapted, Property};
+
+use super::topic::{Topic, TopicFilter};
+use super::watch::Watch;
+use crate::messaging::MessageId;
+
+/// A request to a publish/subscribe client.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Request {
+    /// Publishes an event to all subscribers of its topic.
+    Publish {
+        /// The topic of the event.
+        topic: Topic,
+        /// Whether the broker retains the event for future subscribers, until a newer event on the same topic replaces
+        /// it.
+        retain: bool,
+    },
+    /// Subscribes to the topics that match the filter.
+    Subscribe(TopicFilter),
+    /// Cancels the subscription with this filter.
+    Unsubscribe(TopicFilter),
+    /// Requests a notification when enough matching events occur within a time window.
+    Watch(Watch),
+}
+
+impl fmt::Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Request::Publish { topic, .. } => write!(f, "Publish {topic}"),
+            Request::Subscribe(filter) => write!(f, "Subscribe {filter}"),
+            Request::Unsubscribe(filter) => write!(f, "Unsubscribe {filter}"),
+            Request::Watch(watch) => write!(f, "Watch {watch}"),
+        }
+    }
+}
+
+/// An indication from a publish/subscribe client.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Indication {
+    /// The client published an event.
+    Published {
+        /// The ID of the event.
+        id: MessageId,
+        /// The topic of the event.
+        topic: Topic,
+    },
+    /// The broker accepted the event and is responsible for delivering it.
+    Accepted(MessageId),
+    /// The subscription is now active.
+    Subscribed(TopicFilter),
+    /// The subscription is no longer active.
+    Unsubscribed(TopicFilter),
+    /// The client received an event.
+    Notified {
+        /// The ID of the event.
+        id: MessageId,
+        /// The topic of the event.
+        topic: Topic,
+    },
+    /// The watch is now active.
+    Watching(Watch),
+    /// A subscriber has not yet received an event that this client published.
+    Missed {
+        /// The ID of the event.
+        id: MessageId,
+        /// The subscriber that missed the event.
+        node: NodeId,
+    },
+    /// The broker rejected the event because a subscriber's backlog is full.
+    Rejected(MessageId),
+}
+
+impl fmt::Display for Indication {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Indication::Published { id, topic } => write!(f, "{id} {topic} published"),
+            Indication::Accepted(id) => write!(f, "{id} accepted"),
+            Indication::Subscribed(filter) => write!(f, "subscribed to {filter}"),
+            Indication::Unsubscribed(filter) => write!(f, "unsubscribed from {filter}"),
+            Indication::Notified { id, topic } => write!(f, "{id} {topic}"),
+            Indication::Watching(watch) => write!(f, "watching {watch}"),
+            Indication::Rejected(id) => write!(f, "{id} rejected"),
+            Indication::Missed { id, node } => write!(f, "node {} missed {id}", node.0),
+        }
+    }
+}
+
+/// The port of a publish/subscribe client.
+///
+/// # Examples
+///
+/// ```
+/// use spec::publish_subscribe::{Request, TopicFilter, PubSub, Topic};
+/// use sim_core::kernel::prelude::*;
+///
+/// let filter = TopicFilter(Topic::from("house/+/heat"));
+/// let topic = Topic::from("house/kitchen/heat");
+/// assert!(filter.matches(&topic));
+///
+/// // The subscriber is notified of the event because the filter matches its topic.
+/// let subscribe: Req<PubSub> = Request::Subscribe(filter);
+/// let publish: Req<PubSub> = Request::Publish { topic, retain: false };
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct PubSub;
+
+impl Port for PubSub {
+    type Request = Request;
+    type Indication = Indication;
+}
+
+/// The combined port of the clients and the broker. The broker has no requests or indications.
+pub type PubSubCluster = EitherPort<PubSub, Silent>;
+
+/// Adapts a client property to a cluster that also contains a broker.
+#[must_use]
+pub fn adapt_to_cluster(property: Box<dyn Property<PubSub>>) -> Box<dyn Property<PubSubCluster>> {
+    Box::new(Adapted::new(property, client_side, client_side))
+}
+
+const fn client_side<T>(value: &Either<T, Never>) -> Option<&T> {
+    match value {
+        Either::Left(value) => Some(value),
+        Either::Right(never) => match *never {},
+    }
+}

@@ -1,0 +1,228 @@
+//! RPC services: the application logic that a server executes.
+//!
+//! A service consists of a request type, a reply type, a durable state and a function that applies a request to the
+//! state. It needs no macros. The RPC client and server handle messages, retries and crashes.
+
+mod bank;
+mod combined;
+mod counter;
+mod fenced;
+mod key_value;
+
+use core::fmt::Debug;
+use core::hash::Hash;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use sim_core::kernel::port::Payload;
+use sim_core::kernel::time::LocalTime;
+
+pub use bank::{Bank, BankReply, BankRequest};
+pub use combined::{Combined, CombinedState};
+pub use counter::{Counter, CounterReply, CounterRequest};
+pub use fenced::{FencedRegister, FencedReply, FencedRequest, FencingToken};
+pub use key_value::{KeyValue, KeyValueReply, KeyValueRequest};
+
+/// A deterministic state machine that clients call remotely.
+///
+/// ```
+/// use spec::rpc::{Counter, CounterReply, CounterRequest, Service};
+/// use sim_core::kernel::time::LocalTime;
+///
+/// let (mut state, now) = (Default::default(), LocalTime::default());
+/// assert_eq!(Counter::apply(&mut state, &CounterRequest::Add(2), now), CounterReply::Value(2));
+/// assert!(Counter::is_read_only(&CounterRequest::Read));
+/// ```
+pub trait Service: Clone + Default + Eq + Hash + Debug + 'static {
+    /// Returns whether the reply to this request, or to other requests for the same object, depends on the time. If so,
+    /// the order of the requests alone does not determine the replies.
+    fn is_time_dependent(_request: &Self::Request) -> bool {
+        false
+    }
+
+    /// The request type.
+    type Request: Payload;
+    /// The reply type. It includes application errors, such as insufficient funds.
+    type Reply: Payload;
+    /// The durable state. Its default value is the initial state.
+    type State: Clone + Default + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static;
+
+    /// Applies a request to the state. `now` is the time on the server's wall clock.
+    ///
+    /// The result must depend only on the arguments, because the server applies each request twice: once in memory and
+    /// once on disk.
+    fn apply(state: &mut Self::State, request: &Self::Request, now: LocalTime) -> Self::Reply;
+
+    /// Returns whether the request is read-only in every state. The server may execute such a request repeatedly, and
+    /// does not record it.
+    fn is_read_only(request: &Self::Request) -> bool;
+
+    /// Returns the client's next step after it receives `reply` to `request`. `first_request` is the request that
+    /// started the operation. The default is [`FollowUp::Done`].
+    fn follow_up(
+        _first_request: &Self::Request,
+        _request: &Self::Request,
+        _reply: &Self::Reply,
+    ) -> FollowUp<Self::Request> {
+        FollowUp::Done
+    }
+
+    /// Returns the ID of the object that the request accesses. Each object's history is checked separately, so a
+    /// request must access only one object.
+    fn object_id(_request: &Self::Request) -> u64 {
+        0
+    }
+
+    /// Returns the request's fencing token if it is a write under a lease.
+    fn fencing_token(_request: &Self::Request) -> Option<FencingToken> {
+        None
+    }
+
+    /// Returns `false` if the reply shows that the service rejected the request without changing its state.
+    ///
+    /// If this method returns `false` for a request and a reply, [`Service::apply`] must leave the state unchanged
+    /// whenever it returns that reply to that request. The linearizability checker relies on this rule.
+    fn took_effect(_request: &Self::Request, _reply: &Self::Reply) -> bool {
+        true
+    }
+}
+
+/// A client's next step after a call completes.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum FollowUp<R> {
+    /// The operation is complete.
+    Done,
+    /// Make this call immediately.
+    Next(R),
+    /// Back off and then make this call, because the operation conflicted with another client.
+    Retry(R),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim_core::kernel::text::Text;
+    use sim_core::kernel::time::SimDuration;
+
+    fn time_ms(ms: u64) -> LocalTime {
+        LocalTime::default().after(SimDuration::from_millis(ms))
+    }
+
+    fn text(text: &str) -> Text {
+        Text::from(text)
+    }
+
+    #[test]
+    fn compare_and_set_requires_current_version() {
+        let mut state = Default::default();
+        let mut apply = |request| KeyValue::apply(&mut state, &request, time_ms(0));
+        let (key, one, two) = (text("k"), text("1"), text("2"));
+        let compare_and_set = |version, value: &Text| KeyValueRequest::CompareAndSet {
+            key: key.clone(),
+            version,
+            value: value.clone(),
+        };
+        assert_eq!(
+            apply(KeyValueRequest::Get(key.clone())),
+            KeyValueReply::Absent
+        );
+        assert_eq!(apply(compare_and_set(0, &one)), KeyValueReply::Stored(1));
+        assert_eq!(
+            apply(compare_and_set(0, &two)),
+            KeyValueReply::VersionMismatch(1)
+        );
+        assert_eq!(apply(compare_and_set(1, &two)), KeyValueReply::Stored(2));
+        assert_eq!(
+            apply(KeyValueRequest::Get(key)),
+            KeyValueReply::Value(two, 2)
+        );
+    }
+
+    /// An update reads, issues a compare-and-set, and retries on a conflict.
+    #[test]
+    fn update_retries_compare_and_set_on_conflict() {
+        let update = KeyValueRequest::Update(text("k"), text("v"));
+        let compare_and_set = |version| KeyValueRequest::CompareAndSet {
+            key: text("k"),
+            version,
+            value: text("v"),
+        };
+        let follow_up =
+            |request: &KeyValueRequest, reply| KeyValue::follow_up(&update, request, &reply);
+        let read = KeyValueReply::Value(text("old"), 4);
+        assert_eq!(follow_up(&update, read), FollowUp::Next(compare_and_set(4)));
+        assert_eq!(
+            follow_up(&update, KeyValueReply::Absent),
+            FollowUp::Next(compare_and_set(0))
+        );
+        let stale = follow_up(&compare_and_set(4), KeyValueReply::VersionMismatch(5));
+        assert_eq!(stale, FollowUp::Retry(update.clone()));
+        assert_eq!(
+            follow_up(&compare_and_set(4), KeyValueReply::Stored(5)),
+            FollowUp::Done
+        );
+        let get = KeyValueRequest::Get(text("k"));
+        let plain_get = KeyValue::follow_up(&get, &get, &KeyValueReply::Absent);
+        assert_eq!(plain_get, FollowUp::Done);
+    }
+
+    #[test]
+    fn bank_rejects_overdrafts_and_conserves_money() {
+        let mut state = Default::default();
+        let mut apply = |request| Bank::apply(&mut state, &request, time_ms(0));
+        let (ann, bob) = (text("ann"), text("bob"));
+        let transfer = |from: &Text, to: &Text, amount| {
+            BankRequest::Transfer(from.clone(), to.clone(), amount)
+        };
+        assert_eq!(
+            apply(BankRequest::Deposit(ann.clone(), 10)),
+            BankReply::Balance(10)
+        );
+        assert_eq!(
+            apply(transfer(&ann, &bob, 11)),
+            BankReply::InsufficientFunds(10)
+        );
+        assert_eq!(apply(transfer(&ann, &bob, 4)), BankReply::Balance(6));
+        assert_eq!(apply(transfer(&ann, &ann, 4)), BankReply::Balance(6));
+        assert_eq!(apply(BankRequest::Balance(bob)), BankReply::Balance(4));
+        assert_eq!(apply(BankRequest::Withdraw(ann, 6)), BankReply::Balance(0));
+    }
+
+    #[test]
+    fn fencing_rejects_stale_token() {
+        let lease = |value| FencedRequest::Guarded {
+            value: text(value),
+            term: SimDuration::from_millis(10),
+            fenced: true,
+        };
+        let write = |token, fenced| FencedRequest::Write {
+            value: text("late"),
+            token: FencingToken(token),
+            fenced,
+        };
+        let mut state = Default::default();
+        let mut apply = |ms, request| FencedRegister::apply(&mut state, &request, time_ms(ms));
+        assert_eq!(apply(0, lease("a")), FencedReply::Granted(FencingToken(1)));
+        assert_eq!(apply(9, lease("b")), FencedReply::Busy);
+        assert_eq!(apply(10, lease("b")), FencedReply::Granted(FencingToken(2)));
+        assert_eq!(
+            apply(11, write(1, true)),
+            FencedReply::StaleToken(FencingToken(2))
+        );
+        assert_eq!(apply(11, write(1, false)), FencedReply::Written);
+        assert_eq!(
+            apply(12, FencedRequest::Release(FencingToken(1))),
+            FencedReply::Released
+        );
+        assert_eq!(
+            apply(12, lease("c")),
+            FencedReply::Busy,
+            "the second client still holds the lease"
+        );
+        assert_eq!(
+            apply(13, FencedRequest::Release(FencingToken(2))),
+            FencedReply::Released
+        );
+        assert_eq!(apply(14, lease("c")), FencedReply::Granted(FencingToken(3)));
+    }
+}
