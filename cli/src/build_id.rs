@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::SystemTime;
 
-use scenarios::run_directory;
+use scenarios::storage::run_directory;
 
-use crate::console::Console;
+use crate::output::console::Console;
 
 static BUILD_ID: OnceLock<String> = OnceLock::new();
 

@@ -80,7 +80,7 @@ fn collect_scenario_files(dir: &Path, scenario_files: &mut Vec<PathBuf>) -> Resu
         // outputs.
         let is_resolved_scenario = path
             .file_name()
-            .is_some_and(|name| name == scenarios::run_directory::RESOLVED);
+            .is_some_and(|name| name == scenarios::storage::run_directory::RESOLVED);
         if path.is_symlink() || is_resolved_scenario {
             continue;
         } else if path.is_dir() {

@@ -10,8 +10,8 @@ use std::time::Duration;
 use signal_hook::consts::SIGINT;
 use signal_hook::flag;
 
-use crate::console::{ColorChoice, Console};
 use crate::exit::Exit;
+use crate::output::console::{ColorChoice, Console};
 
 /// Interval at which the signal flag is polled. Windows has no way to block until `signal-hook` receives a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

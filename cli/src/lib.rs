@@ -12,42 +12,15 @@
 
 mod args;
 mod build_id;
-mod bundle;
-mod check;
-mod check_history;
-mod compare;
-mod console;
-mod diff;
+mod commands;
 mod event_filter;
 mod exit;
-mod explain;
-mod export;
 mod files;
 mod interrupt;
-mod list;
-mod merge;
-mod new;
-mod over_time;
+mod output;
 mod panics;
 mod plan;
-mod plot;
 mod profile;
-mod progress;
-mod reference;
-mod report;
-mod run;
-mod run_index;
-mod run_report;
-mod seeds;
-mod show;
-mod shrink;
-mod sweep;
-mod sweep_table;
-mod trace;
-mod udp;
-mod validate;
-mod view;
-mod write;
 
 use std::fmt;
 use std::path::Path;
@@ -56,8 +29,8 @@ use std::thread;
 
 use args::{Cli, Command};
 use clap::{CommandFactory, Parser};
-use console::Console;
 use exit::Exit;
+use output::console::Console;
 use ron::Options;
 use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
@@ -157,31 +130,33 @@ fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
 
 fn parse_command(out: Console, registry: &Registry, command: &Command) -> Exit {
     for (root, run) in stored_runs(command) {
-        bundle::verify_bundle(out, registry, root, run);
+        commands::bundle::verify_bundle(out, registry, root, run);
     }
     match command {
-        Command::Run(args) => run::run(out, registry, args),
-        Command::Check(args) => check::check(out, registry, args),
-        Command::Shrink(args) => shrink::shrink(out, registry, args),
-        Command::Sweep(args) => sweep::sweep(out, registry, args),
-        Command::Merge(args) => merge::merge(out, args),
-        Command::Compare(args) => compare::compare(out, registry, args),
-        Command::Plot(args) => plot::plot(out, registry, args),
-        Command::Report(args) => report::report(out, registry, args),
-        Command::Validate(args) => validate::validate(out, registry, args),
-        Command::List(args) => list::list(out, registry, args),
-        Command::Explain(args) => explain::explain(out, registry, args),
-        Command::Show(args) => show::show(out, args),
-        Command::CheckHistory(args) => check_history::check_history(out, args),
-        Command::View(args) => view::view(out, registry, args),
-        Command::Diff(args) => diff::diff(out, registry, args),
-        Command::Bundle(args) => bundle::bundle(out, registry, args),
-        Command::Export(args) => export::export(out.exiting_on_closed_pipe(), registry, args),
-        Command::Trace(args) => trace::trace(out.exiting_on_closed_pipe(), args),
-        Command::Udp(command) => udp::udp(out, registry, command),
-        Command::Replay(args) => udp::replay(out, registry, args),
-        Command::Keygen(args) => udp::keygen(out, args),
-        Command::New(kind) => new::new(out, registry, kind),
+        Command::Run(args) => commands::run::run(out, registry, args),
+        Command::Check(args) => commands::check::check(out, registry, args),
+        Command::Shrink(args) => commands::shrink::shrink(out, registry, args),
+        Command::Sweep(args) => commands::sweep::sweep(out, registry, args),
+        Command::Merge(args) => commands::merge::merge(out, args),
+        Command::Compare(args) => commands::compare::compare(out, registry, args),
+        Command::Plot(args) => commands::plot::plot(out, registry, args),
+        Command::Report(args) => commands::report::report(out, registry, args),
+        Command::Validate(args) => commands::validate::validate(out, registry, args),
+        Command::List(args) => commands::list::list(out, registry, args),
+        Command::Explain(args) => commands::explain::explain(out, registry, args),
+        Command::Show(args) => commands::show::show(out, args),
+        Command::CheckHistory(args) => commands::check_history::check_history(out, args),
+        Command::View(args) => commands::view::view(out, registry, args),
+        Command::Diff(args) => commands::diff::diff(out, registry, args),
+        Command::Bundle(args) => commands::bundle::bundle(out, registry, args),
+        Command::Export(args) => {
+            commands::export::export(out.exiting_on_closed_pipe(), registry, args)
+        }
+        Command::Trace(args) => commands::trace::trace(out.exiting_on_closed_pipe(), args),
+        Command::Udp(command) => commands::udp::udp(out, registry, command),
+        Command::Replay(args) => commands::udp::replay(out, registry, args),
+        Command::Keygen(args) => commands::udp::keygen(out, args),
+        Command::New(kind) => commands::new::new(out, registry, kind),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(*shell, &mut Cli::command(), "stormglass", &mut script);

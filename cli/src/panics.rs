@@ -6,8 +6,8 @@ use scenarios::run::{ProtocolPanic, record_panic_location};
 use sim_core::kernel::property::Moment;
 use sim_core::kernel::time::SimTime;
 
-use crate::console::Console;
 use crate::exit::Exit;
+use crate::output::console::Console;
 
 /// Runs `command`. If it panics, prints the panic and asks the user to report a bug.
 pub fn catch_internal_errors(out: Console, command: impl FnOnce() -> Exit) -> Exit {

@@ -10,9 +10,9 @@ use scenarios::format::{
 use scenarios::registry::Registry;
 
 use crate::args::OverrideArgs;
-use crate::console::Console;
 use crate::exit::Exit;
 use crate::files::{self, ReadError};
+use crate::output::console::Console;
 
 /// A scenario or a variant that is about to run.
 pub struct PlannedRun {

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use scenarios::run_directory::latest;
+use scenarios::storage::run_directory::latest;
 use tempfile::TempDir;
 
 /// Runs the command in a directory and returns its output and exit code.

@@ -13,8 +13,8 @@ use std::fmt;
 
 use divan::counter::ItemsCount;
 use divan::{Bencher, black_box};
+use protocols::broadcast::{Basic, Broadcast, Eager, Originator, Relaying};
 use protocols::link::AssumedLink;
-use protocols::multicast::{Basic, Broadcast, Eager, Originator, Relaying};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::canonical::StableHasher;
 use sim_core::kernel::prelude::*;

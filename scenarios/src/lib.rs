@@ -8,11 +8,9 @@
 
 #![forbid(unsafe_code)]
 
-pub mod bundle;
 pub mod engine_builder;
 pub mod format;
 pub mod history;
-pub mod json;
 pub mod library;
 pub mod marks;
 pub mod metrics;
@@ -21,13 +19,12 @@ mod pool;
 pub mod port_spec;
 mod ports;
 pub mod protocol_spec;
-mod reader;
 pub mod registry;
 pub mod run;
-pub mod run_directory;
 pub mod search;
+pub mod storage;
 pub mod sweep;
+mod syntax;
 pub mod testing;
-pub mod trace;
 
 pub use ports::{Services, parse_header_filters, parse_message_body};

@@ -6,7 +6,7 @@ use std::fmt;
 use std::io::{self, Read, Seek, Write};
 use std::sync::Mutex;
 
-use scenarios::trace::{TraceHeader, TraceReader, TraceWriter};
+use scenarios::storage::trace::{TraceHeader, TraceReader, TraceWriter};
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;

@@ -1,9 +1,9 @@
 //! Byzantine attacks on protocols that assume only crash faults.
 
+use protocols::broadcast::property::checker;
+use protocols::broadcast::{Basic, Broadcast, Eager, Multicast, Originator, Relaying, Reliable};
 use protocols::byzantine::{Byzantine, ByzantineBehavior};
 use protocols::link::AssumedLink;
-use protocols::multicast::property::checker;
-use protocols::multicast::{Basic, Broadcast, Eager, Multicast, Originator, Relaying, Reliable};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::text::Text;

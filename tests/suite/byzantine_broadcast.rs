@@ -1,12 +1,12 @@
 //! Byzantine broadcasts: their properties hold with N > 3f and can be violated without that bound.
 
-use protocols::byzantine::{Byzantine, ByzantineBehavior};
-use protocols::link::AssumedLink;
-use protocols::multicast::property::{Guarantees, checker};
-use protocols::multicast::{
+use protocols::broadcast::property::{Guarantees, checker};
+use protocols::broadcast::{
     Amplification, AuthenticatedEcho, Broadcast, ByzantineReliable, Deliver, DoubleEcho, Multicast,
     Quorums, SignedEcho,
 };
+use protocols::byzantine::{Byzantine, ByzantineBehavior};
+use protocols::link::AssumedLink;
 use protocols::signature::{SignatureKeys, SignatureScheme};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;

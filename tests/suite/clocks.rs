@@ -2,13 +2,13 @@
 //! clocks.
 
 use proptest::prelude::{Strategy, any, prop_assert, prop_assert_eq, proptest};
+use protocols::broadcast::{Basic, BestEffort, Broadcast};
 use protocols::clock::property::{assertable, checker};
 use protocols::clock::{
     AnyClock, Clock, ClockKind, HybridClock, HybridTime, LamportClock, LamportTime, Timestamp,
     Timestamping, VectorClock, VectorTime,
 };
 use protocols::link::AssumedLink;
-use protocols::multicast::{Basic, BestEffort, Broadcast};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;

@@ -1,7 +1,7 @@
 //! Tests that the failure detector properties catch injected bugs, and how long a timeout must be for accuracy.
 
-use protocols::detector::property::{Guarantees, checker};
-use protocols::detector::{
+use protocols::detectors::property::{Guarantees, checker};
+use protocols::detectors::{
     Detector, DetectorEvent, EventuallyAccurate, ExcludeOnTimeout, FixedTimeout, Heartbeats,
     IncreasingTimeout,
 };

@@ -1,9 +1,9 @@
 //! Gossip dissemination metrics: each mutant changes its own metric and no other.
 
+use protocols::broadcast::property::Dissemination;
+use protocols::broadcast::{Broadcast, Multicast, Probabilistic};
 use protocols::gossip::{Data, Fanout, Push};
 use protocols::link::AssumedLink;
-use protocols::multicast::property::Dissemination;
-use protocols::multicast::{Broadcast, Multicast, Probabilistic};
 use scenarios::metrics::{MetricValue, Metrics};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
@@ -42,7 +42,7 @@ impl Protocol for UpperMutant {
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let delayed_delivery = protocols::multicast::Deliver {
+        let delayed_delivery = protocols::broadcast::Deliver {
             origin: NodeId(0),
             payload: FIRST_PAYLOAD,
         };
@@ -58,7 +58,7 @@ impl Protocol for UpperMutant {
                 }
                 Bug::CreatesMessage => {
                     fx.indicate(delivery.clone());
-                    fx.indicate(protocols::multicast::Deliver {
+                    fx.indicate(protocols::broadcast::Deliver {
                         payload: 99,
                         ..delivery
                     });

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use protocols::broadcast::{Basic, Broadcast, Eager, Originator, Relaying};
 use protocols::link::AssumedLink;
-use protocols::multicast::{Basic, Broadcast, Eager, Originator, Relaying};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Fault, Setup, Sim, Trigger};

@@ -144,7 +144,7 @@ fn the_kernel_never_imports_the_engine() {
 #[test]
 fn parser_contains_no_scenario_keywords() {
     assert_no_code_contains(
-        "scenarios/src/reader",
+        "scenarios/src/syntax",
         &["crate::format", "crate::overlay", "crate::run"],
         "the parser must not depend on the scenario format",
     );

@@ -1,7 +1,7 @@
 //! Tests how clock drift and safety margins affect leases, and checks that the lease properties catch injected bugs.
 
-use protocols::lease::property::{ASSERTABLE, checker};
-use protocols::lease::{Indication, Lease, LeaseManager, Request, Settings};
+use protocols::coordination::lease::property::{ASSERTABLE, checker};
+use protocols::coordination::lease::{Indication, Lease, LeaseManager, Request, Settings};
 use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};

@@ -3,11 +3,11 @@
 mod atomic_commit;
 mod consensus;
 
-use protocols::link::AssumedLink;
-use protocols::multicast::property::{Guarantees, checker};
-use protocols::multicast::{
+use protocols::broadcast::property::{Guarantees, checker};
+use protocols::broadcast::{
     Basic, Broadcast, Deliver, Eager, Multicast, Originator, Relaying, Reliable,
 };
+use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{
     CheckResult, Moment, Observation, Property, Quiescence, RunEnd, Violation,
@@ -222,12 +222,12 @@ fn every_guaranteed_property_has_a_checker() {
         }
     }
     assert_checkers_exist::<Reliable>();
-    assert_checkers_exist::<protocols::multicast::BestEffort>();
-    assert_checkers_exist::<protocols::multicast::Uniform>();
-    assert_checkers_exist::<protocols::multicast::Probabilistic>();
-    assert_checkers_exist::<protocols::multicast::FifoOrder>();
-    assert_checkers_exist::<protocols::multicast::CausalOrder>();
-    assert_checkers_exist::<protocols::multicast::TotalOrder>();
-    assert_checkers_exist::<protocols::multicast::Consistent>();
-    assert_checkers_exist::<protocols::multicast::ByzantineReliable>();
+    assert_checkers_exist::<protocols::broadcast::BestEffort>();
+    assert_checkers_exist::<protocols::broadcast::Uniform>();
+    assert_checkers_exist::<protocols::broadcast::Probabilistic>();
+    assert_checkers_exist::<protocols::broadcast::FifoOrder>();
+    assert_checkers_exist::<protocols::broadcast::CausalOrder>();
+    assert_checkers_exist::<protocols::broadcast::TotalOrder>();
+    assert_checkers_exist::<protocols::broadcast::Consistent>();
+    assert_checkers_exist::<protocols::broadcast::ByzantineReliable>();
 }

@@ -1,7 +1,7 @@
 //! Liveness obligations: met in time, met late, or still pending when the run ends.
 
-use protocols::multicast::property::{Guarantees, checker};
-use protocols::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
+use protocols::broadcast::property::{Guarantees, checker};
+use protocols::broadcast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
     CheckResult, Disruptions, Moment, Observation, Property, Quiescence, RunEnd,

@@ -1,15 +1,15 @@
 //! Tests ordered multicast. Each mutant violates its property, and each ordering holds for any delays. If the ordering
 //! layer is removed, the ordering is violated at the expected rate.
 
-use protocols::link::{AssumedLink, IdentityLink};
-use protocols::multicast::property::{Guarantees, checker};
-use protocols::multicast::{
+use protocols::broadcast::order::{
+    CausalPast, CausalWaiting, FifoBySequence, FixedSequencer, Isis, LamportOrder, SequencerVariant,
+};
+use protocols::broadcast::property::{Guarantees, checker};
+use protocols::broadcast::{
     AnyMulticast, Basic, BestEffort, Broadcast, CausalOrder, Deliver, FifoOrder, Multicast,
     MulticastKind, Reliable, TotalOrder,
 };
-use protocols::order::{
-    CausalPast, CausalWaiting, FifoBySequence, FixedSequencer, Isis, LamportOrder, SequencerVariant,
-};
+use protocols::link::{AssumedLink, IdentityLink};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sim_core::kernel::prelude::*;

@@ -1,8 +1,8 @@
 //! Register tests: lost writes under each kind of timestamp, and mutants that violate the register properties.
 
 use protocols::link::AssumedLink;
-use protocols::register::property::{ASSERTABLE, checker};
-use protocols::register::{LastWriterWins, Register, RegisterOperation, Reply, TimestampKind};
+use protocols::replication::property::{ASSERTABLE, checker};
+use protocols::replication::{LastWriterWins, Register, RegisterOperation, Reply, TimestampKind};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};
 use sim_core::kernel::time::SimTime;

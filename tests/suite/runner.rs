@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use protocols::multicast::{BestEffort, Broadcast, Deliver, Multicast};
+use protocols::broadcast::{BestEffort, Broadcast, Deliver, Multicast};
 use scenarios::format::{
     Fields, MarkInfo, MessageComplexity, Overrides, ProtocolInfo, Sources, read,
 };

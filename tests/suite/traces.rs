@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{Run, RunOptions};
-use scenarios::trace::{TraceHeader, TraceReader, TraceWriter};
+use scenarios::storage::trace::{TraceHeader, TraceReader, TraceWriter};
 use sim_core::kernel::canonical::StableHasher;
 use sim_core::trace::text;
 

@@ -104,7 +104,7 @@ impl TestWorkspace {
 
     /// Returns a path in the run directory of the scenario's latest UDP run.
     pub fn latest_path(&self, name: &str) -> PathBuf {
-        scenarios::run_directory::latest(&self.path("runs")).join(name)
+        scenarios::storage::run_directory::latest(&self.path("runs")).join(name)
     }
 }
 

@@ -1,6 +1,6 @@
 //! `BestEffortMulticast`: best-effort broadcast that sends each message once to every node.
 
-use protocols::multicast::{Basic, BestEffort, Multicast};
+use protocols::broadcast::{Basic, BestEffort, Multicast};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;

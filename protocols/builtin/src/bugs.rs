@@ -134,7 +134,7 @@ pub static SAGA: Vocabulary = Vocabulary::new(
 
 #[cfg(test)]
 mod tests {
-    use protocols::raft::Bug;
+    use protocols::consensus::raft::Bug;
 
     #[test]
     fn every_raft_bug_has_a_description() {

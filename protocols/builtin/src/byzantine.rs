@@ -1,6 +1,6 @@
 //! `AuthenticatedEcho`, `SignedEcho` and `Bracha`: Byzantine consistent and reliable broadcast.
 
-use protocols::multicast::{
+use protocols::broadcast::{
     Amplification, AuthenticatedEcho as Echo, ByzantineReliable, Consistent, DoubleEcho,
     DoubleEchoMessage, EchoMessage, Multicast, Quorums, SignedEcho as Signing, SignedEchoMessage,
 };

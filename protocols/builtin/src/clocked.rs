@@ -1,7 +1,7 @@
 //! `ClockedMulticast`: best-effort broadcast that timestamps each broadcast and delivery.
 
+use protocols::broadcast::{Basic, BestEffort};
 use protocols::clock::{AnyClock, AnyTime, ClockKind, Clocked, Timed, Timestamping};
-use protocols::multicast::{Basic, BestEffort};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;

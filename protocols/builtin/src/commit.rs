@@ -1,6 +1,6 @@
 //! `TwoPhaseCommit` and `ThreePhaseCommit`: atomic commit of a distributed transaction.
 
-use protocols::atomic_commit::{
+use protocols::coordination::atomic_commit::{
     AtomicCommit, ThreePhase, ThreePhaseMessage, ThreePhaseSettings, TwoPhase, TwoPhaseMessage,
     TwoPhaseSettings,
 };

@@ -4,7 +4,7 @@ use sim_core::kernel::time::SimDuration;
 
 use scenarios::format::{Fields, Form, MarkInfo, positive_time};
 
-/// The mark that [`ExcludeOnTimeout`](protocols::detector::ExcludeOnTimeout) emits when it detects a crash.
+/// The mark that [`ExcludeOnTimeout`](protocols::detectors::ExcludeOnTimeout) emits when it detects a crash.
 pub(super) const PROCESS_DETECTED: MarkInfo = MarkInfo {
     name: "process_detected",
     description: "a node missed a heartbeat period and was declared crashed",

@@ -1,6 +1,6 @@
 //! Failure detectors. They accept no requests, so their workloads have no operations.
 
-use protocols::detector::{
+use protocols::detectors::{
     AccrualSettings, Accurate, Detector, EventuallyAccurate, ExcludeOnTimeout, FixedTimeout,
     Heartbeat, HeartbeatMessage, Heartbeats, IncreasingTimeout, InterArrivalModel, MAX_PHI,
     MAX_WINDOW_SIZE, PhiAccrual,

@@ -1,6 +1,6 @@
 //! `EagerMulticast`: reliable broadcast in which each node relays a message on first receipt.
 
-use protocols::multicast::{Basic, DataMessage, Eager, Multicast, Originator, Relaying, Reliable};
+use protocols::broadcast::{Basic, DataMessage, Eager, Multicast, Originator, Relaying, Reliable};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;

@@ -1,11 +1,11 @@
 //! Parsing and validation of the queues, exchanges and bindings of `Queue`. The terms follow RabbitMQ's definitions
 //! format.
 
-use protocols::messaging::{MessagingRequest, Publish};
-use protocols::queue::{
+use protocols::messaging::queue::{
     Binding, Exchange, ExchangeType, FieldPolicy, HeaderMatch, QueueLimit, QueueSettings,
     RoutingTable,
 };
+use protocols::messaging::{MessagingRequest, Publish};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::SimDuration;

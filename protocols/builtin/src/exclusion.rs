@@ -1,6 +1,6 @@
 //! Mutual exclusion algorithms: `CentralServer`, `TokenRing`, `LamportExclusion`, `RicartAgrawala` and `Maekawa`.
 
-use protocols::exclusion::{self as layers, AutoExit, Exclusion, MaekawaBug};
+use protocols::coordination::exclusion::{self as layers, AutoExit, Exclusion, MaekawaBug};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Fifo, Link, Perfect};
 use sim_core::kernel::protocol::Protocol;

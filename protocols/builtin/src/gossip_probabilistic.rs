@@ -1,10 +1,10 @@
 //! `EagerProbabilistic`, `LazyProbabilistic` and `LazyPush`: gossip protocols without periodic rounds.
 
+use protocols::broadcast::{Multicast, Probabilistic};
 use protocols::gossip::{
     EagerGossipMessage, EagerProbabilistic as EagerLayer, LazyMessage,
     LazyProbabilistic as LazyLayer, LazyPush as LazyPushLayer, LazyPushMessage, LazySettings,
 };
-use protocols::multicast::{Multicast, Probabilistic};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;

@@ -1,7 +1,7 @@
 //! `PushGossip`: each node forwards a new message to a few random peers.
 
+use protocols::broadcast::{Multicast, Probabilistic};
 use protocols::gossip::{Data, Fanout, Push};
-use protocols::multicast::{Multicast, Probabilistic};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;

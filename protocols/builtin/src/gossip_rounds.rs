@@ -1,11 +1,11 @@
 //! `RumorMongering` and `AntiEntropy`: round-based epidemic protocols.
 
+use protocols::broadcast::{Multicast, Probabilistic};
 use protocols::gossip::{
     AntiEntropy as Comparer, AntiEntropyMessage, AntiEntropySettings, ContactMode, ExchangeMode,
     FeedbackMode, LossOfInterest, RoundModel, Rounds, RumorMessage, RumorMongering as Monger,
     RumorSettings,
 };
-use protocols::multicast::{Multicast, Probabilistic};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;

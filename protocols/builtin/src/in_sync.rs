@@ -1,8 +1,10 @@
 //! `InSyncReplicas`: a partitioned log with leader-follower replication, as in Kafka.
 
+use protocols::messaging::partitioned_log::in_sync::{
+    Acks, IsrServer, LeaderRouter, Message, ServerSettings,
+};
+use protocols::messaging::partitioned_log::{LogConsumer, LogConsumerSettings};
 use protocols::messaging::{Messaging, MessagingCluster, Producer, ProducerSettings};
-use protocols::partitioned_log::in_sync::{Acks, IsrServer, LeaderRouter, Message, ServerSettings};
-use protocols::partitioned_log::{LogConsumer, LogConsumerSettings};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link, Req};

@@ -1,9 +1,9 @@
 //! `IpMulticast`: sends one packet to the group and repairs losses with NACKs or ACKs.
 
-use protocols::multicast::ip::{
+use protocols::broadcast::ip::{
     IpMulticast as Layer, IpMulticastMessage, RepairMode, RepairSource, Settings,
 };
-use protocols::multicast::{BestEffort, Multicast};
+use protocols::broadcast::{BestEffort, Multicast};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};
 use sim_core::kernel::protocol::Protocol;

@@ -1,10 +1,10 @@
 //! `IsisMulticast`: total order broadcast in which the nodes agree on a priority for each message.
 
-use protocols::link::IdentityLink;
-use protocols::multicast::{
+use protocols::broadcast::order::{Isis, IsisMessage, PriorityProposal};
+use protocols::broadcast::{
     AnyMulticast, AnyMulticastMessage, BestEffort, Multicast, MulticastKind, TotalOrder,
 };
-use protocols::order::{Isis, IsisMessage, PriorityProposal};
+use protocols::link::IdentityLink;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};

@@ -1,7 +1,7 @@
 //! `LamportMulticast`: total order broadcast by Lamport timestamps.
 
-use protocols::multicast::{Multicast, TotalOrder};
-use protocols::order::{LamportOrder, LamportOrderMessage};
+use protocols::broadcast::order::{LamportOrder, LamportOrderMessage};
+use protocols::broadcast::{Multicast, TotalOrder};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Fifo, Link};
 use sim_core::kernel::protocol::Protocol;

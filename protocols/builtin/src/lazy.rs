@@ -1,7 +1,7 @@
 //! `LazyMulticast`: reliable broadcast that relays only the messages of crashed senders.
 
-use protocols::detector::{ExcludeOnTimeout, HeartbeatMessage};
-use protocols::multicast::{Basic, DataMessage, Lazy, Multicast, Reliable};
+use protocols::broadcast::{Basic, DataMessage, Lazy, Multicast, Reliable};
+use protocols::detectors::{ExcludeOnTimeout, HeartbeatMessage};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};

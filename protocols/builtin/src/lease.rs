@@ -1,6 +1,6 @@
 //! `LeaseManager`: a distributed lock with time-limited leases.
 
-use protocols::lease::{Lease, LeaseManager as Layer, Message, Settings};
+use protocols::coordination::lease::{Lease, LeaseManager as Layer, Message, Settings};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};
 use sim_core::kernel::protocol::Protocol;

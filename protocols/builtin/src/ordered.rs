@@ -3,12 +3,12 @@
 use std::fmt::Debug;
 use std::marker::PhantomData;
 
-use protocols::multicast::property::Guarantees;
-use protocols::multicast::{
-    AnyMulticast, AnyMulticastMessage, CausalOrder, FifoOrder, Multicast, MulticastKind, Reliable,
-};
-use protocols::order::{
+use protocols::broadcast::order::{
     CausalPast, CausalPastMessage, CausalWaiting, FifoBySequence, FifoMessage, VectorClockMessage,
+};
+use protocols::broadcast::property::Guarantees;
+use protocols::broadcast::{
+    AnyMulticast, AnyMulticastMessage, CausalOrder, FifoOrder, Multicast, MulticastKind, Reliable,
 };
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Payload, Perfect};

@@ -2,14 +2,14 @@
 
 use std::ops::Range;
 
-use protocols::messaging::{
-    Durability, MAX_QUEUES, MessageBody, Messaging, MessagingCluster, MessagingRequest, Producer,
-    ProducerSettings, Replay, UnknownVersionPolicy,
-};
-use protocols::partitioned_log::{
+use protocols::messaging::partitioned_log::{
     Broker, BrokerSettings, CommitMode, ConsumerGroups, EventStyle, LogConsumer,
     LogConsumerSettings, LogLimits, Message, OffsetReset, Partitioner, RebalanceProtocol,
     Retention,
+};
+use protocols::messaging::{
+    Durability, MAX_QUEUES, MessageBody, Messaging, MessagingCluster, MessagingRequest, Producer,
+    ProducerSettings, Replay, UnknownVersionPolicy,
 };
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;

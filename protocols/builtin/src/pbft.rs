@@ -1,6 +1,6 @@
 //! `Pbft`: Byzantine fault-tolerant state machine replication.
 
-use protocols::pbft::{Bug, Message, Pbft as Layer, Settings};
+use protocols::consensus::pbft::{Bug, Message, Pbft as Layer, Settings};
 use protocols::replicated_log::ReplicatedLog;
 use protocols::request_ids::{CommandWithId, RequestIds};
 use protocols::signature::{SignatureKeys, SignatureScheme};

@@ -1,14 +1,14 @@
 //! `Queue`: a message broker between producers and competing consumers.
 
 use protocols::link::BatchConfig;
+use protocols::messaging::partitioned_log::EventStyle;
+use protocols::messaging::queue::{
+    AckMode, Broker, BrokerSettings, ConfirmMode, Consumer, ConsumerSettings, FieldPolicy, Message,
+    MirrorSettings, Overflow, PollSettings, QueueLimit, QueueOrdering, UnknownVersionPolicy,
+};
 use protocols::messaging::{
     Durability, MessageBody, Messaging, MessagingCluster, Producer, ProducerSettings,
     PublishStrategy,
-};
-use protocols::partitioned_log::EventStyle;
-use protocols::queue::{
-    AckMode, Broker, BrokerSettings, ConfirmMode, Consumer, ConsumerSettings, FieldPolicy, Message,
-    MirrorSettings, Overflow, PollSettings, QueueLimit, QueueOrdering, UnknownVersionPolicy,
 };
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;

@@ -1,10 +1,10 @@
 //! `QuorumLog`: a partitioned log that is replicated with Raft.
 
+use protocols::consensus::raft::{Message as LogMessage, Raft, Settings};
 use protocols::link::{IdentityLink, SharedLink};
+use protocols::messaging::partitioned_log::in_sync::{LeaderRouter, Message};
+use protocols::messaging::partitioned_log::{LogConsumer, QuorumBroker, QuorumCommand};
 use protocols::messaging::{Messaging, MessagingCluster, Producer};
-use protocols::partitioned_log::in_sync::{LeaderRouter, Message};
-use protocols::partitioned_log::{LogConsumer, QuorumBroker, QuorumCommand};
-use protocols::raft::{Message as LogMessage, Raft, Settings};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link, Req};

@@ -1,6 +1,6 @@
 //! `Raft`: leader-based consensus on a replicated log.
 
-use protocols::raft::{Bug, Message, Raft as Layer, ReadMode, Settings};
+use protocols::consensus::raft::{Bug, Message, Raft as Layer, ReadMode, Settings};
 use protocols::replicated_log::{LogRequest, ReplicatedLog};
 use protocols::request_ids::{CommandWithId, RequestIds};
 use sim_core::kernel::id::NodeId;

@@ -1,6 +1,6 @@
 //! Replicated registers: the eventually consistent `LastWriterWins` and the linearizable `QuorumRegister`.
 
-use protocols::register::{
+use protocols::replication::{
     Atomic, LastWriterWins as Layer, QuorumMessage, QuorumRegister as OnQuorums, QuorumSettings,
     Register, RequestTargets, TimestampKind, Update,
 };

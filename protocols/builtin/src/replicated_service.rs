@@ -1,7 +1,7 @@
 //! `ReplicatedService`: an RPC service that is replicated with Raft.
 
+use protocols::consensus::raft::{Message as LogMessage, Raft, ReadMode, Settings};
 use protocols::link::{IdentityLink, SharedLink};
-use protocols::raft::{Message as LogMessage, Raft, ReadMode, Settings};
 use protocols::rpc::{
     CallPolicy, Client, CommitRecord, DedupRetention, LoadBalancing, Message, ReplicatedServer,
     Rpc, Service,

@@ -1,7 +1,7 @@
 //! `Saga`: a transaction with one step at each of several services. If a service rejects its step, the earlier steps
 //! are compensated.
 
-use protocols::saga::{
+use protocols::coordination::saga::{
     Bug, Coordinator, CoordinatorSettings, Message, SagaCluster, SagaService, ServiceSettings,
 };
 use sim_core::kernel::either::Either;

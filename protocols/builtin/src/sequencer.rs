@@ -1,10 +1,12 @@
 //! `SequencerMulticast`: total order broadcast with a fixed sequencer.
 
-use protocols::link::IdentityLink;
-use protocols::multicast::{
+use protocols::broadcast::order::{
+    FixedSequencer, SequencerBroadcast, SequencerUnicast, SequencerVariant,
+};
+use protocols::broadcast::{
     AnyMulticast, AnyMulticastMessage, BestEffort, Multicast, MulticastKind, TotalOrder,
 };
-use protocols::order::{FixedSequencer, SequencerBroadcast, SequencerUnicast, SequencerVariant};
+use protocols::link::IdentityLink;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};

@@ -1,6 +1,6 @@
 //! `Swim`: group membership with probe-based failure detection and gossip dissemination.
 
-use protocols::detector::{Detector, EventuallyAccurate};
+use protocols::detectors::{Detector, EventuallyAccurate};
 use protocols::gossip::swim::{Message, ProbeOrder, Refutation, Settings, Swim as Layer};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};

@@ -1,9 +1,9 @@
 //! `Topics`: a topic-based publish/subscribe broker, as in MQTT.
 
-use protocols::publish_subscribe::{
+use protocols::messaging::publish_subscribe::{
     Broker, BrokerSettings, Client, ClientSettings, Message, PubSubCluster, QoS,
 };
-use protocols::queue::Overflow;
+use protocols::messaging::queue::Overflow;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{FairLoss, Link};

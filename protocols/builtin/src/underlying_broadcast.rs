@@ -1,7 +1,7 @@
 //! The `over` parameter, which selects the underlying broadcast protocol (`over: Eager`), and related shared
 //! definitions.
 
-use protocols::multicast::MulticastKind;
+use protocols::broadcast::MulticastKind;
 
 use scenarios::format::{FaultTolerance, Fields, Form, MarkInfo, MessageCost, one_of};
 

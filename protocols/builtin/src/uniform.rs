@@ -1,8 +1,8 @@
 //! `UniformMajorityAck` and `UniformAllAck`: uniform reliable broadcast that delivers a message once enough nodes have
 //! relayed it.
 
-use protocols::detector::{ExcludeOnTimeout, HeartbeatMessage};
-use protocols::multicast::{AllAck, Basic, DataMessage, MajorityAck, Multicast, Uniform};
+use protocols::broadcast::{AllAck, Basic, DataMessage, MajorityAck, Multicast, Uniform};
+use protocols::detectors::{ExcludeOnTimeout, HeartbeatMessage};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Link, Perfect};

@@ -17,7 +17,7 @@ use sim_core::kernel::prelude::*;
 use spec::clock::{Clocked, Indication, Timed};
 
 use super::Clock;
-use crate::multicast::{Broadcast, Deliver, Multicast};
+use crate::broadcast::{Broadcast, Deliver, Multicast};
 
 /// The timestamping layer of one process.
 ///
@@ -91,8 +91,8 @@ impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::broadcast::BestEffort;
     use crate::clock::{AnyClock, AnyTime, ClockKind, LamportClock, LamportTime};
-    use crate::multicast::BestEffort;
     use sim_core::kernel::test_harness::TestHarness;
 
     fn timestamp(count: u64, node: u32) -> LamportTime {

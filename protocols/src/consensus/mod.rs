@@ -6,6 +6,8 @@
 
 mod ben_or;
 mod paxos;
+pub mod pbft;
+pub mod raft;
 
 pub use ben_or::{BenOr, Bug as BenOrBug, Message as BenOrMessage, Settings as BenOrSettings};
 pub use paxos::{

@@ -30,7 +30,7 @@ use sim_core::kernel::prelude::*;
 use super::data::Data;
 use super::rounds::{ContactMode, RoundTimer, Rounds};
 use super::targets::random_peer;
-use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 
 /// The data that processes exchange to find differences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

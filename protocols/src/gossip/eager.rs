@@ -20,7 +20,7 @@ use sim_core::kernel::prelude::*;
 
 use super::data::Data;
 use super::targets::send_to_random_peers;
-use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 use crate::seen::SeenSet;
 
 /// A gossip message with its remaining number of rounds.
@@ -102,7 +102,7 @@ impl<P: Payload> EagerProbabilistic<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::multicast::Deliver;
+    use crate::broadcast::Deliver;
     use sim_core::kernel::test_harness::TestHarness;
 
     fn message(rounds: u32) -> EagerGossipMessage<u8> {

@@ -23,7 +23,7 @@ use sim_core::kernel::prelude::*;
 
 use super::data::Data;
 use super::targets::send_to_random_peers;
-use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 
 /// Maximum number of messages stored for retransmission. `MAX_PENDING` limits the out-of-order messages per sender.
 const MAX_STORED: usize = 256;
@@ -254,7 +254,7 @@ impl<P: Payload> LazyProbabilistic<P> {
         {
             let (seq, payload) = sender.pending.remove(0);
             sender.next_seq = seq + 1;
-            fx.indicate(crate::multicast::Deliver { origin, payload });
+            fx.indicate(crate::broadcast::Deliver { origin, payload });
         }
         sender.next_seq = sender.next_seq.max(up_to);
     }
@@ -279,7 +279,7 @@ impl<P: Payload> LazyProbabilistic<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::multicast::Deliver;
+    use crate::broadcast::Deliver;
     use sim_core::kernel::test_harness::TestHarness;
 
     const TIMEOUT: SimDuration = SimDuration::from_millis(50);

@@ -22,7 +22,7 @@ use sim_core::kernel::prelude::*;
 
 use super::data::Data;
 use super::targets::send_to_random_peers;
-use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 use crate::seen::SeenSet;
 
 /// Maximum number of updates cached to serve requests.
@@ -194,7 +194,7 @@ impl<P: Payload> LazyPush<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::multicast::Deliver;
+    use crate::broadcast::Deliver;
     use sim_core::kernel::test_harness::TestHarness;
 
     const TIMEOUT: SimDuration = SimDuration::from_millis(50);

@@ -19,7 +19,7 @@ use sim_core::kernel::prelude::*;
 use super::data::Data;
 use super::fanout::Fanout;
 use super::targets::send_to_random_peers;
-use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 use crate::seen::SeenSet;
 
 /// The push gossip layer of one process.
@@ -77,7 +77,7 @@ impl<P: Payload> Push<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::multicast::Deliver;
+    use crate::broadcast::Deliver;
     use sim_core::kernel::test_harness::TestHarness;
 
     fn data(origin: u32) -> Data<u8> {

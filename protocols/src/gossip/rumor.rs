@@ -32,7 +32,7 @@ use sim_core::kernel::prelude::*;
 use super::data::Data;
 use super::rounds::{ContactMode, RoundTimer, Rounds};
 use super::targets::random_peer;
-use crate::multicast::{Broadcast, Multicast, Probabilistic};
+use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 use crate::seen::SeenSet;
 
 /// The choice between the blind and feedback variants of Demers et al.

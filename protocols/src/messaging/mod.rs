@@ -1,5 +1,5 @@
-//! Message-oriented middleware: the parts shared by the [message queue](crate::queue) and the [partitioned
-//! log](crate::partitioned_log).
+//! Message-oriented middleware: the parts shared by the [message queue](crate::messaging::queue) and the [partitioned
+//! log](crate::messaging::partitioned_log).
 //!
 //! A cluster consists of a broker, consumers and producers. All of them report the progress of messages through the
 //! same [port](Messaging), so the same properties can be checked for queues and logs. Queues and logs also use the same
@@ -8,7 +8,10 @@
 mod batching;
 mod message;
 mod outbox;
+pub mod partitioned_log;
 mod producer;
+pub mod publish_subscribe;
+pub mod queue;
 #[cfg(test)]
 mod tests;
 mod transaction;

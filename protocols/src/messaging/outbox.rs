@@ -13,7 +13,7 @@ use sim_core::kernel::text::Text;
 use spec::messaging::{MessageId, Publish};
 
 use super::transaction::LockTable;
-use crate::atomic_commit::TransactionOutcome;
+use crate::coordination::atomic_commit::TransactionOutcome;
 
 /// A strategy for publishing the event that describes a state change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

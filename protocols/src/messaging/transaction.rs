@@ -1,6 +1,6 @@
 //! Two-phase commit of a state change and its event: the database and the broker either both commit or both abort.
 //!
-//! Source: two-phase commit as in [`TwoPhase`](crate::atomic_commit::TwoPhase), with participants as in X/Open XA 1991.
+//! Source: two-phase commit as in [`TwoPhase`](crate::coordination::atomic_commit::TwoPhase), with participants as in X/Open XA 1991.
 //! The producer is the coordinator. Requires fair-loss links.
 //!
 //! Cost without failures: 8 messages and 8 disk writes per change.
@@ -22,7 +22,7 @@ use spec::messaging::{MessageEvent, MessageId, MessagingRequest, ProducerId, Pub
 use super::message::{ConfirmStatus, ProducerMessage};
 use super::outbox::OutboxWrite;
 use super::producer::Producer;
-use crate::atomic_commit::TransactionOutcome;
+use crate::coordination::atomic_commit::TransactionOutcome;
 use crate::seen::SeenSet;
 
 /// A two-phase commit message between the coordinator and a participant.

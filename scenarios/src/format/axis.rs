@@ -6,14 +6,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::reader::amount::{Amount, Dimension};
-use crate::reader::context::Context;
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::expr::{Value, format_number};
-use crate::reader::message_text::{join_names, sanitize_input};
-use crate::reader::range::parse_range;
-use crate::reader::raw::{Origin, RawRon, ShallowValue};
-use crate::reader::tokens::trimmed_range;
+use crate::syntax::amount::{Amount, Dimension};
+use crate::syntax::context::Context;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::expr::{Value, format_number};
+use crate::syntax::message_text::{join_names, sanitize_input};
+use crate::syntax::range::parse_range;
+use crate::syntax::raw::{Origin, RawRon, ShallowValue};
+use crate::syntax::tokens::trimmed_range;
 use sim_core::kernel::random::detmath::{exp, ln};
 
 /// Maximum number of values per axis. A larger axis is probably a typo.

@@ -3,8 +3,8 @@
 use sim_core::kernel::time::SimDuration;
 use spec::link::BatchConfig;
 
-use crate::reader::fields::Fields;
-use crate::reader::scalars::{integer, size, time};
+use crate::syntax::fields::Fields;
+use crate::syntax::scalars::{integer, size, time};
 
 /// Parses the conditions that flush a batch.
 pub fn batching(f: &mut Fields<'_>) -> BatchConfig {

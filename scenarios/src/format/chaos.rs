@@ -2,11 +2,11 @@
 
 use super::faults::{FaultKind, FaultSpec};
 use super::scenario::Scenario;
-use crate::reader::choices::options;
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::forms::list;
-use crate::reader::scalars::integer;
+use crate::syntax::choices::options;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::list;
+use crate::syntax::scalars::integer;
 
 /// The settings for the random faults that a search injects.
 #[derive(Clone, Debug, PartialEq, Eq)]

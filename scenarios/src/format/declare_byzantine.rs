@@ -2,11 +2,11 @@
 
 use super::faults::{BehaviorSpec, FaultKind};
 use super::nodes::{NodeSet, node, nodes};
-use crate::reader::choices::{OptionParser, options};
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::forms::{Form, list};
-use crate::reader::scalars::{integer, positive_time, text};
+use crate::syntax::choices::{OptionParser, options};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::{Form, list};
+use crate::syntax::scalars::{integer, positive_time, text};
 
 options! {
     BEHAVIORS: OptionParser<BehaviorSpec> = {

@@ -5,9 +5,9 @@ use super::faults::{FaultKind, FaultSpec};
 use super::nodes::nodes;
 use super::scenario::Scenario;
 use super::triggers::TriggerSpec;
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::scalars::{probability, time};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::scalars::{probability, time};
 use sim_core::kernel::random::{Delay, DrawKey, Probability, Purpose};
 use sim_core::kernel::time::SimDuration;
 

@@ -1,10 +1,10 @@
 //! Declares the delay distributions, which several fields share.
 
-use crate::reader::choices::{OptionParser, options};
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::forms::{Constructor, list};
-use crate::reader::scalars::{number, time};
+use crate::syntax::choices::{OptionParser, options};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::{Constructor, list};
+use crate::syntax::scalars::{number, time};
 use sim_core::kernel::random::{Delay, DelayError};
 use sim_core::kernel::time::SimDuration;
 

@@ -14,12 +14,12 @@ use super::faults::{
     BehaviorSpec, DiskAfterCrash, Drift, FaultInfo, FaultKind, FaultSpec, ResumeOrder, Skew,
 };
 use super::nodes::{NodeSet, fault_targets, node, nodes};
-use crate::reader::choices::{OptionParser, options};
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::forms::list;
-use crate::reader::resolved::RonValue;
-use crate::reader::scalars::{
+use crate::syntax::choices::{OptionParser, options};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::list;
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{
     integer, number, probability, signed_integer, signed_time, size, time,
 };
 use sim_core::kernel::random::Probability;

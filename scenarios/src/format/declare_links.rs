@@ -6,12 +6,12 @@ use super::links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings
 use super::network::NetworkSpec;
 use super::recorded::NetworkRecording;
 use super::scenario::FieldSpans;
-use crate::reader::choices::{OptionParser, options};
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::forms::{Constructor, Form, structure};
-use crate::reader::scalars::{flag, integer, positive_time, time};
-use crate::reader::source_span::SourceSpan;
+use crate::syntax::choices::{OptionParser, options};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::{Constructor, Form, structure};
+use crate::syntax::scalars::{flag, integer, positive_time, time};
+use crate::syntax::source_span::SourceSpan;
 use sim_core::kernel::time::SimDuration;
 
 options! {

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::faults::Flap;
 use super::nodes::{NodeSet, nodes};
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::forms::{Form, list, structure};
-use crate::reader::scalars::positive_time;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::{Form, list, structure};
+use crate::syntax::scalars::positive_time;
 
 /// Parses the groups of a partition, and checks that the groups with fixed members are disjoint.
 pub(super) fn parse_groups(f: &mut Fields<'_>) -> Vec<NodeSet> {

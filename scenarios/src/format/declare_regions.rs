@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use super::network::Regions;
 use crate::overlay::duration_from_nanos;
 use crate::overlay::file::row;
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::file::file;
-use crate::reader::forms::{Form, list};
-use crate::reader::message_text::sanitize_input;
-use crate::reader::scalars::{flag, positive_time, text};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::file::file;
+use crate::syntax::forms::{Form, list};
+use crate::syntax::message_text::sanitize_input;
+use crate::syntax::scalars::{flag, positive_time, text};
 use sim_core::kernel::time::SimDuration;
 
 /// Parses the regions and the placement of nodes in them. Returns `None` after reporting an error.

@@ -2,12 +2,12 @@
 
 use super::faults::{FaultEnd, FaultInfo, FaultStart};
 use super::triggers::{TriggerEvent, TriggerSpec};
-use crate::reader::choices::{OptionParser, options};
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::forms::structure;
-use crate::reader::message_text::{closest_match, sanitize_input};
-use crate::reader::scalars::{integer, positive_time, text, time};
+use crate::syntax::choices::{OptionParser, options};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::structure;
+use crate::syntax::message_text::{closest_match, sanitize_input};
+use crate::syntax::scalars::{integer, positive_time, text, time};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::FaultDuration;
 

@@ -3,8 +3,8 @@
 
 use super::chaos::FaultFamily;
 use crate::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
-use crate::reader::fields::Fields;
-use crate::reader::variation::Variation;
+use crate::syntax::fields::Fields;
+use crate::syntax::variation::Variation;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{self, Metric, RunEnd, Windowing};
 use sim_core::kernel::time::SimDuration;

@@ -1,7 +1,7 @@
 //! Expands each example in the field documentation into a complete scenario, for tests.
 
 use super::read::describe;
-use crate::reader::vocabulary::Word;
+use crate::syntax::vocabulary::Word;
 
 /// Returns the examples as pairs of an option path and a complete scenario. Each scenario runs `EagerMulticast` on
 /// eight nodes.

@@ -3,8 +3,8 @@
 use super::chaos::ChaosSettings;
 use super::nodes::NodeSet;
 use super::triggers::TriggerSpec;
-use crate::reader::source_span::SourceSpan;
-use crate::reader::units::Offset;
+use crate::syntax::source_span::SourceSpan;
+use crate::syntax::units::Offset;
 use sim_core::kernel::random::{Delay, Probability};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::FaultDuration;

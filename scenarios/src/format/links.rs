@@ -6,7 +6,7 @@ use sim_core::kernel::time::SimDuration;
 use spec::link::BatchConfig;
 
 use super::entry::LinkGuarantee;
-use crate::reader::units::format_size;
+use crate::syntax::units::format_size;
 
 /// The link layer between the protocol and the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

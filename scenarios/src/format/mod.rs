@@ -43,26 +43,26 @@ mod sweep;
 mod sweep_assertions;
 mod triggers;
 
-pub use crate::reader::amount::{Amount, Dimension};
-pub use crate::reader::codes::{Code, Explanation, UnknownCode};
-pub use crate::reader::diagnostic::{Diagnostic, Edits, Severity};
-pub use crate::reader::expr::{Value, evaluate_formula};
-pub use crate::reader::fields::Fields;
-pub use crate::reader::forms::{Form, Leaf, constructor, list, structure};
-pub use crate::reader::message_text::closest_match;
-pub use crate::reader::range::parse_range;
-pub use crate::reader::rate::{Rate, RateError};
-pub use crate::reader::render::{
+pub use crate::syntax::amount::{Amount, Dimension};
+pub use crate::syntax::codes::{Code, Explanation, UnknownCode};
+pub use crate::syntax::diagnostic::{Diagnostic, Edits, Severity};
+pub use crate::syntax::expr::{Value, evaluate_formula};
+pub use crate::syntax::fields::Fields;
+pub use crate::syntax::forms::{Form, Leaf, constructor, list, structure};
+pub use crate::syntax::message_text::closest_match;
+pub use crate::syntax::range::parse_range;
+pub use crate::syntax::rate::{Rate, RateError};
+pub use crate::syntax::render::{
     DiagnosticStyle, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
 };
-pub use crate::reader::scalars::{
+pub use crate::syntax::scalars::{
     flag, integer, number, one_of, one_of_named, positive_time, probability, signed_integer,
     signed_time, size, text, time,
 };
-pub use crate::reader::source_span::{SourceId, SourceSpan, Sources};
-pub use crate::reader::units::{Offset, format_size, format_size_rounded, read_bytes};
-pub use crate::reader::variation::Variation;
-pub use crate::reader::vocabulary::{FieldDoc, Vocabulary, Word};
+pub use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
+pub use crate::syntax::units::{Offset, format_size, format_size_rounded, read_bytes};
+pub use crate::syntax::variation::Variation;
+pub use crate::syntax::vocabulary::{FieldDoc, Vocabulary, Word};
 pub use batching::batching;
 pub use chaos::{ChaosSettings, FaultFamily};
 pub use declare::NODES_MAX;

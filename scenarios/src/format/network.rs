@@ -3,8 +3,8 @@
 use super::nodes::NodeSet;
 use super::recorded::NetworkRecording;
 use super::scripted::{DelayedMessage, ScriptedDelivery, ScriptedTimer};
-use crate::reader::rate::Rate;
-use crate::reader::source_span::SourceSpan;
+use crate::syntax::rate::Rate;
+use crate::syntax::source_span::SourceSpan;
 use sim_core::kernel::random::{Delay, Probability};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::Loss;

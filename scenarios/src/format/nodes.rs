@@ -1,14 +1,14 @@
 //! Node sets: `3`, `[1, 4]`, `0..=3`, `All`, `First(k)`, `Random(count: 2)`.
 
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::{FieldContext, Fields};
-use crate::reader::forms::{Leaf, list};
-use crate::reader::message_text::sanitize_input;
-use crate::reader::range::parse_range;
-use crate::reader::raw::{RawRon, ShallowValue};
-use crate::reader::resolved::RonValue;
-use crate::reader::scalars::{integer, probability, text, to_unquoted_ron};
-use crate::reader::vocabulary::{NOTHING, Vocabulary};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::{FieldContext, Fields};
+use crate::syntax::forms::{Leaf, list};
+use crate::syntax::message_text::sanitize_input;
+use crate::syntax::range::parse_range;
+use crate::syntax::raw::{RawRon, ShallowValue};
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{integer, probability, text, to_unquoted_ron};
+use crate::syntax::vocabulary::{NOTHING, Vocabulary};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::random::{Draws, Probability};
 use std::collections::BTreeSet;
@@ -383,7 +383,7 @@ impl Fields<'_> {
         if let Some(total) = &*self.cx.cluster_size.borrow() {
             diagnostic = diagnostic.secondary_label(total.span, format!("{} nodes", total.nodes));
             let params = self.cx.params.borrow();
-            let names = crate::reader::lexer::referenced_names(&total.expression).into_iter();
+            let names = crate::syntax::lexer::referenced_names(&total.expression).into_iter();
             for param in names.filter_map(|name| params.get(name)) {
                 if let Some(value) = &param.value {
                     let (name, value) = (

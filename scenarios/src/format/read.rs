@@ -6,18 +6,18 @@ mod variants;
 use super::declare;
 use super::entry::RegistryEntry;
 use super::scenario::Scenario;
-use crate::reader::context::Context;
-use crate::reader::diagnostic::{Code, Diagnostic, Severity};
-use crate::reader::expr::Value;
-use crate::reader::fields::Fields;
-use crate::reader::message_text::sanitize_input;
-use crate::reader::overrides::{Node, RelativeOverride, Segment};
-use crate::reader::raw::{Entry as Field, Origin, RawRon, ShallowValue};
-use crate::reader::resolved::RonValue;
-use crate::reader::source_span::{SourceId, SourceSpan, Sources};
-use crate::reader::syntax;
-use crate::reader::tokens::{Token, Tokens, trimmed_range};
-use crate::reader::vocabulary::FieldDoc;
+use crate::syntax::context::Context;
+use crate::syntax::diagnostic::{Code, Diagnostic, Severity};
+use crate::syntax::expr::Value;
+use crate::syntax::fields::Fields;
+use crate::syntax::message_text::sanitize_input;
+use crate::syntax::overrides::{Node, RelativeOverride, Segment};
+use crate::syntax::raw::{Entry as Field, Origin, RawRon, ShallowValue};
+use crate::syntax::resolved::RonValue;
+use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
+use crate::syntax::syntax;
+use crate::syntax::tokens::{Token, Tokens, trimmed_range};
+use crate::syntax::vocabulary::FieldDoc;
 pub use overrides::Overrides;
 use overrides::{parse_assignment, parse_axis, path_segments};
 pub use variants::Variant;
@@ -156,7 +156,7 @@ pub fn includes_point(
     for (path, value) in &sets {
         node.apply(RelativeOverride { path, raw: *value });
     }
-    crate::reader::params::parse_params(&mut Fields::open_top_level(
+    crate::syntax::params::parse_params(&mut Fields::open_top_level(
         &cx,
         node,
         raw.span,

@@ -12,12 +12,12 @@ use std::sync::Arc;
 
 use super::columns::{CAPACITY, ColumnKind, DELAY, LOSS, TIME, column_kind, split_words};
 use crate::overlay::is_round_trip;
-use crate::reader::amount::{Amount, Dimension};
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::fields::Fields;
-use crate::reader::file::LoadedFile;
-use crate::reader::message_text::{join_names, sanitize_input};
-use crate::reader::rate::Rate;
+use crate::syntax::amount::{Amount, Dimension};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::file::LoadedFile;
+use crate::syntax::message_text::{join_names, sanitize_input};
+use crate::syntax::rate::Rate;
 use sim_core::kernel::random::Probability;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{LinkSample, LinkTrace, LinkTraceError};

@@ -2,9 +2,9 @@
 //! one combination of axis values.
 
 use super::sweep_assertions::SweepAssertion;
-use crate::reader::expr::Value;
-use crate::reader::resolved::RonValue;
-use crate::reader::source_span::SourceSpan;
+use crate::syntax::expr::Value;
+use crate::syntax::resolved::RonValue;
+use crate::syntax::source_span::SourceSpan;
 
 /// The contents of the `sweep` field. The default is a single point with a single run.
 #[derive(Clone, Debug, PartialEq)]

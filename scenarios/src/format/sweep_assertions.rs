@@ -9,8 +9,8 @@
 //! may end with `where EXPR`, a condition on the parameters of the point.
 
 use super::expect::{Comparison, Statistic, parse_statistic};
-use crate::reader::expr::{self, ExprError, Lookup, Value};
-use crate::reader::lexer::{Token, tokenize};
+use crate::syntax::expr::{self, ExprError, Lookup, Value};
+use crate::syntax::lexer::{Token, tokenize};
 use sim_core::kernel::time::SimDuration;
 use std::ops::Range;
 
@@ -137,7 +137,7 @@ impl<'t> SweepAssertionParser<'t> {
 
     fn parse_name(&mut self, expected: &str) -> ParseResult<&'t str> {
         match self.next(expected)? {
-            (name, _) if crate::reader::lexer::is_identifier(name) => Ok(name),
+            (name, _) if crate::syntax::lexer::is_identifier(name) => Ok(name),
             (_, range) => Err((range, format!("expected {expected}"))),
         }
     }

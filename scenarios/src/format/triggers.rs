@@ -1,6 +1,6 @@
 //! Fault triggers, as specified in a scenario.
 
-use crate::reader::message_text::sanitize_input;
+use crate::syntax::message_text::sanitize_input;
 use sim_core::kernel::time::SimDuration;
 use std::fmt;
 

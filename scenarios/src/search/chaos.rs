@@ -8,8 +8,8 @@ use super::baseline::Baseline;
 use crate::format::{
     AssumedGuarantee, ChaosSettings, FaultFamily, FaultTolerance, LinkLayerSpec, LinkSpec, Scenario,
 };
-use crate::reader::resolved::RonValue;
 use crate::run::{Run, RunOptions, run_into};
+use crate::syntax::resolved::RonValue;
 
 /// A generator of random faults for one scenario.
 #[derive(Clone, Debug)]

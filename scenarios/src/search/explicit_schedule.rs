@@ -16,7 +16,7 @@ use super::requests::{expand_workload, redirect_request};
 use super::schedule::{EditedSchedule, RunSchedule};
 use super::shrink::Shrinker;
 use crate::format::{Scenario, TraceLevel as Level};
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 /// Maximum number of steps in an explicit schedule.
 const STEPS_MAX: usize = 20_000;

@@ -6,7 +6,7 @@ use super::chaos::Chaos;
 use super::perturbation::Perturbation;
 use super::rng::FaultRng;
 use crate::format::FaultFamily;
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 /// Maximum number of nodes that are assigned a priority.
 const PRIORITIZED_NODES_MAX: u32 = 5;

@@ -26,7 +26,7 @@ mod shrink;
 mod storm;
 
 use crate::format::{RegistryEntry, Scenario, Sources, read_tree};
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 pub use crate::format::FaultFamily;
 pub use chaos::Chaos;

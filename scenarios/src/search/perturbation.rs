@@ -1,6 +1,6 @@
 //! The faults that a search injects into one run.
 
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 /// The changes that one run of a search makes to the base scenario.
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use super::failure::Failure;
 use super::remove_node::NODE_FIELDS;
 use super::shrink::NODES_MAX;
 use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer};
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 /// The top-level fields that reductions never change, because they define the test.
 const PRESERVED_FIELDS: [&str; 13] = [

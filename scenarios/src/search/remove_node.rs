@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use super::failure::Failure;
 use crate::format::{DelayedMessage, MessageSelector, ScriptedDelivery, ScriptedTimer};
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 /// The fields that contain node IDs or node sets.
 pub(super) const NODE_FIELDS: [&str; 5] = ["node", "from", "to", "groups", "sender"];

@@ -6,7 +6,7 @@ use sim_core::kernel::time::SimDuration;
 use sim_core::trace::{Trace, TraceEventKind};
 
 use crate::format::{RequestInterval, RequestSchedule, Scenario, ScriptedDelivery, WorkloadEntry};
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 /// Returns one job for each request up to the event `until`, with all times multiplied by the stretch factor.
 ///

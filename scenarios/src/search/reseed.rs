@@ -7,7 +7,7 @@ use sim_core::kernel::time::SimDuration;
 
 use super::shrink::Shrinker;
 use crate::format::{LinkLayerSpec, LinkSpec};
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 /// The number of received messages above which a run counts as long.
 const LONG_RUN_MESSAGES: u64 = 30;

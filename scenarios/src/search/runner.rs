@@ -14,8 +14,8 @@ use super::shrink::{ProgressCallback, run_without_explanations};
 use crate::format::Scenario;
 use crate::format::{Assertion, AssertionKind};
 use crate::pool::run_in_order;
-use crate::reader::resolved::RonValue;
 use crate::run::{AssertionResult, Replications, Run, format_instant};
+use crate::syntax::resolved::RonValue;
 
 /// A randomized search for failures of one scenario.
 pub struct Search<'h> {

@@ -12,7 +12,7 @@ use sim_core::sim::MessageScript;
 use sim_core::trace::{Trace, TraceEventKind};
 
 use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer};
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 /// The sender, receiver and kind of a message.
 type MessageKey = (NodeId, NodeId, String);

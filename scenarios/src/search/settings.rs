@@ -7,8 +7,8 @@ use super::ScenarioLoader;
 use super::generate::round_duration;
 use super::rng::FaultRng;
 use crate::format::{AssertionKind, RequestSchedule, Scenario, Variation};
-use crate::reader::resolved::RonValue;
-use crate::reader::variation::FreeSetting;
+use crate::syntax::resolved::RonValue;
+use crate::syntax::variation::FreeSetting;
 
 /// Maximum number of operations that are added to a workload.
 const MAX_OPERATIONS: u64 = 6;

@@ -21,8 +21,8 @@ use super::reductions::reductions;
 use super::remove_node::{node_count, without_node};
 use crate::format::{Scenario, TraceLevel as Level};
 use crate::pool::run_in_order;
-use crate::reader::resolved::RonValue;
 use crate::run::{Run, RunOptions, run};
+use crate::syntax::resolved::RonValue;
 
 /// A run with at least this many steps is converted to an explicit schedule before other reductions are tried.
 const LARGE_SCHEDULE_STEPS: usize = 100;

@@ -5,7 +5,7 @@ use super::chaos::Chaos;
 use super::perturbation::Perturbation;
 use super::rng::FaultRng;
 use crate::format::FaultFamily;
-use crate::reader::resolved::RonValue;
+use crate::syntax::resolved::RonValue;
 
 impl Chaos {
     /// Generates a storm: a fault that fires again after every few events of one kind. Most storms also raise message

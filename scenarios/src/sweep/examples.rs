@@ -8,7 +8,7 @@ use super::plan::Plan;
 use super::points::{SweepPoint, group_by_point};
 use super::row::RunRow;
 use crate::format::{RegistryEntry, Sources};
-use crate::run_directory::{error_with_path, write_atomically};
+use crate::storage::run_directory::{error_with_path, write_atomically};
 
 /// Maximum number of points for which examples are saved.
 const POINTS_MAX: usize = 100;

@@ -16,7 +16,7 @@ use super::row::{
 };
 use super::shard_file::MergedSweep;
 use super::unmet::VerdictCounts;
-use crate::run_directory::{self, error_with_path};
+use crate::storage::run_directory::{self, error_with_path};
 
 /// The results of a completed sweep.
 #[derive(Clone, Debug)]

@@ -10,9 +10,9 @@ use serde_json::value::RawValue;
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
 use crate::format::Scenario;
-use crate::json;
 use crate::metrics::{MetricValue, statistics};
 use crate::run::{AssertionResult, AssertionStatus, Run, Verdict};
+use crate::storage::json;
 use sim_core::sim::StopReason;
 
 /// Columns that precede the parameters.

@@ -5,9 +5,9 @@ use std::fmt;
 
 use protocols::gossip::{Fanout, Push};
 use protocols::link::AssumedLink;
-use protocols::multicast::property::{Guarantees, checker};
-use protocols::multicast::{Basic, Broadcast, Eager, Multicast, Originator, Relaying};
-use protocols::raft::{Raft, ReadMode, Settings};
+use protocols::broadcast::property::{Guarantees, checker};
+use protocols::broadcast::{Basic, Broadcast, Eager, Multicast, Originator, Relaying};
+use protocols::consensus::raft::{Raft, ReadMode, Settings};
 use protocols::replicated_log::LogRequest;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;

@@ -5,7 +5,7 @@
 use std::{env, fs, process};
 
 use libfuzzer_sys::fuzz_target;
-use scenarios::trace::{LoadedTrace, TraceReader, TraceWriter};
+use scenarios::storage::trace::{LoadedTrace, TraceReader, TraceWriter};
 use sim_core::trace::{
     Trace, TraceEvent, causes, csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz, text,
 };

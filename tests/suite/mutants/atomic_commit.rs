@@ -1,8 +1,10 @@
 //! Mutation tests for atomic commit: each buggy layer violates exactly the expected properties.
 
-use protocols::atomic_commit::property::{ASSERTABLE, checker};
-use protocols::atomic_commit::{AtomicCommit, TransactionOutcome, TwoPhase, TwoPhaseSettings};
 use protocols::consensus::{Decide, Propose};
+use protocols::coordination::atomic_commit::property::{ASSERTABLE, checker};
+use protocols::coordination::atomic_commit::{
+    AtomicCommit, TransactionOutcome, TwoPhase, TwoPhaseSettings,
+};
 use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;

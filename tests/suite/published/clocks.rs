@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
 use std::rc::Rc;
 
+use protocols::broadcast::{Basic, BestEffort, Broadcast, Deliver};
 use protocols::clock::{
     AnyClock, Clock, ClockKind, Clocked, HybridClock, HybridTime, Indication, Timed, Timestamp,
     Timestamping,
 };
 use protocols::link::AssumedLink;
-use protocols::multicast::{Basic, BestEffort, Broadcast, Deliver};
-use protocols::register::{
+use protocols::replication::{
     LastWriterWins, Register, RegisterOperation, Reply, TimestampKind as RegisterStamping,
 };
 use rand::{RngExt, SeedableRng};

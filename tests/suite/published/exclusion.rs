@@ -1,7 +1,9 @@
 //! Published results for mutual exclusion: messages per critical section entry with quorums (Maekawa 1985).
 
-use protocols::exclusion::property::{ASSERTABLE, checker};
-use protocols::exclusion::{AutoExit, Exclusion, ExclusionIndication, ExclusionRequest, Maekawa};
+use protocols::coordination::exclusion::property::{ASSERTABLE, checker};
+use protocols::coordination::exclusion::{
+    AutoExit, Exclusion, ExclusionIndication, ExclusionRequest, Maekawa,
+};
 use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{

@@ -3,13 +3,13 @@
 use std::ops::Range;
 use std::thread;
 
+use protocols::broadcast::property::{DeliveryLatency, Dissemination};
+use protocols::broadcast::{Broadcast, Multicast, Probabilistic};
 use protocols::gossip::{
     AntiEntropy, AntiEntropySettings, ContactMode, Data, ExchangeMode, Fanout, FeedbackMode,
     LossOfInterest, Push, RoundModel, Rounds, RumorMongering, RumorSettings,
 };
 use protocols::link::AssumedLink;
-use protocols::multicast::property::{DeliveryLatency, Dissemination};
-use protocols::multicast::{Broadcast, Multicast, Probabilistic};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{CheckResult, MeasuredValue};
 use sim_core::kernel::random::Delay;

@@ -1,7 +1,7 @@
 //! Published results for the φ accrual failure detector (Hayashibara et al. 2004). If the model is exact, one heartbeat
 //! in 10^Φ causes a false suspicion. The rate is higher if the model's parameters are estimated.
 
-use protocols::detector::{AccrualSettings, InterArrivalModel, PhiAccrual, TimeoutPolicy};
+use protocols::detectors::{AccrualSettings, InterArrivalModel, PhiAccrual, TimeoutPolicy};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::{Delay, DrawKey, Purpose};
 

@@ -4,8 +4,8 @@
 use protocols::consensus::property::checker as of_consensus;
 use protocols::consensus::{BenOr, BenOrSettings, Bit, Propose};
 use protocols::link::AssumedLink;
-use protocols::register::property::checker as of_registers;
-use protocols::register::{QuorumRegister, QuorumSettings, RegisterOperation, RequestTargets};
+use protocols::replication::property::checker as of_registers;
+use protocols::replication::{QuorumRegister, QuorumSettings, RegisterOperation, RequestTargets};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;

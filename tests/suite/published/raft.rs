@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use protocols::raft::{Raft, ReadMode, Settings};
+use protocols::consensus::raft::{Raft, ReadMode, Settings};
 use protocols::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use protocols::link::{AnyLink, Keyring, LinkConfig};
-use protocols::register::property::checker;
-use protocols::register::{LastWriterWins, RegisterOperation, TimestampKind};
+use protocols::replication::property::checker;
+use protocols::replication::{LastWriterWins, RegisterOperation, TimestampKind};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::random::{Delay, DrawKey, Purpose};

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use protocols::detector::{Detector, DetectorEvent, EventuallyAccurate};
+use protocols::detectors::{Detector, DetectorEvent, EventuallyAccurate};
 use protocols::gossip::swim::{Message, ProbeOrder, Refutation, Settings, Swim, Timer};
 use protocols::link::AssumedLink;
 use sim_core::kernel::env::ChoiceSource;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::registry::Registry;
 use scenarios::run::{EncodedObservation, Keys, PartRun, RecordedObservation, SharedHistory};
-use scenarios::run_directory;
+use scenarios::storage::run_directory;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use sim_core::kernel::time::SimTime;
@@ -111,7 +111,7 @@ impl RecordingFile {
         // recorded path.
         let is_bundled = self
             .path
-            .with_file_name(scenarios::bundle::MANIFEST_FILE)
+            .with_file_name(scenarios::storage::bundle::MANIFEST_FILE)
             .exists();
         let base_path = if is_bundled {
             &self.path

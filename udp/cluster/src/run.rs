@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use scenarios::format::Scenario;
 use scenarios::overlay::TopologySpec;
 use scenarios::run::{ProtocolPanic, keys_from_seed};
-use scenarios::run_directory::error_with_path;
+use scenarios::storage::run_directory::error_with_path;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::SimOutcome;

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use scenarios::run_directory::error_with_path;
+use scenarios::storage::run_directory::error_with_path;
 use serde_json::json;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::Counters;

@@ -59,7 +59,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use crate::detector::{Detector, DetectorEvent, EventuallyAccurate};
+use crate::detectors::{Detector, DetectorEvent, EventuallyAccurate};
 use members::MembershipList;
 pub use message::{
     Incarnation, MemberRecord, MemberState, MembershipUpdate, Message, Piggyback, ProbeId,

@@ -3,11 +3,11 @@
 use super::parser::{AssertionParser, SYNTAX_NOTE};
 use super::{AssertionKind, Comparison, MetricExpr, Statistic, Threshold, TimeWindow};
 use crate::format::entry::{MetricInfo, MetricKind, MetricUnit};
-use crate::reader::amount::Dimension;
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::expr::Value;
-use crate::reader::lexer::Token;
-use crate::reader::message_text::sanitize_input;
+use crate::syntax::amount::Dimension;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::expr::Value;
+use crate::syntax::lexer::Token;
+use crate::syntax::message_text::sanitize_input;
 use sim_core::kernel::property::{PropertyKind, Windowing};
 use std::ops::Range;
 

@@ -16,8 +16,8 @@ mod vocabulary;
 
 use super::entry::{MetricInfo, MetricKind};
 use crate::engine_builder::NodeScope;
-use crate::reader::message_text::{closest_match, sanitize_input};
-use crate::reader::source_span::SourceSpan;
+use crate::syntax::message_text::{closest_match, sanitize_input};
+use crate::syntax::source_span::SourceSpan;
 use sim_core::kernel::time::SimDuration;
 use std::fmt;
 

@@ -2,10 +2,10 @@
 
 use crate::format::entry::{ConfiguredProtocol, MetricInfo};
 use crate::metrics;
-use crate::reader::context::Context;
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::message_text::{join_names, sanitize_input};
-use crate::reader::source_span::SourceSpan;
+use crate::syntax::context::Context;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::message_text::{join_names, sanitize_input};
+use crate::syntax::source_span::SourceSpan;
 use sim_core::kernel::property::{PropertyInfo, Quiescence};
 
 /// The names that assertions can use with one protocol: its properties, metrics, marks and message kinds.

@@ -1,11 +1,11 @@
 //! Command-line overrides for a scenario file, and their syntax.
 
 use super::{OwnedOverride, trimmed_suffix};
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::overrides::Segment;
-use crate::reader::raw::{Origin, ShallowValue};
-use crate::reader::source_span::{SourceId, SourceSpan, Sources};
-use crate::reader::syntax;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::overrides::Segment;
+use crate::syntax::raw::{Origin, ShallowValue};
+use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
+use crate::syntax::syntax;
 
 /// The command-line overrides for a scenario file. Each override has its own entry in [`Sources`], so its errors are
 /// rendered like errors in the file.

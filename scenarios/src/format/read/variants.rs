@@ -2,13 +2,13 @@
 
 use super::OwnedOverride;
 use crate::format::declare::{is_valid_directory_name, reserved_name_label};
-use crate::reader::context::Context;
-use crate::reader::diagnostic::{Code, Diagnostic};
-use crate::reader::message_text::{join_names_or_none, sanitize_input};
-use crate::reader::overrides::Segment;
-use crate::reader::raw::{Entry as Field, RawRon, ShallowValue};
-use crate::reader::source_span::SourceSpan;
-use crate::reader::syntax;
+use crate::syntax::context::Context;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::message_text::{join_names_or_none, sanitize_input};
+use crate::syntax::overrides::Segment;
+use crate::syntax::raw::{Entry as Field, RawRon, ShallowValue};
+use crate::syntax::source_span::SourceSpan;
+use crate::syntax::syntax;
 
 /// A variant defined in a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]

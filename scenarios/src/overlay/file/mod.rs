@@ -17,7 +17,7 @@ use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::time::SimDuration;
 
 use super::{TopologyError, check_link_limit};
-use crate::reader::message_text::is_printable;
+use crate::syntax::message_text::is_printable;
 
 /// A graph read from a file, with its edge weights.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,0 +1,547 @@
+//! `stormglass check`: searches for failures and shrinks them.
+
+mod known_failures;
+mod report;
+mod runs_to_failure;
+mod stats;
+mod table;
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::thread::available_parallelism;
+use std::time::Instant;
+
+use clap::Args;
+use scenarios::format::{ChaosSettings, Scenario, TraceLevel, parse_range};
+use scenarios::registry::Registry;
+use scenarios::run::{RunOptions, Verdict, run};
+use scenarios::search::{
+    Chaos, FaultFamily, MinimizedScenario, ScenarioLoader, Search, SearchSeeds,
+};
+use scenarios::sweep::Shard;
+use sim_core::kernel::time::SimDuration;
+
+use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive};
+use crate::commands::run::{RunArgs, run_all};
+use crate::commands::shrink::{failures_dir, minimize, save_and_run};
+use crate::commands::sweep::resolve_shard;
+use crate::exit::Exit;
+use crate::files;
+use crate::interrupt;
+use crate::output::console::{Console, Style};
+use crate::output::progress::Progress;
+use crate::output::run_report::NONDETERMINISM_CAUSES;
+use crate::plan::{PlannedRun, plan_runs};
+
+use stats::{FailureGroup, SearchStats, group_failures};
+use table::{SummaryRow, format_summary_table};
+
+/// Maximum number of distinct failures that are shrunk per scenario.
+const MAX_FAILURES: usize = 8;
+/// An example scenario with event-triggered faults.
+const TRIGGER_EXAMPLE: &str = "double-vote";
+
+/// Arguments of `stormglass check`.
+#[derive(Clone, Debug, Args)]
+pub struct CheckArgs {
+    /// Scenario files or directories
+    #[arg(required = true, value_name = "PATH")]
+    pub files: Vec<PathBuf>,
+    /// Overrides
+    #[command(flatten)]
+    pub overriding: OverrideArgs,
+    /// Number of runs per scenario, or a range of seeds such as `1001..5000`
+    #[arg(long, value_name = "N", default_value = "1000", value_parser = parse_seeds)]
+    pub seeds: SearchSeeds,
+    /// Limit the search by time instead of by number of seeds: `--for 60s`
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, conflicts_with = "seeds")]
+    pub long: Option<SimDuration>,
+    /// Exit with code 3 if more than this percentage of the runs are inconclusive
+    #[arg(long, value_name = "PERCENT", default_value = "25", value_parser = clap::value_parser!(u64).range(0..=100))]
+    pub max_inconclusive: u64,
+    /// Stop each search at the first failure
+    #[arg(long = "fail-fast")]
+    pub first: bool,
+    /// With `--fail-fast`: repeat the search with N sets of seeds, and report the median number of runs to the first
+    /// failure
+    #[arg(long, value_name = "N", requires = "first", value_parser = parse_positive)]
+    pub searches: Option<usize>,
+    /// Repeat only this run of the search, check every assertion, and print the full report
+    #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first"])]
+    pub only: Option<u64>,
+    /// Inject random faults within the protocol's fault model. Overrides `Chaos(..)` in the scenario. [possible values:
+    /// all, crashes, restarts, partitions, pauses, delays, targeted-delays, losses, clocks, disks, byzantine]
+    #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = parse_fault_families)]
+    pub chaos: Option<FaultFamilies>,
+    /// Exceed the fault model: N nodes may fail arbitrarily, lose their disks or stay partitioned
+    #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
+    pub faulty: Option<u32>,
+    /// Randomize the protocol settings that the scenario leaves unset, and add random operations to the workload.
+    /// Implies `--chaos`.
+    #[arg(long)]
+    pub vary_settings: bool,
+    /// Run one shard of the search: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine
+    /// or MPI
+    #[arg(long, value_name = "I/N|auto")]
+    pub shard: Option<String>,
+    /// Total number of shards, if the scheduler does not provide it
+    #[arg(long, value_name = "N", requires = "shard", value_parser = parse_integer::<u32>)]
+    pub shards: Option<u32>,
+    /// Number of parallel jobs [default: number of CPUs]
+    #[arg(short, long, value_name = "N", value_parser = parse_positive)]
+    pub jobs: Option<usize>,
+    /// Directory for minimized scenarios [default: the directory of the scenario]
+    #[arg(short = 'o', long = "output", value_name = "DIR")]
+    pub out: Option<PathBuf>,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs: PathBuf,
+}
+
+impl CheckArgs {
+    /// Returns the fault injection settings, if any. The command line overrides the file.
+    fn chaos_settings(&self, scenario: &Scenario) -> Option<ChaosSettings> {
+        let file_settings = scenario.chaos();
+        let families = match (&self.chaos, file_settings) {
+            (Some(FaultFamilies(families)), _) | (None, Some(ChaosSettings { families, .. })) => {
+                families.clone()
+            }
+            (None, None) if self.faulty.is_some() || self.vary_settings => {
+                FaultFamily::ALL.map(|(_, family)| family).to_vec()
+            }
+            (None, None) => return None,
+        };
+        let max_faulty = self
+            .faulty
+            .or(file_settings.and_then(|chaos| chaos.max_faulty));
+        let is_explicit = match &self.chaos {
+            Some(_) => families.len() < FaultFamily::ALL.len(),
+            None => file_settings.is_some_and(|chaos| chaos.is_explicit),
+        };
+        Some(ChaosSettings {
+            families,
+            max_faulty,
+            is_explicit,
+        })
+    }
+}
+
+/// The fault families that `--chaos` selects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FaultFamilies(Vec<FaultFamily>);
+
+fn parse_fault_families(text: &str) -> Result<FaultFamilies, String> {
+    if text == "all" {
+        return Ok(FaultFamilies(
+            FaultFamily::ALL.map(|(_, family)| family).to_vec(),
+        ));
+    }
+    let known_failures = |name: &str| {
+        let found = FaultFamily::ALL
+            .iter()
+            .find(|(known_failures, _)| known_failures.eq_ignore_ascii_case(name.trim()));
+        let names = FaultFamily::ALL.map(|(name, _)| name).join(", ");
+        found.map(|(_, family)| *family).ok_or_else(|| {
+            let is_file = name.ends_with(".ron");
+            let hint = if is_file {
+                "; put the file before `--chaos`"
+            } else {
+                ""
+            };
+            format!("unknown fault family `{name}`: expected all, or some of {names}{hint}")
+        })
+    };
+    let all: Result<Vec<FaultFamily>, String> = text.split(',').map(known_failures).collect();
+    all.map(FaultFamilies)
+}
+
+fn parse_seeds(text: &str) -> Result<SearchSeeds, String> {
+    let (first, last) = match parse_range(text) {
+        Some(bounds) => bounds,
+        None => (1, parse_integer(text)?),
+    };
+    match first > 0 && first <= last {
+        true => Ok(SearchSeeds::unsharded(first, last)),
+        false => Err("expected a count such as 1000, or a range such as 1001..5000".to_owned()),
+    }
+}
+
+/// Runs the search for each scenario.
+pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Exit {
+    let (sources, planned) = match plan_runs(out, registry, &args.files, &args.overriding) {
+        Ok(planned) => planned,
+        Err(exit) => return exit,
+    };
+    if planned.is_empty() {
+        let message = files::no_scenarios_message(&args.files);
+        out.eprintln(format_args!("error: nothing to check: {message}"));
+        return Exit::NothingToRun;
+    }
+    if args.overriding.seed.is_some() {
+        out.eprintln(
+            "warning: `--seed` does not select the runs of a search; use `--seeds` or `--run`",
+        );
+    }
+    let shard = match resolve_shard(args.shard.as_deref(), args.shards) {
+        Ok(shard) => shard,
+        Err(error) => {
+            out.eprintln(format_args!("error: {error}"));
+            return Exit::Usage;
+        }
+    };
+    interrupt::install_handler(false);
+    let mut worst_exit = Exit::Success;
+    let mut rows = Vec::new();
+    for (index, planned_run) in (1..).zip(&planned) {
+        let scenario_check = ScenarioCheck {
+            out,
+            loader: ScenarioLoader {
+                sources: &sources,
+                path: &planned_run.file,
+                registry: registry.entries(),
+            },
+            planned_run,
+            has_more_scenarios: index < planned.len(),
+            chaos: args.chaos_settings(&planned_run.scenario),
+            args,
+            shard,
+        };
+        let (exit, row) = scenario_check.check();
+        worst_exit = worst_exit.worst(exit);
+        rows.push(row);
+        if interrupt::is_requested() {
+            return Exit::Interrupted;
+        }
+    }
+    if rows.len() > 1 {
+        out.print(format_args!("\n{}\n", format_summary_table(rows)));
+    }
+    let has_injected_faults = planned
+        .iter()
+        .any(|planned_run| args.chaos_settings(&planned_run.scenario).is_some());
+    let found_nothing = has_injected_faults && worst_exit == Exit::Success && args.only.is_none();
+    if found_nothing && files::find_in_library(registry, Path::new(TRIGGER_EXAMPLE)).is_some() {
+        out.note(format_args!(
+            "note: random faults rarely hit a specific order of events; event-triggered faults can, as in `{TRIGGER_EXAMPLE}`"
+        ));
+    }
+    worst_exit
+}
+
+/// The search for one scenario.
+struct ScenarioCheck<'c> {
+    out: Console,
+    loader: ScenarioLoader<'c>,
+    planned_run: &'c PlannedRun,
+    /// Whether more scenarios follow.
+    has_more_scenarios: bool,
+    chaos: Option<ChaosSettings>,
+    args: &'c CheckArgs,
+    shard: Shard,
+}
+
+impl ScenarioCheck<'_> {
+    fn check(&self) -> (Exit, SummaryRow) {
+        let (out, scenario) = (self.out, &self.planned_run.scenario);
+        let mut row = SummaryRow {
+            name: scenario.name.clone(),
+            runs: 0,
+            first_failing_run: None,
+            median_runs_to_failure: None,
+            failed_runs: 0,
+            smallest_failure: None,
+        };
+        let chaos = self.chaos.as_ref();
+        let mut chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
+        if self.args.vary_settings {
+            chaos = chaos.map(Chaos::vary_settings);
+            let (name, settings) = (&scenario.name, scenario.varied_settings().join(", "));
+            out.note(match settings.as_str() {
+                "" => format!("{name}: no settings to vary; a protocol declares them with `vary`, and those that the scenario sets stay fixed"),
+                _ => format!("{name}: varying {settings}"),
+            });
+        }
+        for (family, reason) in chaos.iter().flat_map(Chaos::skipped_families) {
+            let family = match family {
+                FaultFamily::Crashes => "permanent crashes",
+                FaultFamily::TargetedDelays => "targeted delays",
+                FaultFamily::Byzantine => "Byzantine faults",
+                _ => family.name(),
+            };
+            out.note(format_args!("{}: no {family}: {reason}", scenario.name));
+        }
+        if chaos.as_ref().is_some_and(Chaos::is_empty) {
+            out.eprintln(format_args!(
+                "error: {}: none of the selected faults applies to this scenario",
+                scenario.name
+            ));
+            return (Exit::NothingToRun, row);
+        }
+        let search = Search {
+            loader: self.loader,
+            scenario,
+            chaos: chaos.as_ref(),
+            requested: &self.args.overriding.expect,
+        };
+        if let Some(number) = self.args.only {
+            return (self.show_run(&search, number), row);
+        }
+        if !self.is_deterministic(&search) {
+            return (Exit::Nondeterminism, row);
+        }
+        self.note_skipped_assertions(&search);
+        let mut dir = failures_dir(&self.planned_run.file, &scenario.name);
+        let mut known_failures = self.rerun_known_failures(&dir);
+        if let Some(out) = &self.args.out {
+            let output_dir = out.join(dir.file_name().unwrap_or_default());
+            if output_dir.canonicalize().ok() != dir.canonicalize().ok() {
+                known_failures = known_failures.merge(self.rerun_known_failures(&output_dir));
+            }
+            dir = output_dir;
+        }
+        if interrupt::is_requested() {
+            return (known_failures.exit, row);
+        }
+        let stats = self.run_search(&search, Instant::now());
+        row.runs = stats.runs;
+        let failed_runs: BTreeSet<u64> = stats
+            .failures
+            .values()
+            .flat_map(|found| found.runs.iter().copied())
+            .collect();
+        (row.first_failing_run, row.failed_runs) =
+            (failed_runs.first().copied(), failed_runs.len());
+        row.median_runs_to_failure = self.median_runs_to_failure(&search, row.first_failing_run);
+        out.print(self.summary(&stats));
+        if let Some(median) = &row.median_runs_to_failure {
+            out.print(format_args!(
+                "  runs until the first failure: {median} (median)\n"
+            ));
+        }
+        if stats.failures.is_empty() {
+            return (
+                self.report_no_failure(&search, &stats, &known_failures),
+                row,
+            );
+        }
+        let exit = self.report_failures(&search, stats, &dir, &mut row);
+        (exit.worst(known_failures.exit), row)
+    }
+
+    /// Executes the first run twice and returns whether the executions match. Prints an error if they differ.
+    fn is_deterministic(&self, search: &Search<'_>) -> bool {
+        let Some(mut scenario) = search.scenario(self.args.seeds.first) else {
+            return true;
+        };
+        scenario.trace = TraceLevel::Off;
+        let options = RunOptions {
+            check_determinism: true,
+            skip_explanations: true,
+            ..RunOptions::default()
+        };
+        if run(&scenario, options).verdict != Verdict::Nondeterministic {
+            return true;
+        }
+        self.out.print(format_args!(
+            "{}   {}: two runs with the same seed differ, so failures could not be reproduced\n  {NONDETERMINISM_CAUSES}\n{}",
+            self.out.style(Style::Failure, "NONDETERMINISM"),
+            scenario.name,
+            self.reproduce_line(self.args.seeds.first)
+        ));
+        false
+    }
+
+    /// Shrinks, saves and reports each distinct failure, the smallest first.
+    fn report_failures(
+        &self,
+        search: &Search<'_>,
+        stats: SearchStats,
+        dir: &Path,
+        row: &mut SummaryRow,
+    ) -> Exit {
+        let (out, mut exit) = (self.out, Exit::Violated);
+        let groups = group_failures(stats.failures);
+        let omitted = groups.len().saturating_sub(MAX_FAILURES);
+        let all = groups.len().min(MAX_FAILURES);
+        let groups = (1..=all).zip(groups);
+        let mut groups: Vec<_> = groups
+            .map(|(index, group)| (self.shrink(search, &group, index, all), group))
+            .collect();
+        groups.sort_by_key(|(shrunk, _)| {
+            shrunk
+                .as_ref()
+                .map_or(u64::MAX, |minimized| minimized.deliveries)
+        });
+        for (index, (shrunk, mut group)) in (1..).zip(groups) {
+            let Some(shrunk) = shrunk else {
+                let (reported, reproduce) = (
+                    group.occurrences.summary(stats.runs),
+                    self.reproduce_line(group.occurrences.first_run()),
+                );
+                out.print(format_args!(
+                    "\n{reported}: {}\n{reproduce}",
+                    group.failure.property
+                ));
+                self.report_related_failures(&group, stats.runs);
+                continue;
+            };
+            group.set_main_failure(&shrunk.failure);
+            let reported = group.occurrences.summary(stats.runs);
+            let label = match shrunk.is_minimal {
+                true => "minimized",
+                false => "partly minimized",
+            };
+            out.print(format_args!("\n{reported}, {label}:\n"));
+            let args = RunArgs {
+                has_more_runs: self.has_more_scenarios || index < all,
+                ..RunArgs::with_runs_dir(self.runs_dir())
+            };
+            exit = exit.worst(save_and_run(out, self.loader, dir, &shrunk, &args));
+            self.report_related_failures(&group, stats.runs);
+            row.smallest_failure
+                .get_or_insert((shrunk.failure.property, shrunk.deliveries));
+        }
+        if omitted > 0 {
+            out.print(format_args!("\n{omitted} more distinct failures\n"));
+        }
+        exit
+    }
+
+    /// Shrinks one group of failures. Returns `None` after Ctrl-C.
+    fn shrink(
+        &self,
+        search: &Search<'_>,
+        group: &FailureGroup,
+        index: usize,
+        all: usize,
+    ) -> Option<MinimizedScenario> {
+        if interrupt::is_requested() {
+            return None;
+        }
+        let candidates = group.shrink_candidates().into_iter();
+        let scenarios = candidates.filter_map(|(seed, failure)| {
+            Some((search.scenario_to_shrink(seed, failure)?, failure))
+        });
+        let scenarios: Vec<_> = scenarios.collect();
+        let property = &group.failure.property;
+        let message = match all {
+            1 => format!("shrinking {property}"),
+            _ => format!("shrinking {property} ({index} of {all})"),
+        };
+        minimize(self.loader, &scenarios, self.jobs(), self.out, &message)
+    }
+
+    /// Repeats one run of the search, with a full report and a run directory.
+    fn show_run(&self, search: &Search<'_>, number: u64) -> Exit {
+        let Some(scenario) = search.scenario(number) else {
+            self.out.eprintln(format_args!(
+                "error: run {number} does not exist: its faults conflict"
+            ));
+            return Exit::Usage;
+        };
+        let mut sources = self.loader.sources.clone();
+        let (path, registry) = (self.loader.path, self.loader.registry);
+        let Some(mut planned) =
+            PlannedRun::from_text(&mut sources, path, scenario.resolved_text(), registry)
+        else {
+            self.out.eprintln(format_args!(
+                "error: cannot parse the scenario of run {number}"
+            ));
+            return Exit::Internal;
+        };
+        let reproduce = self.reproduce_line(number);
+        planned.reproduce_command = reproduce
+            .strip_prefix("reproduce  ")
+            .map(|reproduce| reproduce.trim_end().to_owned());
+        run_all(
+            self.out,
+            &RunArgs::with_runs_dir(self.runs_dir()),
+            &sources,
+            &[planned],
+        )
+    }
+
+    /// Returns the directory in which runs are saved.
+    fn runs_dir(&self) -> &Path {
+        &self.args.runs
+    }
+
+    fn jobs(&self) -> usize {
+        self.args.jobs.unwrap_or_else(cpu_count)
+    }
+
+    fn run_search(&self, search: &Search<'_>, start_time: Instant) -> SearchStats {
+        let (out, name) = (self.out, &self.planned_run.scenario.name);
+        let time_limit_ns = self
+            .args
+            .long
+            .map(|duration| u128::from(duration.as_nanos()));
+        let runs = match time_limit_ns {
+            Some(_) => SearchSeeds::unsharded(1, u64::MAX),
+            None => self.args.seeds,
+        };
+        let runs = SearchSeeds {
+            shard: self.shard,
+            ..runs
+        };
+        let mut progress = match time_limit_ns {
+            Some(_) => Progress::unbounded(out.is_quiet()),
+            None => {
+                let count = usize::try_from(runs.count()).unwrap_or(usize::MAX);
+                Progress::new(count, out.is_quiet())
+            }
+        };
+        progress.set_message(name);
+        let mut stats = SearchStats::default();
+        let mut reported = BTreeSet::new();
+        let is_time_up = || {
+            time_limit_ns
+                .is_some_and(|time_limit_ns| start_time.elapsed().as_nanos() >= time_limit_ns)
+        };
+        let should_continue = || match is_time_up() {
+            true => ControlFlow::Break(()),
+            false => interrupt::poll(),
+        };
+        let skipped = search.run(runs, self.jobs(), &should_continue, &mut |trial| {
+            stats.runs += 1;
+            stats.inconclusive += u64::from(trial.inconclusive.is_some());
+            let inconclusive = trial.inconclusive.map(|reason| (trial.seed, reason));
+            stats.first_inconclusive = stats.first_inconclusive.take().or(inconclusive);
+            stats.marks.extend(trial.marks);
+            stats.reached_goals.extend(trial.reached_goals);
+            match &mut stats.unfired_faults {
+                Some(unfired) => unfired.retain(|fault| trial.unfired_faults.contains(fault)),
+                None => stats.unfired_faults = Some(trial.unfired_faults),
+            }
+            for (position, failure) in trial.failures.into_iter().enumerate() {
+                if reported.insert(failure.property.clone()) {
+                    let (run, property) = (trial.seed, &failure.property);
+                    progress.suspend(|| {
+                        out.note(format_args!("{name}: run {run} violates {property}"))
+                    });
+                }
+                let found = stats.failures.entry(failure).or_default();
+                found.runs.push(trial.seed);
+                found.preceding_failures += position;
+                found
+                    .shortest_runs
+                    .push((trial.events_to_failure, trial.seed));
+                found.shortest_runs.sort();
+                found.shortest_runs.truncate(stats::MAX_SHRINK_CANDIDATES);
+            }
+            progress.increment();
+            match self.args.first && !stats.failures.is_empty() {
+                true => ControlFlow::Break(()),
+                false => should_continue(),
+            }
+        });
+        stats.skipped = skipped;
+        progress.finish();
+        stats
+    }
+}
+
+fn cpu_count() -> usize {
+    available_parallelism().map_or(1, usize::from)
+}

@@ -1,0 +1,215 @@
+//! The report of a search: run counts, coverage, the verdict and the commands that reproduce a run.
+
+use std::fmt::Write;
+
+use scenarios::search::{FaultFamily, Search};
+
+use super::known_failures::KnownFailures;
+use super::stats::{FailureGroup, SearchStats};
+use super::{FaultFamilies, ScenarioCheck};
+use crate::exit::Exit;
+use crate::interrupt;
+use crate::output::console::Style;
+use crate::plan::{self, PlannedRun};
+
+impl ScenarioCheck<'_> {
+    /// Summarizes a search: the number of runs, the inconclusive runs, the marks that were never recorded and the
+    /// faults that never fired.
+    pub(super) fn summary(&self, stats: &SearchStats) -> String {
+        let name = self.out.style(Style::Bold, &self.planned_run.scenario.name);
+        let faults = match self.chaos {
+            Some(_) if self.args.vary_settings => " with random faults and settings",
+            Some(_) => " with random faults",
+            None => "",
+        };
+        let (runs, inconclusive) = (stats.runs, stats.inconclusive);
+        let percent = (100 * inconclusive).div_ceil(runs.max(1));
+        let mut text =
+            format!("{name}   {runs} runs{faults}, {inconclusive} inconclusive ({percent}%)");
+        // Writing to a String cannot fail.
+        if stats.skipped > 0 {
+            let _ = write!(
+                text,
+                "; {} more were skipped because their faults conflict",
+                stats.skipped
+            );
+        }
+        text.push('\n');
+        if let Some((run, reason)) = &stats.first_inconclusive {
+            let reproduce_line = self.reproduce_line(*run);
+            let _ = writeln!(text, "  inconclusive in run {run}: {reason}");
+            let _ = write!(text, "  {reproduce_line}");
+        }
+        let unreached_marks = self.unreached_marks(stats);
+        if !unreached_marks.is_empty() {
+            let _ = writeln!(text, "  never reached: {}", unreached_marks.join(", "));
+        }
+        if let Some(unfired) = stats
+            .unfired_faults
+            .as_deref()
+            .filter(|unfired| !unfired.is_empty())
+        {
+            let _ = writeln!(text, "  never fired: {}", unfired.join(", "));
+        }
+        text
+    }
+
+    /// Prints a note about assertions that the search skips: metrics, and properties that hold only without faults.
+    pub(super) fn note_skipped_assertions(&self, search: &Search<'_>) {
+        let scenario = &self.planned_run.scenario;
+        let mut skipped = scenario
+            .expect
+            .iter()
+            .filter(|assertion| assertion.is_enabled() && !search.checks(assertion));
+        if let Some(first) = skipped.next() {
+            let (name, text) = (&scenario.name, &first.text);
+            let others = match skipped.count() {
+                0 => String::new(),
+                n => format!(" and {n} more"),
+            };
+            self.out.note(format_args!(
+                "{name}: `{text}`{others} not checked under random faults; `--expect '{text}'` checks it anyway"
+            ));
+        }
+    }
+
+    /// Returns the reason why a search is inconclusive although it found no failure, or `None` if the search passes.
+    fn inconclusive_reason(&self, search: &Search<'_>, stats: &SearchStats) -> Option<String> {
+        let limit = self.args.max_inconclusive;
+        let mut goals = search.goals().into_iter();
+        Some(if interrupt::is_requested() {
+            "the search was interrupted".to_owned()
+        } else if stats.runs == 0 {
+            "no run was executed".to_owned()
+        } else if !search
+            .scenario
+            .expect
+            .iter()
+            .any(|assertion| search.checks(assertion))
+        {
+            "no assertion was checked; add one with `--expect`".to_owned()
+        } else if stats.inconclusive == stats.runs {
+            "every run was inconclusive".to_owned()
+        } else if 100 * stats.inconclusive > limit * stats.runs {
+            format!(
+                "more than {limit}% of the runs were inconclusive (`--max-inconclusive` sets the limit)"
+            )
+        } else {
+            let goal = goals.find(|goal| !stats.reached_goals.contains(*goal))?;
+            match goal.contains("sometimes") {
+                true => format!("no run satisfied `{goal}`"),
+                false => format!("no run had the expected violation of `{goal}`"),
+            }
+        })
+    }
+
+    /// Prints the verdict of a search that found no failure.
+    pub(super) fn report_no_failure(
+        &self,
+        search: &Search<'_>,
+        stats: &SearchStats,
+        known_failures: &KnownFailures,
+    ) -> Exit {
+        let out = self.out;
+        let inconclusive = self.inconclusive_reason(search, stats);
+        let exit = match inconclusive {
+            Some(_) => Exit::Inconclusive.worst(known_failures.exit),
+            None => known_failures.exit,
+        };
+        if known_failures.remaining > 0 {
+            let fail = out.style(Style::Failure, "FAIL");
+            let remaining = match known_failures.remaining {
+                1 => "1 known failure remains; delete its file if it is obsolete".to_owned(),
+                n => format!("{n} known failures remain; delete their files if they are obsolete"),
+            };
+            out.print(format_args!(
+                "{fail}   no new failure found, but {remaining}\n"
+            ));
+        } else if let Some(reason) = inconclusive {
+            let label = out.style(Style::Warning, "INCONCLUSIVE");
+            out.print(format_args!("{label}   no failure found, but {reason}\n"));
+        } else if exit != Exit::Success {
+            let label = out.style(Style::Warning, "INCONCLUSIVE");
+            out.print(format_args!(
+                "{label}   no failure found, but the known failures could not be read\n"
+            ));
+        } else {
+            let pass = out.style(Style::Success, "PASS");
+            let expected = match &self.planned_run.scenario.expect_violation[..] {
+                [] => String::new(),
+                expected => format!(
+                    ", apart from the expected violations: {}",
+                    expected.join(", ")
+                ),
+            };
+            out.print(format_args!("{pass}   no failure found{expected}\n"));
+        }
+        exit
+    }
+
+    /// Prints the failures that occurred only together with the group's main failure.
+    pub(super) fn report_related_failures(&self, group: &FailureGroup, runs: u64) {
+        for (failure, occurrences) in &group.related_failures {
+            let (property, summary) = (&failure.property, occurrences.summary(runs));
+            self.out.print(format_args!(
+                "also violated in these runs   {property}, {summary}\n"
+            ));
+        }
+    }
+
+    /// Returns the footer line with the command that reproduces a run of the search.
+    pub(super) fn reproduce_line(&self, run: u64) -> String {
+        let program = plan::program_name();
+        let PlannedRun {
+            file,
+            variant,
+            scenario,
+            ..
+        } = self.planned_run;
+        let overrides = &self.args.overriding;
+        if self.chaos.is_none() {
+            let arguments = plan::reproduce_arguments_for(file, variant.as_deref(), run, overrides);
+            return format!(
+                "reproduce  {program} run {}\n",
+                plan::shell_join(&arguments)
+            );
+        }
+        let mut arguments =
+            plan::reproduce_arguments_for(file, variant.as_deref(), scenario.seed, overrides);
+        if overrides.seed.is_none()
+            && let Some(seed) = arguments.iter().position(|argument| argument == "--seed")
+        {
+            arguments.drain(seed..seed + 2);
+        }
+        if let Some(FaultFamilies(families)) = &self.args.chaos {
+            let families: Vec<&str> = families.iter().map(|family| family.name()).collect();
+            let families = match families.len() == FaultFamily::ALL.len() {
+                true => "all".to_owned(),
+                false => families.join(","),
+            };
+            arguments.extend(["--chaos".to_owned(), families]);
+        }
+        if let Some(faulty) = self.args.faulty {
+            arguments.extend(["--faulty".to_owned(), faulty.to_string()]);
+        }
+        if self.args.vary_settings {
+            arguments.push("--vary-settings".to_owned());
+        }
+        arguments.extend(["--run".to_owned(), run.to_string()]);
+        format!(
+            "reproduce  {program} check {}\n",
+            plan::shell_join(&arguments)
+        )
+    }
+
+    /// Returns the protocol's marks that no run recorded.
+    fn unreached_marks(&self, stats: &SearchStats) -> Vec<&'static str> {
+        let text = &self.planned_run.scenario.protocol_text;
+        let name = text.split('(').next().unwrap_or_default();
+        let mut entries = self.loader.registry.iter();
+        let entry = entries.find(|entry| entry.info().name == name);
+        let marks = entry.map_or(&[][..], |entry| entry.marks()).iter();
+        let names = marks.map(|mark| mark.name);
+        names.filter(|name| !stats.marks.contains(name)).collect()
+    }
+}

@@ -1,0 +1,164 @@
+//! `stormglass check-history`: checks a recorded operation history for linearizability.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use scenarios::history::{self, HistoryReport, InitialValue};
+
+use crate::exit::Exit;
+use crate::output::console::Console;
+
+/// Arguments of `stormglass check-history`.
+#[derive(Clone, Debug, Args)]
+pub struct CheckHistoryArgs {
+    /// Operation history in Jepsen or Porcupine format (EDN or JSON)
+    #[arg(value_name = "HISTORY")]
+    pub history: PathBuf,
+    /// Sequential model of the object. Each key is checked independently.
+    #[arg(long, value_name = "MODEL", default_value = "register")]
+    pub model: Model,
+    /// Initial value of every register [default: nil]
+    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
+    pub initial: Option<InitialValue>,
+    /// Meaning of a value with two elements, such as `[1 2]` [default: inferred]
+    #[arg(long, value_name = "MEANING")]
+    pub pairs: Option<Pairs>,
+    /// Approximate memory limit. The result is inconclusive if the search reaches it.
+    #[arg(long, value_name = "SIZE", default_value = "1GiB", value_parser = crate::args::parse_size)]
+    pub memory: u64,
+}
+
+/// The meaning of a value with two elements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Pairs {
+    /// A key and its value, as in `jepsen.independent`
+    KeyValue,
+    /// A single value
+    Value,
+}
+
+/// The sequential model of an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Model {
+    /// read, write, append and cas; keyed registers also support get and put
+    #[value(alias = "kv")]
+    Register,
+    /// enqueue, dequeue
+    Queue,
+    /// acquire, release
+    Mutex,
+    /// add, remove, read
+    Set,
+}
+
+/// Reads a history file of at most 256 MiB.
+fn read_history_file(path: &Path) -> io::Result<String> {
+    const MAX_FILE_SIZE: u64 = 256 << 20;
+    let mut file = File::open(path)?.take(MAX_FILE_SIZE + 1);
+    let mut text = String::new();
+    file.read_to_string(&mut text)?;
+    if file.limit() == 0 {
+        return Err(io::Error::other(
+            "the history is larger than 256 MiB; split it by key",
+        ));
+    }
+    Ok(text)
+}
+
+/// Checks a history.
+pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Exit {
+    let path = args.history.display();
+    let text = match read_history_file(&args.history) {
+        Ok(text) => text,
+        Err(_) if args.history.is_dir() => {
+            out.eprintln(format_args!(
+                "error: {path} is a directory; expected an operation history in EDN or JSON"
+            ));
+            return Exit::Usage;
+        }
+        Err(error) => {
+            out.eprintln(format_args!("error: {path}: {error}"));
+            return Exit::Usage;
+        }
+    };
+    let model = match args.model {
+        Model::Register => history::Model::Register,
+        Model::Queue => history::Model::Queue,
+        Model::Mutex => history::Model::Mutex,
+        Model::Set => history::Model::Set,
+    };
+    if args.initial.is_some() && args.model != Model::Register {
+        out.eprintln(
+            "error: `--initial` applies only to `--model register`; the other models start empty",
+        );
+        return Exit::Usage;
+    }
+    let options = history::Options {
+        model,
+        initial: args.initial.clone(),
+        pairs: args.pairs.map(|pairs| match pairs {
+            Pairs::KeyValue => history::PairMeaning::KeyValue,
+            Pairs::Value => history::PairMeaning::Value,
+        }),
+        memory: args.memory,
+    };
+    let result = match history::check(&text, &options) {
+        Ok(result) => result,
+        Err(error) => {
+            out.eprintln(format_args!("error: {path}, {error}"));
+            return Exit::Usage;
+        }
+    };
+    let (report, exit) = format_verdict(&result);
+    out.print(report);
+    exit
+}
+
+fn format_verdict(result: &HistoryReport) -> (String, Exit) {
+    let plural = |count: usize| if count == 1 { "" } else { "s" };
+    let (operations, keys) = (result.operations, result.keys);
+    let size = format!(
+        "{operations} operation{} on {keys} object{}",
+        plural(operations),
+        plural(keys)
+    );
+    if let Some(violation) = &result.violation {
+        let key_suffix = match violation.key.as_str() {
+            "" => String::new(),
+            key => format!(" of {key}"),
+        };
+        let context = violation.context.join("\n       ");
+        let mut text = format!(
+            "FAIL   not linearizable: {size}\n  ✘ the history{key_suffix}: {}\n  why  {context}\n",
+            violation.description
+        );
+        if let Some(value) = &violation.unwritten_value {
+            let option = crate::plan::shell_quote(value);
+            text += &format!(
+                "  hint {value} was never written; if it is the initial value, add `--initial {option}`\n"
+            );
+        }
+        return (text, Exit::Violated);
+    }
+    match result.inconclusive.as_slice() {
+        _ if operations == 0 => (
+            "?      the history contains no operations\n".to_owned(),
+            Exit::NothingToRun,
+        ),
+        _ if result.completed == 0 => (
+            format!("?      inconclusive: no operation completed ({size})\n"),
+            Exit::Inconclusive,
+        ),
+        [] => (format!("PASS   linearizable: {size}\n"), Exit::Success),
+        inconclusive_keys => {
+            let count = inconclusive_keys.len();
+            let text = format!(
+                "?      inconclusive for {count} of {keys} object{}: the search reached its step limit or `--memory`\n",
+                plural(keys)
+            );
+            (text, Exit::Inconclusive)
+        }
+    }
+}

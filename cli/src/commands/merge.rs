@@ -1,0 +1,265 @@
+//! `stormglass merge`: combines the shards of a sweep.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use scenarios::storage::run_directory;
+use scenarios::sweep::{self, BuildSelection, MergedSweep, RunRow, ShardError};
+
+use crate::exit::Exit;
+use crate::output::console::Console;
+use crate::output::sweep_table;
+
+/// Arguments of `stormglass merge`.
+#[derive(Clone, Debug, Args)]
+pub struct MergeArgs {
+    /// Shard files of one sweep, or directories to search for them recursively
+    #[arg(required = true, value_name = "SHARD|DIR")]
+    pub shards: Vec<PathBuf>,
+    /// Print the ids of the missing runs, for `sweep --only`
+    #[arg(long)]
+    pub missing: bool,
+    /// Accept shards from different builds of the program
+    #[arg(long)]
+    pub mixed_builds: bool,
+    /// Print one JSON document
+    #[arg(long, conflicts_with = "missing")]
+    pub json: bool,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
+}
+
+/// Merges the shards.
+pub fn merge(out: Console, args: &MergeArgs) -> Exit {
+    let shards = match read_shards(&args.shards) {
+        Ok(shards) => shards,
+        Err(error) => {
+            out.eprintln(format_args!("error: {error}"));
+            return Exit::Io;
+        }
+    };
+    let builds = if args.mixed_builds {
+        BuildSelection::Mixed
+    } else {
+        BuildSelection::Same
+    };
+    let merged = match sweep::merge(&shards, builds) {
+        Ok(Some(merged)) => merged,
+        Ok(None) => {
+            out.eprintln(
+                "error: no shard files found (`stormglass sweep --shard i/n` writes them)",
+            );
+            return Exit::NothingToRun;
+        }
+        Err(conflict) => return report_conflict(out, conflict),
+    };
+    if merged.missing.is_empty() {
+        if args.missing {
+            return Exit::Success;
+        }
+        let dir = args.runs_dir.join(sweep::directory(&merged.description));
+        let reproduce = |row: &RunRow| {
+            format!(
+                "{} sweep FILE --run {}",
+                crate::plan::program_name(),
+                row.id()
+            )
+        };
+        let exit =
+            write_and_print_results(out, &dir, &args.runs_dir, &merged, 0, args.json, &reproduce);
+        let shard_paths = shards
+            .iter()
+            .filter_map(|(name, _)| Path::new(name).parent());
+        let mut shard_paths: Vec<PathBuf> = shard_paths.map(Path::to_owned).collect();
+        shard_paths.dedup();
+        if let Err(error) = sweep::copy_examples(&dir, &shard_paths, &merged.rows) {
+            out.note(format_args!("note: cannot save the example runs: {error}"));
+        }
+        return exit;
+    }
+    if args.missing {
+        for id in &merged.missing {
+            out.print(format_args!("{id}\n"));
+        }
+    } else {
+        out.eprintln(format_args!(
+            "error: {} of {} runs are missing (--missing lists them, for `stormglass sweep FILE --only LIST`)",
+            merged.missing.len(),
+            merged.description.runs
+        ));
+    }
+    Exit::Inconclusive
+}
+
+fn read_shards(paths: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, String> {
+    let mut shards = Vec::new();
+    for path in paths {
+        if path.is_dir() {
+            read_recursively(path, &mut shards)?;
+        } else {
+            let name = path.display().to_string();
+            let bytes = fs::read(path).map_err(|error| format!("{name}: {error}"))?;
+            shards.push((name, bytes));
+        }
+    }
+    Ok(shards)
+}
+
+/// Finds shard files recursively, without following symbolic links.
+fn read_recursively(dir: &Path, shards: &mut Vec<(String, Vec<u8>)>) -> Result<(), String> {
+    shards.extend(read_shard_files(dir)?);
+    for path in sorted_entries(dir)? {
+        if path.is_dir() && !path.is_symlink() {
+            read_recursively(&path, shards)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the entries of a directory, sorted by name.
+fn sorted_entries(dir: &Path) -> Result<Vec<PathBuf>, String> {
+    let with_path = |error: io::Error| format!("{}: {error}", dir.display());
+    let entries = fs::read_dir(dir).map_err(with_path)?;
+    let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| Ok(entry?.path())).collect();
+    let mut paths = paths.map_err(with_path)?;
+    paths.sort();
+    Ok(paths)
+}
+
+/// Writes the result files of a complete sweep and prints its table.
+pub fn write_and_print_results(
+    out: Console,
+    dir: &Path,
+    root: &Path,
+    merged: &MergedSweep,
+    reused_runs: usize,
+    json: bool,
+    reproduce: &dyn Fn(&RunRow) -> String,
+) -> Exit {
+    let MergedSweep {
+        description, rows, ..
+    } = merged;
+    let results = sweep::write_results(dir, merged)
+        .and_then(|results| run_directory::update_latest(root, dir).map(|()| results));
+    let results = match results {
+        Ok(results) => results,
+        Err(error) => {
+            out.eprintln(format_args!("error: {error}"));
+            return Exit::Io;
+        }
+    };
+    if json {
+        let mut document = results.document;
+        document["schema"] = "stormglass.sweep/1".into();
+        document["results"] = sweep::point_summaries(description, rows);
+        let not_passed = |row: &&RunRow| row.get("verdict").as_deref() != Some("pass");
+        document["reproduce"] = rows.iter().find(not_passed).map(reproduce).into();
+        document["saved"] = dir.display().to_string().into();
+        let text = serde_json::to_string_pretty(&document).unwrap_or_default();
+        out.print(format_args!("{text}\n"));
+    } else {
+        out.print(sweep_table::format_table(description, rows, out));
+        out.print(sweep_table::format_unmet_assertions(
+            description,
+            rows,
+            out,
+            reproduce,
+        ));
+        out.print(sweep_table::format_assertion_results(
+            &results.assertions,
+            out,
+        ));
+        out.print(format_args!(
+            "saved      {}/runs.csv ({} rows)\n",
+            dir.display(),
+            rows.len()
+        ));
+        if reused_runs > 0 {
+            out.note(format_args!(
+                "note: {reused_runs} of these runs were reused from earlier results"
+            ));
+        }
+    }
+    sweep_table::exit_for_sweep(rows, &results.assertions)
+}
+
+/// Reads the shard files of a directory, sorted by name.
+pub fn read_shard_files(dir: &Path) -> Result<Vec<(String, Vec<u8>)>, String> {
+    let is_shard_file = |path: &PathBuf| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with("part-") && name.ends_with(".jsonl")
+    };
+    let read_shard = |path: PathBuf| {
+        let name = path.display().to_string();
+        let bytes = fs::read(&path).map_err(|error| format!("{name}: {error}"))?;
+        Ok((name, bytes))
+    };
+    let paths = sorted_entries(dir)?.into_iter();
+    paths.filter(is_shard_file).map(read_shard).collect()
+}
+
+/// Reports why shards conflict.
+pub fn report_conflict(out: Console, conflict: ShardError) -> Exit {
+    let (text, exit) = match conflict {
+        ShardError::Incompatible(text) => (text, Exit::Usage),
+        ShardError::BuildMismatch(builds) => (mixed_builds_message(&builds), Exit::Usage),
+        ShardError::ConflictingResults(text) => (text, Exit::Nondeterminism),
+        ShardError::Io(text) => (text, Exit::Io),
+    };
+    out.eprintln(format_args!("error: {text}"));
+    exit
+}
+
+/// Maximum number of shards that are listed per build.
+const MAX_LISTED: usize = 4;
+
+/// Lists the shards of each build and suggests a fix.
+fn mixed_builds_message(builds: &[(String, Vec<String>)]) -> String {
+    let mut text = "these shards were made by different builds of the program\n".to_owned();
+    for (build, shard_paths) in builds {
+        let build = if build.is_empty() { "unknown" } else { build };
+        text.push_str(&format!("  build {build}\n"));
+        for file in shard_paths.iter().take(MAX_LISTED) {
+            text.push_str(&format!("    {file}\n"));
+        }
+        if let omitted @ 1.. = shard_paths.len().saturating_sub(MAX_LISTED) {
+            text.push_str(&format!("    and {omitted} more\n"));
+        }
+    }
+    text.push_str(
+        "rerun the shards with one build, pass only the shards of one build, or use --mixed-builds to accept them",
+    );
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shard_files_are_found_recursively() {
+        let root =
+            tempfile::TempDir::new().expect("creating the temporary directory should succeed");
+        for path in [
+            "part-1.jsonl",
+            "a/part-2.jsonl",
+            "b/c/part-3.jsonl",
+            "b/runs.csv",
+        ] {
+            let path = root.path().join(path);
+            fs::create_dir_all(path.parent().expect("the path should have a parent"))
+                .expect("creating the directory should succeed");
+            fs::write(path, "").expect("writing the file should succeed");
+        }
+        let found =
+            read_shards(&[root.path().to_owned()]).expect("the directory should be readable");
+        let names: Vec<_> = found
+            .iter()
+            .map(|(name, _)| &name[name.len() - 12..])
+            .collect();
+        assert_eq!(names, ["part-1.jsonl", "part-2.jsonl", "part-3.jsonl"]);
+    }
+}

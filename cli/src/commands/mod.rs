@@ -1,0 +1,25 @@
+//! The subcommands. Each module declares its arguments and runs one command.
+
+pub(crate) mod bundle;
+pub(crate) mod check;
+pub(crate) mod check_history;
+pub(crate) mod compare;
+pub(crate) mod diff;
+pub(crate) mod explain;
+pub(crate) mod export;
+pub(crate) mod list;
+pub(crate) mod merge;
+pub(crate) mod new;
+pub(crate) mod over_time;
+pub(crate) mod plot;
+pub(crate) mod report;
+pub(crate) mod run;
+pub(crate) mod run_index;
+pub(crate) mod seeds;
+pub(crate) mod show;
+pub(crate) mod shrink;
+pub(crate) mod sweep;
+pub(crate) mod trace;
+pub(crate) mod udp;
+pub(crate) mod validate;
+pub(crate) mod view;

@@ -1,0 +1,55 @@
+//! `stormglass new`: creates a scenario or a protocol crate from a template.
+
+mod protocol;
+mod scenario;
+
+use clap::Subcommand;
+use scenarios::registry::Registry;
+
+use crate::exit::Exit;
+use crate::output::console::Console;
+
+/// Subcommands of `stormglass new`.
+#[derive(Debug, Subcommand)]
+pub enum NewCommand {
+    /// Create a commented scenario, or copy a built-in one
+    Scenario {
+        /// Scenario name; the file is NAME.ron
+        #[arg(required_unless_present = "from")]
+        name: Option<String>,
+        /// Protocol to use
+        #[arg(long, default_value = "EagerMulticast")]
+        protocol: String,
+        /// Copy this built-in scenario and its data files; see `stormglass list scenarios`
+        #[arg(long = "copy", value_name = "SCENARIO", conflicts_with = "protocol")]
+        from: Option<String>,
+    },
+    /// Create a crate with a small protocol, a scenario and a test
+    Protocol {
+        /// Name of the crate and of its new directory, such as `token-ring`
+        name: String,
+        /// Path or Git URL of Stormglass [default: the checkout that contains the current directory or this program]
+        #[arg(long, value_name = "PATH|GIT")]
+        stormglass: Option<String>,
+    },
+}
+
+/// Creates the files. Never overwrites an existing file.
+pub fn new(out: Console, registry: &Registry, command: &NewCommand) -> Exit {
+    match command {
+        NewCommand::Scenario {
+            name,
+            from: Some(from),
+            ..
+        } => scenario::copy_builtin(out, registry, name.as_deref(), from),
+        NewCommand::Scenario { name, protocol, .. } => scenario::create_from_template(
+            out,
+            registry,
+            name.as_deref().unwrap_or_default(),
+            protocol,
+        ),
+        NewCommand::Protocol { name, stormglass } => {
+            protocol::create_protocol_crate(out, registry, name, stormglass.as_deref())
+        }
+    }
+}

@@ -1,0 +1,224 @@
+//! `stormglass report`: writes an HTML report for sweeps or for a directory of runs, with links to trace viewers.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use scenarios::registry::Registry;
+use scenarios::sweep::{RunRow, SweepPoint, example_path, group_by_point};
+use viz::report::{PointLinks, RunLinks, Section, render_html};
+use viz::results::{ChartSpec, Results, ResultsError};
+
+use crate::commands::plot::{column_name, combined_chart, read_results, report_error, x_column};
+use crate::commands::run_index::{self, is_runs_directory};
+use crate::commands::view::render_scenario;
+use crate::exit::Exit;
+use crate::output::console::Console;
+use crate::output::write::write_file;
+
+/// Arguments of `stormglass report`.
+#[derive(Clone, Debug, Args)]
+pub struct ReportArgs {
+    /// A directory of runs, or one or more sweep results (directories or `latest`). Sweeps share the same axes.
+    #[arg(required = true, value_name = "RESULTS")]
+    pub results: Vec<PathBuf>,
+    /// Parameter on the x-axis [default: the only varied parameter, or `n`]
+    #[arg(short, value_name = "COLUMN")]
+    pub x: Option<String>,
+    /// Metrics, one chart each [default: messages, bytes, and steps if measured]
+    #[arg(short = 'y', value_name = "METRIC")]
+    pub metrics: Vec<String>,
+    /// Plot one series per value of this column: a parameter name, `variant` or `protocol`
+    #[arg(long, value_name = "COLUMN")]
+    pub by: Option<String>,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs: PathBuf,
+    /// Output file. The linked trace viewers are written to `report.runs` in the same directory.
+    #[arg(short, long, value_name = "FILE", default_value = "report.html")]
+    pub output: PathBuf,
+    /// Overwrite a file that Stormglass did not create
+    #[arg(long)]
+    pub force: bool,
+}
+
+/// Directory of the linked trace viewers, shared by reports of the same runs.
+const VIEWER_DIR: &str = "report.runs";
+
+/// Runs with more events than this get no trace viewer.
+const MAX_EVENTS: f64 = 50_000.0;
+
+/// Writes a report with one chart per metric.
+pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Exit {
+    if let [dir] = args.results.as_slice()
+        && is_runs_directory(dir)
+    {
+        return report_runs(out, registry, dir, args);
+    }
+    let loaded = read_results(out, &args.results, &args.runs);
+    let loaded =
+        loaded.and_then(|results| Ok((build_sections(registry, &results, args)?, results)));
+    let (sections, results) = match loaded {
+        Ok(loaded) => loaded,
+        Err(error) => return report_error(out, registry, &error),
+    };
+    let viewer_dir = args.output.with_file_name(VIEWER_DIR);
+    let dirs = args.results.iter().map(|dir| match dir.to_str() {
+        Some("latest") => scenarios::storage::run_directory::latest(&args.runs),
+        _ => dir.clone(),
+    });
+    let examples = dirs.zip(&results).map(|(dir, results)| ExampleRuns {
+        registry,
+        dir,
+        results,
+        viewer_dir: &viewer_dir,
+    });
+    let runs = examples
+        .map(|examples| examples.write_viewers())
+        .collect::<io::Result<Vec<_>>>();
+    let runs = match runs {
+        Ok(runs) => runs,
+        Err(error) => {
+            out.eprintln(format_args!("error: {error}"));
+            return Exit::Io;
+        }
+    };
+    let names: Vec<String> = args
+        .results
+        .iter()
+        .map(|path| path.display().to_string())
+        .collect();
+    let html = render_html(
+        "Stormglass",
+        &format!("From {}.", names.join(", ")),
+        &sections,
+        &runs,
+    );
+    write_file(out, &args.output, html.as_bytes(), args.force)
+}
+
+fn report_runs(out: Console, registry: &Registry, dir: &Path, args: &ReportArgs) -> Exit {
+    if args.x.is_some() || args.by.is_some() || !args.metrics.is_empty() {
+        out.eprintln("error: -x, -y and --by apply to sweeps, but this is a directory of runs");
+        return Exit::Usage;
+    }
+    let viewer_dir = args.output.with_file_name(VIEWER_DIR);
+    match run_index::index_runs(out, registry, dir, (&viewer_dir, VIEWER_DIR), MAX_EVENTS) {
+        Ok(runs) => {
+            let html = render_html("Stormglass", "", &[], &[runs]);
+            write_file(out, &args.output, html.as_bytes(), args.force)
+        }
+        Err((error, exit)) => {
+            out.eprintln(format_args!("error: {error}"));
+            exit
+        }
+    }
+}
+
+fn build_sections(
+    registry: &Registry,
+    results: &[Results],
+    args: &ReportArgs,
+) -> Result<Vec<Section>, ResultsError> {
+    let x = x_column(results, args.x.as_deref());
+    let section = |metric: &str| {
+        let spec = ChartSpec {
+            by: args.by.as_deref(),
+            fit: true,
+            ..ChartSpec::new(x, metric).log()
+        };
+        let chart = combined_chart(results, &spec)?;
+        let caption = String::new();
+        Ok(Section { chart, caption })
+    };
+    if !args.metrics.is_empty() {
+        let columns = args
+            .metrics
+            .iter()
+            .map(|metric| column_name(registry, metric));
+        return columns.map(|metric| section(&metric)).collect();
+    }
+    let mut sections = vec![section("messages")?];
+    match section("steps") {
+        // `steps` is measured only on request, so omit its chart if there is no data.
+        Err(ResultsError::NoData { .. }) => (),
+        steps => sections.push(steps?),
+    }
+    sections.push(section("bytes")?);
+    Ok(sections)
+}
+
+/// The example runs of a sweep.
+struct ExampleRuns<'a> {
+    registry: &'a Registry,
+    /// The sweep's directory.
+    dir: PathBuf,
+    results: &'a Results,
+    /// Output directory for the trace viewers.
+    viewer_dir: &'a Path,
+}
+
+impl ExampleRuns<'_> {
+    /// Writes the viewers and lists them by point.
+    fn write_viewers(&self) -> io::Result<RunLinks> {
+        let rows = fs::read_to_string(self.dir.join("runs.jsonl")).unwrap_or_default();
+        let rows: Vec<RunRow> = rows.lines().filter_map(RunRow::parse).collect();
+        let points = group_by_point(&rows);
+        let has_variants = points.iter().any(|point| !point.variant().is_empty());
+        let axes = self.results.info.axes.iter().map(|axis| axis.name.clone());
+        let mut header: Vec<String> = axes.collect();
+        let mut point_links = Vec::new();
+        for point in &points {
+            let values = header.iter().map(|name| match point.param(name) {
+                Some(value) => value.to_string(),
+                None => String::new(),
+            });
+            let mut cells: Vec<String> = values.collect();
+            if has_variants {
+                cells.insert(0, point.variant());
+            }
+            let links = self.write_point_viewers(point)?;
+            if !links.is_empty() {
+                point_links.push(PointLinks {
+                    values: cells,
+                    links,
+                });
+            }
+        }
+        if has_variants {
+            header.insert(0, "variant".to_owned());
+        }
+        let title = self.results.info.scenario.clone();
+        Ok(RunLinks {
+            title,
+            header,
+            points: point_links,
+        })
+    }
+
+    /// Returns the label and target of each link.
+    fn write_point_viewers(&self, point: &SweepPoint<'_>) -> io::Result<Vec<(String, String)>> {
+        let mut links = Vec::new();
+        for (label, row) in ["a passing run", "a failing run"]
+            .into_iter()
+            .zip(point.examples())
+        {
+            let is_short = |row: &&RunRow| {
+                row.number("events")
+                    .is_some_and(|events| events <= MAX_EVENTS)
+            };
+            let Some(id) = row.filter(is_short).map(RunRow::id) else {
+                continue;
+            };
+            let Some(page) = render_scenario(self.registry, &example_path(&self.dir, &id)) else {
+                continue;
+            };
+            fs::create_dir_all(self.viewer_dir)?;
+            let name = format!("{id}.html");
+            fs::write(self.viewer_dir.join(&name), page)?;
+            links.push((label.to_owned(), format!("{VIEWER_DIR}/{name}")));
+        }
+        Ok(links)
+    }
+}

@@ -1,0 +1,425 @@
+//! `stormglass run`: loads scenarios, runs them and reports the verdicts.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use clap::Args;
+use scenarios::format::{Scenario, Sources, TraceLevel as Level, format_size};
+use scenarios::registry::Registry;
+use scenarios::run::{Run, RunOptions, TooManyFaulty, Verdict};
+use scenarios::storage::json;
+use scenarios::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
+use scenarios::storage::trace::TraceHeader;
+use sim_core::trace::format_fingerprint;
+
+use crate::args::{OverrideArgs, parse_size};
+use crate::build_id::build_id;
+use crate::commands::bundle;
+use crate::commands::seeds::{SeedSearchResult, Seeds, find_failing_seed};
+use crate::exit::Exit;
+use crate::files;
+use crate::interrupt;
+use crate::output::console::Console;
+use crate::output::progress::Progress;
+use crate::output::run_report::{self, RunName};
+use crate::plan::{self, PlannedRun, plan_runs, shell_quote};
+use crate::profile::Profile;
+
+/// Arguments of `stormglass run`.
+#[derive(Clone, Debug, Args)]
+pub struct RunArgs {
+    /// Scenario files, directories, bundles, or `-` for standard input
+    #[arg(required = true, value_name = "PATH")]
+    pub files: Vec<PathBuf>,
+    /// Overrides
+    #[command(flatten)]
+    pub overrides: OverrideArgs,
+    /// Try these seeds in order, and stop at the first failure: `--seeds 1..100`, `--seeds 1,5,9`, `--seeds 100`
+    #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "profile"])]
+    pub seeds: Option<Seeds>,
+    /// Run twice to detect nondeterminism, and report the first differing event
+    #[arg(long = "check-determinism")]
+    pub twice: bool,
+    /// Treat a run as inconclusive if one of its faults never fired
+    #[arg(long)]
+    pub strict: bool,
+    /// Print one JSON document
+    #[arg(long)]
+    pub json: bool,
+    /// Maximum size of a trace file
+    #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = parse_size)]
+    pub trace_limit: u64,
+    /// Profile the simulator: event queue, protocol, network, properties, trace
+    #[arg(long, conflicts_with = "json")]
+    pub profile: bool,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
+    /// Succeed if there is nothing to run
+    #[arg(long)]
+    pub allow_empty: bool,
+    /// Whether more runs follow, in which case `latest` will not refer to this run
+    #[arg(skip)]
+    pub has_more_runs: bool,
+}
+
+impl RunArgs {
+    /// Returns the default arguments, saving runs in `dir`.
+    pub fn with_runs_dir(dir: &Path) -> RunArgs {
+        RunArgs {
+            files: Vec::new(),
+            overrides: OverrideArgs::default(),
+            seeds: None,
+            twice: false,
+            strict: false,
+            json: false,
+            trace_limit: 2 << 30,
+            profile: false,
+            runs_dir: dir.to_owned(),
+            allow_empty: false,
+            has_more_runs: false,
+        }
+    }
+}
+
+/// Runs scenarios.
+pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Exit {
+    let files = match bundle::unpack_scenarios(&args.runs_dir, &args.files) {
+        Ok(files) => files,
+        Err((error, exit)) => {
+            out.eprintln(format_args!("error: {error}"));
+            return exit;
+        }
+    };
+    let (mut sources, mut planned) = match plan_runs(out, registry, &files, &args.overrides) {
+        Ok(planned) => planned,
+        Err(exit) => return exit,
+    };
+    if args.overrides == OverrideArgs::default() {
+        let bundles = args
+            .files
+            .iter()
+            .zip(&files)
+            .filter(|(zip, file)| zip != file);
+        for (zip, file) in bundles {
+            let name = file.display().to_string();
+            for planned_run in planned
+                .iter_mut()
+                .filter(|planned_run| planned_run.file == name)
+            {
+                planned_run.reproduce_command = Some(format!(
+                    "{} run {}",
+                    plan::program_name(),
+                    shell_quote(&zip.to_string_lossy())
+                ));
+                planned_run.bundle_dir = file.parent().map(Path::to_owned);
+            }
+        }
+    }
+    if planned.is_empty() {
+        let message = format!(
+            "nothing to run: {}",
+            files::no_scenarios_message(&args.files)
+        );
+        return if args.allow_empty {
+            out.note(format_args!("note: {message}"));
+            Exit::Success
+        } else {
+            out.eprintln(format_args!(
+                "error: {message} (use --allow-empty to treat this as success)"
+            ));
+            Exit::NothingToRun
+        };
+    }
+    // Hash the executable now, because it may be replaced during the runs.
+    build_id(out);
+    interrupt::install_handler(!out.is_terminal());
+    if let Some(seeds) = &args.seeds {
+        if planned
+            .iter()
+            .any(|planned_run| planned_run.scenario.chaos().is_some())
+        {
+            out.note("note: only `stormglass check` injects faults for `Chaos`");
+        }
+        match find_failing_seed(
+            out,
+            registry,
+            &mut sources,
+            &planned,
+            seeds,
+            &run_options(args),
+        ) {
+            SeedSearchResult::Found(failed_run) => planned = vec![*failed_run],
+            SeedSearchResult::Finished(exit) => return exit,
+        }
+    }
+    run_all(out, args, &sources, &planned)
+}
+
+fn run_options(args: &RunArgs) -> RunOptions {
+    RunOptions {
+        check_determinism: args.twice,
+        strict: args.strict,
+        ..RunOptions::default()
+    }
+}
+
+/// Runs the scenarios, prints their reports and saves their run directories.
+pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[PlannedRun]) -> Exit {
+    let mut worst_exit = Exit::Success;
+    let mut documents = Vec::new();
+    let mut counts = run_report::VerdictCounts::default();
+    let names = planned
+        .iter()
+        .map(|planned| planned.scenario.name.chars().count());
+    let many = names.max().filter(|_| planned.len() > 1);
+    let mut progress = Progress::new(planned.len(), args.json || out.is_quiet());
+    for planned_run in planned {
+        let scenario = &planned_run.scenario;
+        progress.set_message(&scenario.name);
+        let start_time = Instant::now();
+        let options = run_options(args);
+        let mut trace = Ok(None);
+        let mut execute = |options: RunOptions| {
+            // Close the previous file before it is recreated.
+            trace = Ok(None);
+            let (run, file) = run_with_trace(scenario, options, args);
+            trace = file;
+            run
+        };
+        let (run, profile) = if args.profile {
+            let (run, profile) = Profile::measure(|activity| {
+                let activity = Some(activity);
+                let options = options.clone();
+                execute(RunOptions {
+                    activity,
+                    ..options
+                })
+            });
+            (run, Some(profile))
+        } else {
+            (execute(options), None)
+        };
+        let wall_time = match &profile {
+            Some(profile) => profile.first_run_time,
+            None => start_time.elapsed(),
+        };
+        let command_line = reproduce_command(planned_run, args);
+        let display_name = run_name(scenario, many.is_some() || args.has_more_runs, args);
+        let document = json::run_to_json(sources, scenario, &run, &command_line);
+        let mut report = run_report::RunReport {
+            sources,
+            scenario,
+            run: &run,
+            has_trace: !matches!(trace, Ok(None)),
+            reproduce_command: &command_line,
+            run_name: &self::run_name(scenario, false, args),
+            ran_twice: args.twice,
+            wall_time: None,
+            time_label: "virtual time",
+        };
+        let files = RunFiles {
+            scenario,
+            id: run_directory::id(scenario),
+            result: &document,
+            report: &report.render(out.without_color(), None),
+            fingerprint: run.fingerprint,
+            metrics: &run.metrics.columns(),
+            wall_ms: u64::try_from(wall_time.as_millis()).unwrap_or(u64::MAX),
+            build: build_id(out),
+        };
+        let was_recorded = !matches!(trace, Ok(None));
+        let saved = run_directory::write(&args.runs_dir, &files, trace);
+        let has_trace = |saved: &SavedRun| was_recorded && saved.trace_error.is_none();
+        let is_trace_saved = saved.as_ref().is_ok_and(has_trace);
+        worst_exit = worst_exit.worst(run.verdict.into());
+        let follows_single_line = counts.last_was_one_line();
+        counts.add(run.verdict);
+        progress.suspend(|| {
+            if !args.json {
+                report.has_trace = is_trace_saved;
+                report.run_name = &display_name;
+                report.wall_time = out.is_terminal().then_some(wall_time);
+                if follows_single_line && run.verdict != Verdict::Pass {
+                    out.print("\n");
+                }
+                out.print(report.render(out, many));
+            }
+            match &saved {
+                Ok(SavedRun { path, .. }) if !args.json && many.is_none() => {
+                    if is_trace_saved {
+                        let (program, name, flag) = (plan::program_name(), &display_name.name, &display_name.runs_flag);
+                        out.print(format_args!("view       {program} view {name}{flag}\n"));
+                    }
+                    out.print(format_args!("saved      {}\n", path.display()));
+                }
+                Ok(_) => (),
+                Err(error) => {
+                    out.eprintln(format_args!(
+                        "error: the run directory could not be written: {error}"
+                    ));
+                    worst_exit = worst_exit.worst(Exit::Io);
+                }
+            }
+            if let Ok(SavedRun {
+                trace_error: Some(error),
+                ..
+            }) = &saved
+            {
+                out.eprintln(format_args!(
+                    "error: the trace could not be written: {error}"
+                ));
+                worst_exit = worst_exit.worst(Exit::Io);
+            }
+            if let Ok(SavedRun {
+                trace_full_at: Some(event),
+                ..
+            }) = &saved
+            {
+                out.eprintln(format_args!(
+                    "warning: the trace ends at event {event} because it reached its limit of {} (`--trace-limit {}` raises it)",
+                    format_size(args.trace_limit),
+                    format_size(args.trace_limit.saturating_mul(8))
+                ));
+            }
+            if let Ok(SavedRun {
+                trace_error: None,
+                trace_full_at: None,
+                trace_ends_at: Some(event),
+                ..
+            }) = &saved
+            {
+                out.note(format_args!(
+                    "note: the trace ends at event {event} of {} (use `--set trace=Full` to record all events)",
+                    run.metrics.events
+                ));
+            }
+            if let Some(dir) = &planned_run.bundle_dir {
+                bundle::report_fingerprint_match(out, dir, Some(&format_fingerprint(run.fingerprint)));
+            }
+            if let Some(profile) = &profile {
+                out.print(format_args!("\n{profile}"));
+            }
+            for fault in run.faults.iter().filter(|fault| fault.is_vacuous()) {
+                let message = format!(
+                    "{}: {} never fired ({}), so the run does not test it",
+                    scenario.name, fault.id, fault.description
+                );
+                if args.strict {
+                    out.eprintln(format_args!("error: {message}"));
+                } else {
+                    out.note(format_args!("warning: {message}"));
+                }
+            }
+            if let Some(TooManyFaulty { faulty, tolerance }) = run.too_many_faulty {
+                let (nodes, protocol) = (scenario.nodes, &scenario.protocol_brief);
+                out.note(format_args!(
+                    "warning: {}: {faulty} of {nodes} nodes are faulty, but {protocol} tolerates {} ({}), so its \
+                        guarantees do not apply",
+                    scenario.name, tolerance.max_faulty, tolerance.rule
+                ));
+            }
+        });
+        if args.json {
+            documents.push(document);
+        }
+        progress.increment();
+        if run.verdict == Verdict::Nondeterministic {
+            break;
+        }
+        // An interrupt during the last run skips no runs, so it is not reported.
+        if interrupt::is_requested() && counts.total() < planned.len() {
+            out.eprintln(format_args!(
+                "interrupted: {} of {} runs were done",
+                counts.total(),
+                planned.len()
+            ));
+            worst_exit = Exit::Interrupted;
+            break;
+        }
+    }
+    progress.finish();
+    if args.json {
+        let text = serde_json::to_string_pretty(&json::document(documents)).unwrap_or_default();
+        out.print(format_args!("{text}\n"));
+    } else if planned.len() > 1 {
+        out.print(counts.summary_line(out));
+    }
+    worst_exit
+}
+
+/// Runs a scenario and streams its trace to a file. With `--check-determinism`, the trace stays in memory for comparison. An I/O
+/// error does not abort the run; the caller reports it afterward.
+fn run_with_trace(
+    scenario: &Scenario,
+    options: RunOptions,
+    args: &RunArgs,
+) -> (Run, io::Result<Option<TraceFile>>) {
+    if matches!(scenario.trace, Level::Off | Level::Summary) {
+        return (scenarios::run::run(scenario, options), Ok(None));
+    }
+    let header = TraceHeader::new(scenario, run_report::format_params(scenario));
+    match TraceFile::create(&args.runs_dir, &run_directory::id(scenario), &header) {
+        Ok(mut file) => {
+            file.set_size_limit(args.trace_limit);
+            let run = if options.check_determinism {
+                let run = scenarios::run::run(scenario, options);
+                run.trace.iter().for_each(|trace| file.write_trace(trace));
+                run
+            } else {
+                scenarios::run::run_into(scenario, options, file.sink())
+            };
+            (run, Ok(Some(file)))
+        }
+        Err(error) => (scenarios::run::run(scenario, options), Err(error)),
+    }
+}
+
+/// Returns the name of a run in suggested commands.
+fn run_name(scenario: &Scenario, many: bool, args: &RunArgs) -> RunName {
+    if many {
+        // Name the run by its directory, because `latest` will refer to a later run.
+        let name = shell_quote(
+            &args
+                .runs_dir
+                .join(run_directory::id(scenario))
+                .to_string_lossy(),
+        );
+        let flag = String::new();
+        return RunName {
+            name,
+            runs_flag: flag,
+        };
+    }
+    let flag = run_report::runs_flag(&args.runs_dir);
+    RunName {
+        name: "latest".to_owned(),
+        runs_flag: flag,
+    }
+}
+
+/// Returns the command that reproduces this run.
+fn reproduce_command(planned: &PlannedRun, args: &RunArgs) -> String {
+    if let Some(command_line) = &planned.reproduce_command {
+        return command_line.clone();
+    }
+    if planned.file == "-" {
+        // Standard input cannot be read again, so use the copy of the scenario in the run directory.
+        let resolved = args
+            .runs_dir
+            .join(run_directory::id(&planned.scenario))
+            .join("scenario.resolved.ron");
+        return format!(
+            "{} run {}",
+            plan::program_name(),
+            shell_quote(&resolved.to_string_lossy())
+        );
+    }
+    let arguments = plan::reproduce_arguments(planned, &args.overrides);
+    format!(
+        "{} run {}",
+        plan::program_name(),
+        plan::shell_join(&arguments)
+    )
+}

@@ -1,0 +1,231 @@
+//! `stormglass run --seeds`: tries seeds in order until one fails.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+
+use scenarios::format::{Sources, TraceLevel, parse_range, render_diagnostic};
+use scenarios::registry::Registry;
+use scenarios::run::{Run, RunOptions, Verdict, run};
+
+use crate::exit::Exit;
+use crate::interrupt;
+use crate::output::console::{Console, Style};
+use crate::output::progress::Progress;
+use crate::plan::{PlannedRun, diagnostic_style};
+
+/// Seeds in the order in which they are tried.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Seeds(Vec<RangeInclusive<u64>>);
+
+impl Seeds {
+    fn iter(&self) -> impl Iterator<Item = u64> {
+        self.0.iter().cloned().flatten()
+    }
+
+    fn count(&self) -> usize {
+        let length = |range: &RangeInclusive<u64>| (range.end() - range.start()).saturating_add(1);
+        let total = self.0.iter().map(length).fold(0, u64::saturating_add);
+        usize::try_from(total).unwrap_or(usize::MAX)
+    }
+}
+
+/// Parses an inclusive range (`1..100`, `1..=100`, `1-100`, or `100`) or a list (`1,5,9`), optionally in brackets.
+impl FromStr for Seeds {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Seeds, String> {
+        let inner = text
+            .trim()
+            .strip_prefix('[')
+            .and_then(|rest| rest.strip_suffix(']'));
+        let text = inner.unwrap_or(text);
+        let number = |text: &str| text.trim().replace('_', "").parse::<u64>().ok();
+        let malformed = || "expected seeds such as 1..100, 1,5,9, or 100 for 1 to 100".to_owned();
+        if let Some(last) = number(text) {
+            return match last {
+                0 => Err("the number of seeds must be at least 1".to_owned()),
+                last => Ok(Seeds(vec![1..=last])),
+            };
+        }
+        let part = |part: &str| {
+            let (first, last) = match parse_range(part) {
+                Some(bounds) => bounds,
+                None => number(part)
+                    .map(|seed| (seed, seed))
+                    .ok_or_else(malformed)?,
+            };
+            match first <= last {
+                true => Ok(first..=last),
+                false => Err(format!("{first} is greater than {last}")),
+            }
+        };
+        let parts: Result<Vec<_>, String> = text.split(',').map(part).collect();
+        parts.map(Seeds)
+    }
+}
+
+/// The result of trying the seeds.
+pub enum SeedSearchResult {
+    /// The first run that failed.
+    Found(Box<PlannedRun>),
+    /// No run failed, or the search stopped early.
+    Finished(Exit),
+}
+
+/// Runs every scenario with every seed, without saving anything, and stops at the first failure.
+pub fn find_failing_seed(
+    out: Console,
+    registry: &Registry,
+    sources: &mut Sources,
+    planned: &[PlannedRun],
+    seeds: &Seeds,
+    options: &RunOptions,
+) -> SeedSearchResult {
+    let total = seeds.count().saturating_mul(planned.len());
+    let mut progress = Progress::new(total, out.is_quiet());
+    let mut completed = 0_usize;
+    let mut exit = Exit::Success;
+    for base in planned {
+        let name = &base.scenario.name;
+        let (mut passed, mut inconclusive) = (0_usize, Vec::new());
+        let (mut fingerprints, mut last) = (BTreeSet::new(), None);
+        for seed in seeds.iter() {
+            progress.set_message(&format!("{name}   seed {seed}"));
+            let mut seeded_run = match base.with_seed(sources, registry, seed, last.take()) {
+                Ok(seeded_run) => seeded_run,
+                Err(diagnostics) => {
+                    progress.finish();
+                    for diagnostic in diagnostics {
+                        out.eprintln(format_args!(
+                            "{}\n",
+                            render_diagnostic(sources, &diagnostic, diagnostic_style(out))
+                        ));
+                    }
+                    out.eprintln(format_args!("error: {name} cannot be run with seed {seed}"));
+                    return SeedSearchResult::Finished(Exit::Usage);
+                }
+            };
+            // Disable tracing while trying seeds. The caller repeats the failing run with its original trace level.
+            let level = std::mem::replace(&mut seeded_run.scenario.trace, TraceLevel::Off);
+            let Run {
+                verdict,
+                fingerprint,
+                ..
+            } = run(&seeded_run.scenario, options.clone());
+            if fingerprints.len() < 2 {
+                fingerprints.insert(fingerprint);
+            }
+            seeded_run.scenario.trace = level;
+            match verdict {
+                Verdict::Pass => passed += 1,
+                Verdict::Inconclusive => inconclusive.push(seed),
+                Verdict::Fail | Verdict::Nondeterministic | Verdict::Panicked => {
+                    progress.finish();
+                    let message = match passed + inconclusive.len() {
+                        0 => format!("the first seed, {seed}, failed"),
+                        _ => format!(
+                            "{} before seed {seed} failed",
+                            summary(passed, &inconclusive)
+                        ),
+                    };
+                    out.print(format_args!("{name}: {message}\n\n"));
+                    return SeedSearchResult::Found(Box::new(seeded_run));
+                }
+            }
+            last = Some(seeded_run.scenario);
+            completed += 1;
+            progress.increment();
+            if interrupt::is_requested() && completed < total {
+                progress.finish();
+                out.eprintln(format_args!(
+                    "interrupted: {completed} of {total} runs were done"
+                ));
+                return SeedSearchResult::Finished(Exit::Interrupted);
+            }
+        }
+        let (label, style) = match inconclusive.is_empty() {
+            true => ("PASS", Style::Success),
+            false => ("INCONCLUSIVE", Style::Warning),
+        };
+        if !inconclusive.is_empty() {
+            exit = Exit::Inconclusive;
+        }
+        let (label, summary_text) = (out.style(style, label), summary(passed, &inconclusive));
+        let identical_note = match fingerprints.len() == 1 && seeds.count() > 1 {
+            true => ", but the runs are identical because nothing in them depends on the seed",
+            false => "",
+        };
+        progress.suspend(|| {
+            out.print(format_args!(
+                "{label}   {name}   {summary_text}{identical_note}\n"
+            ))
+        });
+    }
+    progress.finish();
+    SeedSearchResult::Finished(exit)
+}
+
+/// Returns a summary such as `99 seeds passed, 1 was inconclusive (7)`.
+fn summary(passed: usize, inconclusive: &[u64]) -> String {
+    const MAX_LISTED: usize = 3;
+    let seeds = if passed == 1 { "seed" } else { "seeds" };
+    let summary_text = format!("{passed} {seeds} passed");
+    if inconclusive.is_empty() {
+        return summary_text;
+    }
+    let verb = if inconclusive.len() == 1 {
+        "was"
+    } else {
+        "were"
+    };
+    let seed_list = inconclusive.iter().take(MAX_LISTED).map(u64::to_string);
+    let ellipsis = (inconclusive.len() > MAX_LISTED).then(|| "..".to_owned());
+    let seed_list: Vec<String> = seed_list.chain(ellipsis).collect();
+    format!(
+        "{summary_text}, {} {verb} inconclusive ({})",
+        inconclusive.len(),
+        seed_list.join(", ")
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_ranges_lists_and_counts() {
+        for text in [
+            "1..100",
+            "1..=100",
+            "1-100",
+            "100",
+            " 1 .. 100",
+            "1..50,51..=100",
+            "[1..100]",
+            "[1..50, 51-100]",
+        ] {
+            let seeds: Seeds = text.parse().expect(text);
+            assert_eq!(seeds.iter().sum::<u64>(), 5050, "{text}");
+            assert_eq!(seeds.count(), 100);
+        }
+        let seeds: Seeds = "9,1,5-6".parse().expect("the list should parse");
+        assert_eq!(seeds.iter().collect::<Vec<_>>(), [9, 1, 5, 6]);
+        for text in ["", "0", "1..", "..9", "9..1", "1,,2", "a", "-3"] {
+            assert!(text.parse::<Seeds>().is_err(), "{text}");
+        }
+        let all_seeds: Seeds = format!("0..{}", u64::MAX)
+            .parse()
+            .expect("the range should parse");
+        assert_eq!(all_seeds.count(), usize::MAX);
+    }
+
+    #[test]
+    fn summary_lists_inconclusive_seeds() {
+        assert_eq!(summary(1, &[]), "1 seed passed");
+        assert_eq!(
+            summary(96, &[3, 5, 7, 9]),
+            "96 seeds passed, 4 were inconclusive (3, 5, 7, ..)"
+        );
+    }
+}

@@ -1,0 +1,235 @@
+//! `stormglass shrink`: minimizes a failing run.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use clap::Args;
+use scenarios::format::{Overrides, Scenario, read};
+use scenarios::registry::Registry;
+use scenarios::run::{RunOptions, Verdict, run};
+use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, shrink_to_smallest};
+use scenarios::storage::run_directory;
+
+use crate::commands::run::{RunArgs, run_all};
+use crate::commands::trace::classify_io_error;
+use crate::exit::Exit;
+use crate::files;
+use crate::interrupt;
+use crate::output::console::Console;
+use crate::output::progress::Progress;
+use crate::output::run_report::NONDETERMINISM_CAUSES;
+use crate::plan::{self, PlannedRun, shell_quote};
+
+/// Maximum number of runs per minimization.
+const MAX_SHRINK_RUNS: u64 = 10_000;
+
+/// Arguments of `stormglass shrink`.
+#[derive(Clone, Debug, Args)]
+pub struct ShrinkArgs {
+    /// A run directory, or `latest`
+    #[arg(default_value = "latest")]
+    pub run: String,
+    /// Directory for the minimized scenario [default: the current directory]
+    #[arg(short = 'o', long = "output", value_name = "DIR")]
+    pub output_dir: Option<PathBuf>,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs: PathBuf,
+}
+
+/// Minimizes a run that has a violation, even if the scenario expects that violation.
+pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
+    if args.run.ends_with(".ron") {
+        let (program, file) = (plan::program_name(), shell_quote(&args.run));
+        out.eprintln(format_args!("error: {file} is a scenario, not a run; use `{program} run {file}` and then `{program} shrink`"));
+        return Exit::Usage;
+    }
+    interrupt::install_handler(false);
+    let runs = args.runs.as_path();
+    let (text, path) = match run_directory::read(runs, &args.run, run_directory::RESOLVED)
+        .map_err(classify_io_error)
+    {
+        Ok(found) => found,
+        Err((error, exit)) => {
+            out.eprintln(format_args!("error: {error}"));
+            return exit;
+        }
+    };
+    let mut sources = files::library_sources(registry);
+    let path = path.display().to_string();
+    let file = sources.add(path.as_str(), text);
+    let overrides = Overrides {
+        no_expect_violation: true,
+        ..Overrides::default()
+    };
+    let Some(scenario) = read(&sources, file, &overrides, registry.entries()).scenario else {
+        out.eprintln(format_args!(
+            "error: {path}: cannot read this scenario (was it run by a program with other protocols?)"
+        ));
+        return Exit::Usage;
+    };
+    let options = RunOptions {
+        check_determinism: true,
+        skip_explanations: true,
+        ..RunOptions::default()
+    };
+    let outcome = run(&scenario, options);
+    if outcome.verdict == Verdict::Nondeterministic {
+        out.eprintln(format_args!(
+            "error: {path}: two runs with the same seed differ, so the failure cannot be minimized\n{NONDETERMINISM_CAUSES}"
+        ));
+        return Exit::Nondeterminism;
+    }
+    let failures = Failure::from_run(&outcome);
+    let Some(failure) = failures.first() else {
+        let verdict = match outcome.verdict {
+            Verdict::Pass => "all assertions held",
+            _ => "the run was inconclusive",
+        };
+        out.eprintln(format_args!(
+            "error: {path}: {verdict}, so there is nothing to shrink"
+        ));
+        return Exit::NothingToRun;
+    };
+    let loader = ScenarioLoader {
+        sources: &sources,
+        path: &path,
+        registry: registry.entries(),
+    };
+    let mut dir = failures_dir("", &scenario.name);
+    if let Some(out) = &args.output_dir {
+        dir = out.join(dir);
+    }
+    let message = format!("shrinking {}", failure.property);
+    let minimized = minimize(loader, &[(scenario, failure)], 1, out, &message);
+    let Some(minimized) = minimized else {
+        return Exit::Internal;
+    };
+    out.note(format_args!("{} runs", minimized.runs));
+    let exit = save_and_run(out, loader, &dir, &minimized, &RunArgs::with_runs_dir(runs));
+    match interrupt::is_requested() {
+        true => Exit::Interrupted,
+        false => exit,
+    }
+}
+
+/// Shrinks each scenario and returns the smallest result. After Ctrl-C it returns the best result so far.
+pub fn minimize(
+    loader: ScenarioLoader<'_>,
+    scenarios: &[(Scenario, &Failure)],
+    jobs: usize,
+    out: Console,
+    message: &str,
+) -> Option<MinimizedScenario> {
+    let progress = Mutex::new(Progress::unbounded(out.is_quiet()));
+    let with_progress = |message: &dyn Fn(&mut Progress)| {
+        if let Ok(mut progress) = progress.lock() {
+            message(&mut progress);
+        }
+    };
+    with_progress(&|progress| progress.set_message(message));
+    let minimized = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
+        with_progress(&Progress::increment);
+        interrupt::poll()
+    });
+    with_progress(&|progress| progress.finish());
+    minimized
+}
+
+/// Returns the directory for the failures of the scenario `name`. The directory is next to `file` if that file exists,
+/// and in the current directory otherwise.
+pub fn failures_dir(file: &str, name: &str) -> PathBuf {
+    let path = Path::new(file);
+    let name = name.replace('/', "-");
+    let dir = PathBuf::from(format!("{name}.{}", files::FAILURES_EXTENSION));
+    match path.parent() {
+        Some(parent) if path.exists() => parent.join(dir),
+        _ => dir,
+    }
+}
+
+/// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`.
+pub fn save_and_run(
+    out: Console,
+    loader: ScenarioLoader<'_>,
+    dir: &Path,
+    minimized: &MinimizedScenario,
+    args: &RunArgs,
+) -> Exit {
+    let words = failure_file_stem(&minimized.failure.property);
+    // Add a number to the name if necessary, so that files from earlier searches are not overwritten.
+    let names = (1..).map(|number| match number {
+        1 => format!("{words}.ron"),
+        _ => format!("{words}-{number}.ron"),
+    });
+    let create_result =
+        fs::create_dir_all(dir).map_err(|error| run_directory::error_with_path(dir, &error));
+    let text = minimized.text_in(dir);
+    let is_free = |path: &PathBuf| {
+        !path.exists()
+            || fs::read_to_string(path).is_ok_and(|existing| existing.lines().eq(text.lines()))
+    };
+    let mut paths = names.map(|name| dir.join(name));
+    let path = paths.find(is_free).unwrap_or_else(|| dir.to_owned());
+    let path_text = path.display().to_string();
+    out.print(format_args!("{text}\n"));
+    let write_result =
+        create_result.and_then(|()| run_directory::write_atomically(&path, text.as_bytes()));
+    let mut sources = loader.sources.clone();
+    let registry = loader.registry;
+    let mut exit = Exit::Success;
+    if let Some(mut planned) = PlannedRun::from_text(&mut sources, &path_text, text, registry) {
+        planned.reproduce_command = Some(format!(
+            "{} run {}",
+            plan::program_name(),
+            shell_quote(&path_text)
+        ));
+        let run_exit = run_all(out, args, &sources, &[planned]);
+        // A minimized scenario is expected to fail, so only I/O errors and nondeterminism affect the exit status.
+        if matches!(run_exit, Exit::Io | Exit::Nondeterminism) {
+            exit = run_exit;
+        }
+    }
+    match write_result {
+        Ok(()) => {
+            out.print(format_args!("minimized  {path_text}\n"));
+            exit
+        }
+        Err(error) => {
+            out.eprintln(format_args!("error: {error}"));
+            Exit::Io
+        }
+    }
+}
+
+/// Converts an assertion to a file name, such as `p99-commit-latency-200ms`.
+fn failure_file_stem(assertion: &str) -> String {
+    let words = assertion.split(|c: char| !c.is_ascii_alphanumeric());
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+    words.join("-")
+}
+
+/// Reports an I/O error.
+pub fn report_io_error(out: Console, path: &Path, error: &io::Error) -> Exit {
+    out.eprintln(format_args!("error: {}: {error}", path.display()));
+    Exit::Io
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_name_is_derived_from_assertion() {
+        assert_eq!(
+            failure_file_stem("p99(commit_latency) <= 200ms"),
+            "p99-commit-latency-200ms"
+        );
+        assert_eq!(
+            failure_file_stem("at_most_once_effect"),
+            "at-most-once-effect"
+        );
+    }
+}

@@ -1,0 +1,515 @@
+//! `stormglass sweep`: runs a scenario over a parameter grid and aggregates the results.
+
+mod report;
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+
+use clap::Args;
+use scenarios::format::{Diagnostic, Overrides, Severity, Sources, read, render_diagnostic};
+use scenarios::registry::Registry;
+use scenarios::storage::run_directory;
+use scenarios::sweep::{
+    self, BuildSelection, CompletedRuns, MergedSweep, Plan, RunRow, Shard, ShardFile,
+    SweepAssertionResult,
+};
+
+use crate::args::{OverrideArgs, parse_integer, parse_positive};
+use crate::build_id::build_id;
+use crate::commands::merge::{read_shard_files, report_conflict};
+use crate::exit::Exit;
+use crate::files::{self, ReadError};
+use crate::interrupt;
+use crate::output::console::Console;
+use crate::output::progress::Progress;
+use crate::output::sweep_table;
+use crate::plan::{self, diagnostic_style};
+
+/// Arguments of `stormglass sweep`.
+#[derive(Clone, Debug, Default, Args)]
+#[command(after_help = "\
+An axis has one of these forms:
+  -s n=4,8,16                  a list of numbers
+  -s mode=ring,star            a list of names
+  -s k=0..=7                   a range
+  -s n=4,8,16..=1024           a progression with an upper limit (this one keeps doubling)
+  -s 'loss=Lin(0.0, 0.2, 5)'   evenly spaced values
+  -s 'n=Log(1, 1000, 7)'       logarithmically spaced values
+
+An axis replaces the scenario's axis of the same name. Parameters set with `-p` stay fixed.
+Sweeps are resumable: repeating the command reuses the completed runs, unless they came from another build.")]
+pub struct SweepArgs {
+    /// A scenario file, or `-` for standard input
+    #[arg(value_name = "FILE")]
+    pub file: PathBuf,
+    /// Vary a parameter: `-s n=4,8,16..=64`
+    #[arg(short, long = "vary", value_name = "NAME=AXIS")]
+    pub sweep: Vec<String>,
+    /// Number of runs per point, or a range of seeds such as `100..=119`
+    #[arg(long, value_name = "K")]
+    pub seeds: Option<String>,
+    /// Plot the message count against the first axis, with the theoretical curve and a fit. FILE must be `.svg` or
+    /// `.png`.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["list", "run", "only", "shard", "json"])]
+    pub plot: Option<PathBuf>,
+    /// Overwrite a file that Stormglass did not create
+    #[arg(long, requires = "plot")]
+    pub force: bool,
+    /// Also measure this metric: `--measure rounds`
+    #[arg(long, value_name = "METRIC")]
+    pub measure: Vec<String>,
+    /// Overrides
+    #[command(flatten)]
+    pub overrides: OverrideArgs,
+    /// Number of parallel jobs [default: number of CPUs]
+    #[arg(short, long, value_name = "N", value_parser = parse_positive)]
+    pub jobs: Option<usize>,
+    /// List the id and parameters of each run without executing any
+    #[arg(long, conflicts_with_all = ["run", "json"])]
+    pub list: bool,
+    /// Execute only the run with this id
+    #[arg(long, value_name = "ID", conflicts_with = "only")]
+    pub run: Option<String>,
+    /// Execute only the runs listed in this file (`-` for standard input). Each line starts with a run id.
+    #[arg(long, value_name = "FILE")]
+    pub only: Option<PathBuf>,
+    /// Run one shard: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine or MPI
+    #[arg(long, value_name = "I/N|auto")]
+    pub shard: Option<String>,
+    /// Total number of shards, if the scheduler does not provide it
+    #[arg(long, value_name = "N", requires = "shard", value_parser = parse_integer::<u32>)]
+    pub shards: Option<u32>,
+    /// Print one JSON document
+    #[arg(long)]
+    pub json: bool,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
+    /// Succeed if there is nothing to run
+    #[arg(long)]
+    pub allow_empty: bool,
+}
+
+/// Runs a sweep or one of its shards.
+pub fn sweep(out: Console, registry: &Registry, args: &SweepArgs) -> Exit {
+    let result = Sweep::new(out, registry, args).and_then(|sweep| sweep.run());
+    result.unwrap_or_else(|exit| exit)
+}
+
+/// A sweep whose runs are all complete and saved.
+pub struct CompletedSweep {
+    /// The sweep's directory.
+    pub dir: PathBuf,
+    /// One row per run.
+    pub rows: Vec<RunRow>,
+    /// Description of the assertions that failed in some runs.
+    pub unmet_assertions: String,
+    /// Results of the sweep-level assertions.
+    pub assertions: Vec<SweepAssertionResult>,
+}
+
+/// Runs a sweep to completion without printing its results. Fails if the sweep varies a parameter other than `axis`.
+pub fn run_to_completion(
+    out: Console,
+    registry: &Registry,
+    args: &SweepArgs,
+    axis: &str,
+) -> Result<CompletedSweep, Exit> {
+    let sweep = Sweep::new(out, registry, args)?;
+    sweep.check_unique_ids()?;
+    let axes = &sweep.plan.description.axes;
+    if let Some(other) = axes.iter().find(|other| other.name != axis) {
+        let (file, name) = (args.file.display(), &other.name);
+        let error = format!(
+            "{file} also varies `{name}`, but the comparison is only along `{axis}` (fix it with `-p {name}=..`)"
+        );
+        return Err(usage_error(out, &error));
+    }
+    sweep.run_to_completion()
+}
+
+struct Sweep<'a> {
+    out: Console,
+    registry: &'a Registry,
+    args: &'a SweepArgs,
+    sources: Sources,
+    plan: Plan,
+    shard: Shard,
+    dir: PathBuf,
+}
+
+impl<'a> Sweep<'a> {
+    /// Reads the file and plans the runs.
+    fn new(out: Console, registry: &'a Registry, args: &'a SweepArgs) -> Result<Sweep<'a>, Exit> {
+        let shard = resolve_shard(args.shard.as_deref(), args.shards)
+            .map_err(|error| usage_error(out, &error))?;
+        check_set_and_varied(args).map_err(|error| usage_error(out, &error))?;
+        let text = files::read_scenario(registry, &args.file).map_err(|failure| match failure {
+            ReadError::InvalidContent(error) => usage_error(out, &error),
+            ReadError::Io(error) => io_error(out, &error),
+        })?;
+        let mut sources = files::library_sources(registry);
+        let mut overrides = plan::register_overrides(&mut sources, &args.overrides);
+        let file = sources.add(args.file.display().to_string(), text);
+        let axes = args
+            .sweep
+            .iter()
+            .map(|axis| sources.add("-s", axis.as_str()));
+        overrides.axes = axes.collect();
+        if let Some(seeds) = &args.seeds {
+            overrides
+                .sets
+                .push(sources.add("--seeds", format!("sweep.seeds={seeds}")));
+        }
+        let measures = args.measure.iter();
+        overrides.measures = measures
+            .map(|name| sources.add("metric", name.as_str()))
+            .collect();
+        let mut variants = vec![args.overrides.variant.clone()];
+        if args.overrides.all_variants {
+            let read_result = read(&sources, file, &Overrides::default(), registry.entries());
+            variants.extend(
+                read_result
+                    .variants
+                    .into_iter()
+                    .map(|variant| Some(variant.name)),
+            );
+        }
+        let planned = sweep::plan(
+            &mut sources,
+            file,
+            &overrides,
+            &variants,
+            registry.entries(),
+        );
+        let report = |diagnostics: &[Diagnostic]| {
+            for diagnostic in diagnostics {
+                out.eprintln(format_args!(
+                    "{}\n",
+                    render_diagnostic(&sources, diagnostic, diagnostic_style(out))
+                ));
+            }
+        };
+        let plan = match planned {
+            Ok(plan) => plan,
+            Err(diagnostics) => {
+                report(&diagnostics);
+                let errors = diagnostics
+                    .iter()
+                    .filter(|diagnostic| diagnostic.severity == Severity::Error);
+                out.eprintln(match errors.count() {
+                    1 => "nothing was run: 1 error".to_owned(),
+                    n => format!("nothing was run: {n} errors"),
+                });
+                return Err(Exit::Usage);
+            }
+        };
+        report(&plan.warnings);
+        let dir = args.runs_dir.join(sweep::directory(&plan.description));
+        Ok(Sweep {
+            out,
+            registry,
+            args,
+            sources,
+            plan,
+            shard,
+            dir,
+        })
+    }
+
+    /// Executes the selected runs that have no result yet. Returns all results and the number of reused runs.
+    fn run_missing(&self, selected_indices: &[usize]) -> Result<(MergedSweep, usize), Exit> {
+        let (mut shard_file, completed) = self.open_shard_file(selected_indices)?;
+        let id = |index: &usize| &self.plan.runs[*index].id;
+        let is_missing = |index: &usize| !completed.current_build.contains(id(index));
+        let pending_indices: Vec<usize> = selected_indices
+            .iter()
+            .copied()
+            .filter(is_missing)
+            .collect();
+        let outdated = pending_indices
+            .iter()
+            .filter(|index| completed.other_builds.contains(id(index)));
+        match outdated.count() {
+            0 => (),
+            1 => self.out.note("note: repeating 1 run from another build"),
+            count => self.out.note(format_args!(
+                "note: repeating {count} runs from another build"
+            )),
+        }
+        let rows = self.execute(&mut shard_file, &pending_indices)?;
+        if interrupt::is_requested() {
+            return Err(Exit::Interrupted);
+        }
+        // If this process has just executed every run, use the rows in memory instead of reading the shard files.
+        // Parsing a row takes as long as a short run.
+        let merged = match rows.len() == self.plan.runs.len() {
+            true => MergedSweep {
+                description: self.plan.description.clone(),
+                builds: vec![build_id(self.out).to_owned()],
+                rows,
+                missing: Vec::new(),
+                excluded: completed.other_builds,
+            },
+            false => self.merge_shards()?,
+        };
+        Ok((merged, selected_indices.len() - pending_indices.len()))
+    }
+
+    /// Completes the whole sweep and returns all rows.
+    fn run_to_completion(&self) -> Result<CompletedSweep, Exit> {
+        let (merged, _) = self.run_missing(&self.selected_indices()?)?;
+        let results = sweep::write_results(&self.dir, &merged)
+            .and_then(|results| {
+                run_directory::update_latest(&self.args.runs_dir, &self.dir).map(|()| results)
+            })
+            .map_err(|error| io_error(self.out, &error.to_string()))?;
+        self.save_examples(&merged.rows);
+        let reproduce_command = |row: &RunRow| self.reproduce_command(row);
+        let unmet_assertions = sweep_table::format_unmet_assertions(
+            &merged.description,
+            &merged.rows,
+            self.out,
+            &reproduce_command,
+        );
+        Ok(CompletedSweep {
+            dir: self.dir.clone(),
+            rows: merged.rows,
+            unmet_assertions,
+            assertions: results.assertions,
+        })
+    }
+
+    /// Checks that no two points have the same id.
+    fn check_unique_ids(&self) -> Result<(), Exit> {
+        let ids: BTreeSet<&str> = self.plan.runs.iter().map(|run| run.id.as_str()).collect();
+        if ids.len() == self.plan.runs.len() {
+            return Ok(());
+        }
+        let error = "two points of this sweep are the same scenario (is a swept parameter set by --set, too?)";
+        Err(usage_error(self.out, error))
+    }
+
+    fn run(&self) -> Result<Exit, Exit> {
+        self.check_unique_ids()?;
+        let selected_indices = self.selected_indices()?;
+        if self.args.list {
+            self.list_runs(&selected_indices);
+            return Ok(Exit::Success);
+        }
+        if selected_indices.is_empty() {
+            return Ok(self.report_empty());
+        }
+        if !self.args.json {
+            self.out.print(self.title());
+        }
+        if self.plan.description.runs == self.plan.description.variants.len() {
+            let note = "note: nothing varies (add an axis with `-s n=4,8,16..=64`, or repeat each point with `--seeds 20`)";
+            self.out.note(note);
+        }
+        let (merged, reused) = self.run_missing(&selected_indices)?;
+        Ok(self.report_results(&selected_indices, merged, reused))
+    }
+
+    /// Returns the indexes of the selected runs.
+    fn selected_indices(&self) -> Result<Vec<usize>, Exit> {
+        let selected: Option<Vec<String>> = match (&self.args.run, &self.args.only) {
+            (Some(id), _) => Some(vec![id.clone()]),
+            (None, Some(file)) => {
+                let text =
+                    files::read_scenario(self.registry, file).map_err(|failure| match failure {
+                        ReadError::InvalidContent(error) => usage_error(self.out, &error),
+                        ReadError::Io(error) => io_error(self.out, &error),
+                    })?;
+                let ids = text
+                    .lines()
+                    .filter_map(|line| line.split_whitespace().next());
+                Some(ids.map(str::to_owned).collect())
+            }
+            (None, None) => None,
+        };
+        let runs = &self.plan.runs;
+        if let Some(selected) = &selected {
+            let is_unknown = |id: &&String| !runs.iter().any(|run| run.id == **id);
+            if let Some(id) = selected.iter().find(is_unknown) {
+                let error = format!("this sweep has no run {id} (use `--list` to list the runs)");
+                return Err(usage_error(self.out, &error));
+            }
+        }
+        let selected: Option<BTreeSet<String>> =
+            selected.map(|selected| selected.into_iter().collect());
+        let is_selected = |index: &usize| {
+            selected
+                .as_ref()
+                .is_none_or(|selected| selected.contains(&runs[*index].id))
+                && self.shard.contains(*index)
+        };
+        Ok((0..runs.len()).filter(is_selected).collect())
+    }
+
+    /// Returns whether this process runs the whole sweep.
+    fn is_whole_sweep(&self) -> bool {
+        self.shard == Shard::default() && self.args.run.is_none() && self.args.only.is_none()
+    }
+
+    /// Opens this process's shard file. Also returns the runs that have already been completed.
+    fn open_shard_file(
+        &self,
+        selected_indices: &[usize],
+    ) -> Result<(ShardFile, CompletedRuns), Exit> {
+        let Shard { index, count } = self.shard;
+        let name = if self.args.run.is_some() || self.args.only.is_some() {
+            // The file name is derived from the selected runs, so repeating the command resumes the same file.
+            let first = &self.plan.runs[selected_indices[0]].id;
+            let last = &self.plan.runs[selected_indices[selected_indices.len() - 1]].id;
+            format!("part-only-{first}-{last}-{}.jsonl", selected_indices.len())
+        } else {
+            format!("part-{index}-of-{count}.jsonl")
+        };
+        let on_conflict = |conflict| report_conflict(self.out, conflict);
+        let path = self.dir.join(name);
+        let (shard_file, mut completed) =
+            ShardFile::open(&path, &self.plan, build_id(self.out)).map_err(on_conflict)?;
+        if count == 1 {
+            let merged = self.merge_shards()?;
+            completed
+                .current_build
+                .extend(merged.rows.iter().map(RunRow::id));
+            completed.other_builds.extend(merged.excluded);
+        }
+        Ok((shard_file, completed))
+    }
+
+    /// Merges this build's results from all shard files in the directory.
+    fn merge_shards(&self) -> Result<MergedSweep, Exit> {
+        let shards = read_shard_files(&self.dir).map_err(|error| io_error(self.out, &error))?;
+        let merged = sweep::merge(&shards, BuildSelection::Only(build_id(self.out)))
+            .map_err(|conflict| report_conflict(self.out, conflict))?;
+        merged.ok_or_else(|| io_error(self.out, "the shard files of the sweep have disappeared"))
+    }
+
+    fn execute(
+        &self,
+        shard_file: &mut ShardFile,
+        pending_indices: &[usize],
+    ) -> Result<Vec<RunRow>, Exit> {
+        interrupt::install_handler(false);
+        let jobs = self.args.jobs.unwrap_or_else(|| {
+            std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
+        });
+        let mut progress =
+            Progress::new(pending_indices.len(), self.args.json || self.out.is_quiet());
+        let (mut failed_runs, mut rows) = (0, Vec::new());
+        let mut failure = None;
+        let mut on_row = |row: RunRow| {
+            failed_runs += usize::from(row.get("verdict").as_deref() != Some("pass"));
+            progress.set_message(&format!("{failed_runs} not passed"));
+            progress.increment();
+            if let Err(conflict) = shard_file.append(&row) {
+                failure = Some(conflict);
+                return ControlFlow::Break(());
+            }
+            rows.push(row);
+            if interrupt::is_requested() {
+                return ControlFlow::Break(());
+            }
+            ControlFlow::Continue(())
+        };
+        let result = sweep::execute(
+            &self.sources,
+            &self.plan,
+            self.registry.entries(),
+            pending_indices,
+            jobs,
+            &mut on_row,
+        );
+        progress.finish();
+        let sync_result = shard_file.sync();
+        result.map_err(|error| {
+            self.out.eprintln(error);
+            Exit::Usage
+        })?;
+        if let Some(conflict) = failure.or(sync_result.err()) {
+            return Err(report_conflict(self.out, conflict));
+        }
+        if interrupt::is_requested() {
+            self.out.eprintln(format_args!(
+                "interrupted: {} of {} runs were done; repeat the command to resume",
+                rows.len(),
+                pending_indices.len()
+            ));
+        }
+        Ok(rows)
+    }
+
+    /// Saves example runs for reports. An error only prints a note, because the sweep is complete without the examples.
+    fn save_examples(&self, rows: &[RunRow]) {
+        let registry = self.registry.entries();
+        let result = sweep::save_examples(&self.dir, &self.sources, &self.plan, registry, rows);
+        if let Err(error) = result {
+            self.out
+                .note(format_args!("note: cannot save the example runs: {error}"));
+        }
+    }
+
+    /// Returns the command that reproduces one run.
+    fn reproduce_command(&self, row: &RunRow) -> String {
+        let Some(run) = self.plan.runs.iter().find(|run| run.id == row.id()) else {
+            return String::new();
+        };
+        let variant = &self.plan.description.variants[run.variant];
+        let [params, sets] = self.plan.assignments(run);
+        let mut override_args = self.args.overrides.clone();
+        override_args.params.extend(params);
+        override_args.set.extend(sets);
+        let variant = (!variant.is_empty()).then_some(variant.as_str());
+        let file = self.args.file.display().to_string();
+        let arguments = plan::reproduce_arguments_for(&file, variant, run.seed, &override_args);
+        format!(
+            "{} run {}",
+            plan::program_name(),
+            plan::shell_join(&arguments)
+        )
+    }
+}
+
+/// Rejects a parameter that is both set and varied.
+fn check_set_and_varied(args: &SweepArgs) -> Result<(), String> {
+    let name = |text: &str| text.split('=').next().unwrap_or_default().trim().to_owned();
+    let varied: Vec<String> = args.sweep.iter().map(|axis| name(axis)).collect();
+    let set_params = args.overrides.params.iter().map(|param| name(param));
+    match set_params.into_iter().find(|name| varied.contains(name)) {
+        Some(name) => Err(format!(
+            "`{name}` is both set by -p and varied by -s; use only one"
+        )),
+        None => Ok(()),
+    }
+}
+
+pub fn resolve_shard(shard: Option<&str>, shards: Option<u32>) -> Result<Shard, String> {
+    let environment = |name: &str| std::env::var(name).ok();
+    match shard {
+        None => Ok(Shard::default()),
+        Some("auto") => Shard::detect(&environment, shards),
+        Some(text) => {
+            let shard: Shard = text.parse()?;
+            match shards {
+                Some(shards) if shards != shard.count => {
+                    Err(format!("--shard {shard} conflicts with --shards {shards}"))
+                }
+                _ => Ok(shard),
+            }
+        }
+    }
+}
+
+fn usage_error(out: Console, error: &str) -> Exit {
+    out.eprintln(format_args!("error: {error}"));
+    Exit::Usage
+}
+
+fn io_error(out: Console, error: &str) -> Exit {
+    out.eprintln(format_args!("error: {error}"));
+    Exit::Io
+}

@@ -1,0 +1,156 @@
+//! Prints a sweep's plan before it runs and its results afterward.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use scenarios::sweep::{MergedSweep, RunRow};
+use viz::results::{ChartSpec, Results};
+
+use super::{Sweep, usage_error};
+use crate::commands::merge::write_and_print_results;
+use crate::commands::plot;
+use crate::exit::Exit;
+use crate::output::sweep_table;
+
+impl<'a> Sweep<'a> {
+    /// Lists the id and parameters of each run.
+    pub(super) fn list_runs(&self, indices: &[usize]) {
+        for run in indices.iter().map(|index| &self.plan.runs[*index]) {
+            let mut columns = vec![run.id.clone()];
+            let variant = &self.plan.description.variants[run.variant];
+            if !variant.is_empty() {
+                columns.push(format!("variant={variant}"));
+            }
+            let values = self.plan.points[run.point].iter();
+            columns.extend(values.map(|(name, value)| format!("{name}={value}")));
+            columns.push(format!("replicate={} seed={}", run.replicate, run.seed));
+            self.out.print(format_args!("{}\n", columns.join(" ")));
+        }
+    }
+
+    pub(super) fn report_empty(&self) -> Exit {
+        if self.args.allow_empty {
+            self.out.note("note: nothing to run");
+            return Exit::Success;
+        }
+        self.out
+            .eprintln("error: nothing to run (use --allow-empty to treat this as success)");
+        Exit::NothingToRun
+    }
+
+    pub(super) fn title(&self) -> String {
+        let description = &self.plan.description;
+        let mut title = description.scenario.clone();
+        for (index, axis) in description.axes.iter().enumerate() {
+            let values: Vec<&str> = axis.values.iter().map(|value| value.get()).collect();
+            let values_text = match values.as_slice() {
+                [first, second, third, .., last] if values.len() > 12 => {
+                    format!(
+                        "{first} {second} {third} .. {last} ({} values)",
+                        values.len()
+                    )
+                }
+                _ => values.join(" "),
+            };
+            let prefix = if index == 0 { "vary " } else { "" };
+            title.push_str(&format!("   {prefix}{} = {values_text}", axis.name));
+        }
+        let variants = match description.variants.len() {
+            1 => String::new(),
+            many => format!("{many} variants, "),
+        };
+        let plural = |count: usize| if count == 1 { "" } else { "s" };
+        format!(
+            "{title}   seeds {}   =>   {} point{}, {variants}{} run{}\n",
+            description.seeds,
+            description.points,
+            plural(description.points),
+            description.runs,
+            plural(description.runs)
+        )
+    }
+
+    pub(super) fn report_results(
+        &self,
+        indices: &[usize],
+        merged: MergedSweep,
+        reused: usize,
+    ) -> Exit {
+        if self.is_whole_sweep() {
+            let reproduce = |row: &RunRow| self.reproduce_command(row);
+            let exit = write_and_print_results(
+                self.out,
+                &self.dir,
+                &self.args.runs_dir,
+                &merged,
+                reused,
+                self.args.json,
+                &reproduce,
+            );
+            self.save_examples(&merged.rows);
+            let plot_exit = self.args.plot.as_ref().map(|file| self.plot(file));
+            return exit.worst(plot_exit.unwrap_or(Exit::Success));
+        }
+        let ids: BTreeSet<&str> = indices
+            .iter()
+            .map(|index| self.plan.runs[*index].id.as_str())
+            .collect();
+        let rows: Vec<RunRow> = merged
+            .rows
+            .into_iter()
+            .filter(|row| ids.contains(row.id().as_str()))
+            .collect();
+        self.save_examples(&rows);
+        if !self.args.json {
+            if self.args.run.is_some() || self.args.only.is_some() {
+                let description = &merged.description;
+                let reproduce = |row: &RunRow| self.reproduce_command(row);
+                self.out
+                    .print(sweep_table::format_table(description, &rows, self.out));
+                self.out.print(sweep_table::format_unmet_assertions(
+                    description,
+                    &rows,
+                    self.out,
+                    &reproduce,
+                ));
+            }
+            let dir = self.dir.display();
+            let missing = match merged.missing.len() {
+                0 => "the sweep is complete".to_owned(),
+                count => format!("the sweep is missing {count} runs"),
+            };
+            self.out.print(format_args!(
+                "{} runs of shard {}; {missing}\nsaved      {dir}\nnext       stormglass merge {dir}\n",
+                rows.len(),
+                self.shard,
+            ));
+            if reused > 0 {
+                let note = format!("note: {reused} of these runs were reused from earlier results");
+                self.out.note(note);
+            }
+        }
+        sweep_table::exit_for_runs(&rows)
+    }
+
+    /// Plots the message count against the first axis. Draws one series per variant, or per value of the second axis if
+    /// the sweep has only one variant.
+    fn plot(&self, file: &Path) -> Exit {
+        let mut axis_names = self.plan.description.axes.iter().map(|axis| &axis.name);
+        let Some(x) = axis_names.next() else {
+            return usage_error(self.out, "--plot needs an axis: `-s n=4,8,16..=64`");
+        };
+        let by = match self.plan.description.variants.len() {
+            1 => axis_names.next().map(String::as_str),
+            _ => Some("variant"),
+        };
+        let spec = ChartSpec {
+            by,
+            fit: true,
+            ..ChartSpec::new(x, "messages").log()
+        };
+        match Results::read(&self.dir).and_then(|results| results.chart(&spec)) {
+            Ok(chart) => plot::write_chart(self.out, &chart, false, file, self.args.force),
+            Err(error) => plot::report_error(self.out, self.registry, &error),
+        }
+    }
+}

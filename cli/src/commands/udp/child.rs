@@ -1,0 +1,49 @@
+//! `stormglass udp child`: the hidden command that `udp run --processes` starts for each node.
+
+use std::io::{self, BufReader};
+use std::path::PathBuf;
+
+use clap::Args;
+use cluster::run_child;
+use scenarios::registry::Registry;
+
+use super::signals::Signals;
+use crate::args::OverrideArgs;
+use crate::exit::Exit;
+use crate::output::console::Console;
+use crate::plan;
+
+/// Arguments that select the scenario. The parent sends everything else on standard input.
+#[derive(Clone, Debug, Args)]
+pub struct ChildArgs {
+    /// Scenario file
+    pub file: PathBuf,
+    /// Scenario overrides
+    #[command(flatten)]
+    pub overrides: OverrideArgs,
+    /// Directory for the recording
+    #[arg(long = "output")]
+    pub output_dir: PathBuf,
+}
+
+/// Runs one node under the control of the parent process. The parent reports the node's errors.
+pub fn child(out: Console, registry: &Registry, args: &ChildArgs) -> Exit {
+    let files = std::slice::from_ref(&args.file);
+    let planned = match plan::plan_runs(out, registry, files, &args.overrides) {
+        Ok((_, planned)) => planned,
+        Err(exit) => return exit,
+    };
+    let [planned] = planned.as_slice() else {
+        out.eprintln("error: a node runs one scenario or one variant");
+        return Exit::Usage;
+    };
+    let result = run_child(
+        &planned.scenario,
+        &planned.file,
+        &args.output_dir,
+        &Signals::install().stop,
+        BufReader::new(io::stdin()),
+        io::stdout(),
+    );
+    result.map_or(Exit::Io, |()| Exit::Success)
+}

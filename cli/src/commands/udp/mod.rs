@@ -1,0 +1,58 @@
+//! `stormglass udp`: the same protocols over real sockets.
+
+mod child;
+mod collect;
+mod key_args;
+mod keygen;
+mod node;
+mod replay;
+mod report;
+mod run;
+mod signals;
+
+use std::io;
+
+use clap::Subcommand;
+use scenarios::registry::Registry;
+
+use crate::exit::Exit;
+use crate::output::console::Console;
+
+pub use keygen::{KeygenArgs, keygen};
+pub use replay::{ReplayArgs, replay};
+
+/// Subcommands of `stormglass udp`.
+#[derive(Debug, Subcommand)]
+pub enum UdpCommand {
+    /// Run all nodes of a scenario on this host
+    #[command(arg_required_else_help = true)]
+    Run(run::UdpRunArgs),
+    /// Run one node of a multi-host cluster
+    #[command(arg_required_else_help = true)]
+    Node(node::NodeArgs),
+    /// Merge the recordings of the nodes and check the assertions
+    #[command(arg_required_else_help = true)]
+    Collect(collect::CollectArgs),
+    /// Run one node for `udp run --processes`
+    #[command(hide = true)]
+    Child(child::ChildArgs),
+}
+
+/// Runs the subcommand.
+pub fn udp(out: Console, registry: &Registry, command: &UdpCommand) -> Exit {
+    udp::platform::raise_open_file_limit();
+    match command {
+        UdpCommand::Child(args) => child::child(out, registry, args),
+        UdpCommand::Run(args) => run::run(out, registry, args),
+        UdpCommand::Node(args) => node::node(out, registry, args),
+        UdpCommand::Collect(args) => collect::collect(out, registry, args),
+    }
+}
+
+/// Returns the exit status for unreadable recordings. Missing recordings are a usage error.
+fn exit_for_read_error(error: &io::Error) -> Exit {
+    match error.kind() {
+        io::ErrorKind::NotFound => Exit::Usage,
+        _ => Exit::Io,
+    }
+}

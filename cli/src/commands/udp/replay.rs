@@ -1,0 +1,134 @@
+//! `stormglass replay`: feeds the recorded inputs of a UDP run to the same protocol in the simulator.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use cluster::read_recordings;
+use scenarios::format::Sources;
+use scenarios::registry::Registry;
+use scenarios::storage::bundle::{has_recordings, is_bundle, unpack};
+
+use super::exit_for_read_error;
+use super::key_args::KeyArgs;
+use crate::build_id::note_if_other_build;
+use crate::commands::bundle::{report_fingerprint_match, rerun_fingerprint};
+use crate::exit::Exit;
+use crate::output::console::Console;
+
+/// Arguments of `stormglass replay`.
+#[derive(Clone, Debug, Args)]
+pub struct ReplayArgs {
+    /// The directory of a UDP run, a recording, a bundle, or `latest`
+    #[arg(default_value = "latest")]
+    pub run: String,
+    /// Keys and peer list of the run, if it used keys
+    #[command(flatten)]
+    pub key_args: KeyArgs,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
+}
+
+/// Re-executes a simulated run from a bundle.
+fn replay_simulated(out: Console, registry: &Registry, dir: &Path) -> Exit {
+    let fingerprint = rerun_fingerprint(registry, dir);
+    if report_fingerprint_match(out, dir, fingerprint.as_deref()) {
+        out.print("SAME   the simulation matches the bundled run\n");
+        return Exit::Success;
+    }
+    out.print("DIFFERENT   the run may have been made by another build\n");
+    Exit::Nondeterminism
+}
+
+/// Replays a run and compares every output.
+pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Exit {
+    let mut path = if args.run == "latest" {
+        scenarios::storage::run_directory::latest(&args.runs_dir)
+    } else {
+        PathBuf::from(&args.run)
+    };
+    if is_bundle(&path) {
+        path = match unpack(&args.runs_dir, &path) {
+            Ok(dir) => dir,
+            Err(error) => {
+                out.eprintln(format_args!("error: {error}"));
+                return Exit::Io;
+            }
+        };
+        // A simulated run needs no recording.
+        if !has_recordings(&path) {
+            return replay_simulated(out, registry, &path);
+        }
+    }
+    let (recordings, notes) = match read_recordings(&path) {
+        Ok(loaded) => loaded,
+        Err(error) => {
+            out.eprintln(format_args!("error: {error}"));
+            if error.kind() == std::io::ErrorKind::NotFound {
+                out.eprintln("use `stormglass udp run FILE` to record a run");
+            }
+            return exit_for_read_error(&error);
+        }
+    };
+    for note in notes {
+        out.note(format_args!("note: {note}"));
+    }
+    let (mut inputs, mut outputs) = (0, 0);
+    for recording in &recordings {
+        let mut sources = Sources::new();
+        let scenario = match recording.scenario(&mut sources, registry) {
+            Ok(scenario) => scenario,
+            Err(error) => {
+                out.eprintln(format_args!("error: {error}"));
+                return Exit::Io;
+            }
+        };
+        let part = &recording.contents.header.instance;
+        if let Some(node) = part
+            .local_nodes
+            .iter()
+            .find(|node| node.0 >= scenario.nodes)
+        {
+            let path = recording.path.display();
+            out.eprintln(format_args!(
+                "error: {path}: the recorded scenario has no {node}"
+            ));
+            return Exit::Io;
+        }
+        let keys = match args
+            .key_args
+            .keys_for(&scenario, &recording.contents.header)
+        {
+            Ok(keys) => keys,
+            Err(error) => {
+                out.eprintln(format_args!("error: {error}"));
+                return Exit::Usage;
+            }
+        };
+        let replay_result = recording.replay(&scenario, keys, None);
+        if let Some(divergence) = replay_result.divergence {
+            note_if_other_build(out, &recording.path);
+            out.print(format_args!("{}: {divergence}\n", recording.path.display()));
+            out.print("NONDETERMINISM   the replay differs from the recording\n");
+            return Exit::Nondeterminism;
+        }
+        inputs += replay_result.inputs;
+        outputs += replay_result.outputs;
+        if recording.contents.is_truncated {
+            out.note(format_args!(
+                "note: {} ends with a partial entry, because its process was killed",
+                recording.path.display()
+            ));
+        }
+    }
+    let noun = if recordings.len() == 1 {
+        "recording"
+    } else {
+        "recordings"
+    };
+    out.print(format_args!(
+        "SAME   {} {noun}: {inputs} inputs gave the same {outputs} outputs, byte for byte\n",
+        recordings.len()
+    ));
+    Exit::Success
+}

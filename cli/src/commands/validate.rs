@@ -1,0 +1,103 @@
+//! `stormglass validate`: reports errors in scenario files without running them.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use scenarios::format::{
+    Overrides, Severity, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
+    validate as check,
+};
+use scenarios::registry::Registry;
+
+use crate::exit::Exit;
+use crate::files::{self, ReadError};
+use crate::output::console::Console;
+use crate::plan::diagnostic_style;
+
+/// Arguments of `stormglass validate`.
+#[derive(Clone, Debug, Args)]
+pub struct ValidateArgs {
+    /// Scenario files, directories, or `-` for standard input
+    #[arg(required = true, value_name = "PATH")]
+    pub files: Vec<PathBuf>,
+    /// Format of the diagnostics
+    #[arg(
+        long = "message-format",
+        value_name = "FORMAT",
+        default_value = "human"
+    )]
+    pub message: MessageFormat,
+}
+
+/// A format for diagnostics.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum MessageFormat {
+    /// With source excerpts
+    #[default]
+    Human,
+    /// One line each
+    Short,
+    /// One JSON object per line
+    Json,
+}
+
+/// Validates files and all their variants. The diagnostics are the result, so they go to standard output.
+pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Exit {
+    let paths = match files::find_scenario_files(registry, &args.files) {
+        Ok(paths) => paths,
+        Err(error) => {
+            out.eprintln(format_args!("error: {error}"));
+            return Exit::Io;
+        }
+    };
+    if paths.is_empty() {
+        let message = files::no_scenarios_message(&args.files);
+        out.eprintln(format_args!("error: nothing to check: {message}"));
+        return Exit::NothingToRun;
+    }
+    let (mut errors, mut warnings) = (0, 0);
+    for path in &paths {
+        let text = match files::read_scenario(registry, path) {
+            Ok(text) => text,
+            Err(ReadError::InvalidContent(error)) => {
+                out.eprintln(format_args!("error: {error}"));
+                errors += 1;
+                continue;
+            }
+            Err(ReadError::Io(error)) => {
+                out.eprintln(format_args!("error: {error}"));
+                return Exit::Io;
+            }
+        };
+        let mut sources = files::library_sources(registry);
+        let file = sources.add(path.display().to_string(), text);
+        for diagnostic in check(&sources, file, &Overrides::default(), registry.entries()) {
+            match diagnostic.severity {
+                Severity::Error => errors += 1,
+                Severity::Warning => warnings += 1,
+            }
+            let text = match args.message {
+                MessageFormat::Human => {
+                    render_diagnostic(&sources, &diagnostic, diagnostic_style(out)) + "\n"
+                }
+                MessageFormat::Short => render_diagnostic_line(&sources, &diagnostic),
+                MessageFormat::Json => render_diagnostic_json(&sources, &diagnostic),
+            };
+            out.print(format_args!("{text}\n"));
+        }
+    }
+    if args.message == MessageFormat::Human {
+        let count = |n: usize, word: &str| format!("{n} {word}{}", if n == 1 { "" } else { "s" });
+        out.print(format_args!(
+            "{}: {}, {}\n",
+            count(paths.len(), "file"),
+            count(errors, "error"),
+            count(warnings, "warning")
+        ));
+    }
+    if errors > 0 {
+        Exit::Usage
+    } else {
+        Exit::Success
+    }
+}

@@ -1,0 +1,8 @@
+//! Terminal and file output that several commands share.
+
+pub(crate) mod console;
+pub(crate) mod progress;
+pub(crate) mod reference;
+pub(crate) mod run_report;
+pub(crate) mod sweep_table;
+pub(crate) mod write;

@@ -1,0 +1,99 @@
+//! Progress reporting on standard error: a bar on a terminal, and periodic lines otherwise.
+
+use std::io::{IsTerminal, stderr};
+use std::time::{Duration, Instant};
+
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+
+/// Interval between progress lines when standard error is not a terminal.
+const LINE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A progress indicator.
+pub struct Progress {
+    bar: ProgressBar,
+    prints_lines: bool,
+    /// Total number of steps, if it is known.
+    total: Option<u64>,
+    message: String,
+    last_printed: Instant,
+    start_time: Instant,
+}
+
+impl Progress {
+    /// Creates an indicator for `total` steps. It is silent if `quiet` or if there is only one step.
+    pub fn new(total: usize, quiet: bool) -> Progress {
+        let total = total as u64;
+        Progress::with_total(Some(total), quiet || total < 2)
+    }
+
+    /// Creates an indicator for an unknown number of steps.
+    pub fn unbounded(quiet: bool) -> Progress {
+        Progress::with_total(None, quiet)
+    }
+
+    fn with_total(total: Option<u64>, quiet: bool) -> Progress {
+        let is_terminal = stderr().is_terminal();
+        let bar = ProgressBar::with_draw_target(total, ProgressDrawTarget::hidden());
+        if !quiet && is_terminal {
+            bar.set_draw_target(ProgressDrawTarget::stderr());
+            let template = match total {
+                Some(_) => "[{elapsed_precise}] {bar:30} {pos}/{len} runs   {msg}   eta {eta}",
+                None => "[{elapsed_precise}] {pos} runs   {msg}",
+            };
+            if let Ok(style) = ProgressStyle::with_template(template) {
+                bar.set_style(style.progress_chars("##-"));
+            }
+        }
+        Progress {
+            bar,
+            prints_lines: !quiet && !is_terminal,
+            total,
+            message: String::new(),
+            last_printed: Instant::now(),
+            start_time: Instant::now(),
+        }
+    }
+
+    /// Sets the label of the current step.
+    pub fn set_message(&mut self, message: &str) {
+        self.bar.set_message(message.to_owned());
+        self.message = message.to_owned();
+    }
+
+    /// Advances by one step.
+    pub fn increment(&mut self) {
+        self.bar.inc(1);
+        if self.prints_lines && self.last_printed.elapsed() >= LINE_INTERVAL {
+            self.last_printed = Instant::now();
+            let (completed, seconds) = (
+                self.bar.position().max(1),
+                self.start_time.elapsed().as_secs(),
+            );
+            let message = match self.message.as_str() {
+                "" => String::new(),
+                message => format!("{message}: "),
+            };
+            let line = match self.total {
+                Some(total) => {
+                    let remaining_seconds = seconds * total.saturating_sub(completed) / completed;
+                    format!(
+                        "{message}{completed}/{total} runs, {seconds} s, about {remaining_seconds} s left"
+                    )
+                }
+                None => format!("{message}{completed} runs, {seconds} s"),
+            };
+            crate::output::console::Console::new(crate::output::console::ColorChoice::Never, false)
+                .eprintln(line);
+        }
+    }
+
+    /// Removes the bar.
+    pub fn finish(&self) {
+        self.bar.finish_and_clear();
+    }
+
+    /// Hides the bar while `print` runs.
+    pub fn suspend(&self, print: impl FnOnce()) {
+        self.bar.suspend(print);
+    }
+}

@@ -1,0 +1,78 @@
+//! Writes output files without overwriting files that Stormglass did not create.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::Path;
+
+use scenarios::storage::bundle::MANIFEST_FILE;
+use sim_core::trace::{csv, shiviz};
+
+use crate::exit::Exit;
+use crate::output::console::Console;
+
+/// Signatures of the files that Stormglass writes: a prefix, and a marker near the start.
+const SIGNATURES: [(&[u8], &[u8]); 12] = [
+    (
+        b"<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" aria-label=\"",
+        b"",
+    ),
+    (b"\x89PNG", b"Software\0Stormglass"),
+    (b"PK", MANIFEST_FILE.as_bytes()),
+    (b"<!DOCTYPE html>", b"<title>Stormglass</title>"),
+    (b"sequenceDiagram", b"made by Stormglass"),
+    (b"digraph", b"made by Stormglass"),
+    (b"{\"displayTimeUnit\"", b"Stormglass"),
+    (b"{\"resourceSpans\"", b"\"stormglass\""),
+    (b"\x0a\x0d\x0d\x0a", b"Stormglass"),
+    (shiviz::PATTERN.as_bytes(), b""),
+    (csv::HEADER.as_bytes(), b""),
+    (b"{\"id\":", b",\"cause\":"),
+];
+
+/// Returns whether a path can be overwritten: it is a Stormglass file, empty, or not a regular file.
+fn is_safe_to_overwrite(path: &Path) -> io::Result<bool> {
+    match fs::metadata(path) {
+        Ok(about) if about.is_file() && about.len() > 0 => (),
+        _ => return Ok(true),
+    }
+    let mut start = Vec::new();
+    File::open(path)?.take(1_000).read_to_end(&mut start)?;
+    let contains = |marker: &[u8]| {
+        start
+            .windows(marker.len().max(1))
+            .any(|window| window == marker)
+    };
+    let has_signature = |(prefix, marker): &(&[u8], &[u8])| {
+        start.starts_with(prefix) && (marker.is_empty() || contains(marker))
+    };
+    Ok(SIGNATURES.iter().any(has_signature))
+}
+
+/// Fails if `path` is a file that Stormglass did not create, unless `force` is set.
+pub fn check_overwrite(path: &Path, force: bool) -> Result<(), (String, Exit)> {
+    if force || is_safe_to_overwrite(path).unwrap_or(false) {
+        return Ok(());
+    }
+    let error = format!(
+        "{}: this file was not created by Stormglass; use --force to overwrite it",
+        path.display()
+    );
+    Err((error, Exit::Usage))
+}
+
+/// Writes a file if [`check_overwrite`] allows it.
+pub fn write_file(out: Console, path: &Path, bytes: &[u8], force: bool) -> Exit {
+    let result = check_overwrite(path, force).and_then(|()| {
+        fs::write(path, bytes).map_err(|error| (format!("{}: {error}", path.display()), Exit::Io))
+    });
+    match result {
+        Ok(()) => {
+            out.print(format_args!("saved      {}\n", path.display()));
+            Exit::Success
+        }
+        Err((error, exit)) => {
+            out.eprintln(format_args!("error: {error}"));
+            exit
+        }
+    }
+}

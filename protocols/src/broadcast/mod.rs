@@ -1,0 +1,91 @@
+//! Broadcast algorithms (Cachin, Guerraoui and Rodrigues, ch. 3).
+//!
+//! All algorithms use the same request, [`Broadcast`], and the same indication, [`Deliver`], so one workload can drive
+//! any of them. The guarantee is a type parameter of the port. A stronger guarantee includes the properties of the
+//! weaker ones.
+//!
+//! # Type-checked composition
+//!
+//! Each layer declares the port that it needs, so the compiler checks that a stack is valid:
+//!
+//! ```
+//! use protocols::detectors::ExcludeOnTimeout;
+//! use protocols::link::AssumedLink;
+//! use protocols::broadcast::{AllAck, Basic, MajorityAck};
+//! use sim_core::kernel::prelude::*;
+//!
+//! fn node(_: impl Node) {}
+//!
+//! node(MajorityAck::<u8, _>::new().over(Basic::new()).over(AssumedLink::<_, Perfect>::new()));
+//! let detector = ExcludeOnTimeout::new(SimDuration::from_secs(1));
+//! node(AllAck::<u8, _>::new().over(Basic::new().beside(detector)).over(AssumedLink::<_, Perfect>::new()));
+//! ```
+//!
+//! Majority-ack broadcast needs a broadcast layer below it, not a link:
+//!
+//! ```compile_fail,E0271
+//! use protocols::link::AssumedLink;
+//! use protocols::broadcast::{BestEffort, MajorityAck};
+//! use sim_core::kernel::prelude::*;
+//!
+//! let stack = MajorityAck::<u8, BestEffort>::new().over(AssumedLink::<_, Perfect>::new());
+//! ```
+//!
+//! Basic broadcast needs perfect links, not fair-loss links:
+//!
+//! ```compile_fail,E0277
+//! use protocols::broadcast::Basic;
+//! use sim_core::kernel::prelude::*;
+//!
+//! fn node(_: impl Node) {}
+//!
+//! node(Basic::<u8, FairLoss>::new());
+//! ```
+//!
+//! All-ack broadcast needs a failure detector:
+//!
+//! ```compile_fail,E0271
+//! use protocols::broadcast::{AllAck, Basic, BestEffort};
+//! use sim_core::kernel::prelude::*;
+//!
+//! let stack = AllAck::<u8, BestEffort>::new().over(Basic::<_, Perfect>::new());
+//! ```
+//!
+//! The failure detector must be perfect, not just eventually perfect:
+//!
+//! ```compile_fail,E0271
+//! use protocols::detectors::{Detector, EventuallyAccurate};
+//! use protocols::broadcast::{AllAck, Basic, BestEffort};
+//! use sim_core::kernel::prelude::*;
+//!
+//! fn beside<D>(detector: D)
+//! where
+//!     D: Protocol<Offers = Detector<EventuallyAccurate>, Needs = Link<u8, Perfect>>,
+//! {
+//!     let stack = AllAck::<u8, BestEffort>::new().over(Basic::new().beside(detector));
+//! }
+//! ```
+
+mod ack_tracker;
+mod all_ack;
+mod any;
+mod basic;
+mod byzantine;
+mod eager;
+pub mod ip;
+mod lazy;
+mod majority_ack;
+pub mod order;
+
+pub use all_ack::AllAck;
+pub use any::{AnyMulticast, AnyMulticastMessage, MulticastKind};
+pub use basic::Basic;
+pub use byzantine::{
+    Amplification, AuthenticatedEcho, DoubleEcho, DoubleEchoMessage, EchoMessage, EchoSignature,
+    Quorums, SignedEcho, SignedEchoMessage,
+};
+pub use eager::{DataMessage, Eager, Originator, Relaying};
+pub use ip::IpMulticast;
+pub use lazy::Lazy;
+pub use majority_ack::MajorityAck;
+pub use spec::multicast::*;

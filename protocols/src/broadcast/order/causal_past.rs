@@ -1,0 +1,183 @@
+//! No-Waiting Causal Broadcast. Each message carries its entire causal past, so delivery never has to wait.
+//!
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.13, without the garbage collection of Alg. 3.14. Uses reliable
+//! broadcast. Implements causal-order reliable broadcast (CRB1 to CRB5).
+//!
+//! Cost: the same number of messages and message delays as the underlying broadcast. Message size grows without bound,
+//! because each message contains the sender's causal past.
+//!
+//! Model: same as the underlying broadcast. Over best-effort broadcast, a message still arrives with its causal
+//! predecessors, so delivery never blocks and only agreement is lost.
+
+use alloc::vec::Vec;
+use core::fmt;
+use core::marker::PhantomData;
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::prelude::*;
+
+use crate::broadcast::{Broadcast, CausalOrder, DataMessage, Deliver, Multicast, Reliable};
+use crate::seen::SeenSet;
+
+/// The wire message of no-waiting causal broadcast: a message with its causal past.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename = "Data")]
+pub struct CausalPastMessage<P> {
+    /// The messages that the sender had previously broadcast or delivered, in order.
+    pub past: Vec<DataMessage<P>>,
+    /// The new message.
+    pub message: DataMessage<P>,
+}
+
+impl<P: fmt::Display> fmt::Display for CausalPastMessage<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let DataMessage { id, payload } = &self.message;
+        write!(f, "Data{{{id} {payload} past {}}}", self.past.len())
+    }
+}
+
+/// The no-waiting causal broadcast layer of one process, over a broadcast with guarantee `G`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct CausalPast<P, G> {
+    ids: MsgIdGenerator,
+    delivered: SeenSet,
+    /// The messages that this process has broadcast or delivered, in order.
+    past: Vec<DataMessage<P>>,
+    guarantee: PhantomData<fn() -> G>,
+}
+
+impl<P, G> CausalPast<P, G> {
+    /// Creates the layer with an empty causal past.
+    #[must_use]
+    pub const fn new() -> Self {
+        CausalPast {
+            ids: MsgIdGenerator::new(),
+            delivered: SeenSet::new(),
+            past: Vec::new(),
+            guarantee: PhantomData,
+        }
+    }
+}
+
+impl<P, G> Default for CausalPast<P, G> {
+    fn default() -> Self {
+        CausalPast::new()
+    }
+}
+
+impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalPast<P, G> {
+    type Offers = Multicast<P, CausalOrder>;
+    type Needs = Multicast<CausalPastMessage<P>, G>;
+    type Timer = Never;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(_) => (),
+            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
+            Event::Indication(Deliver { payload: data, .. }) => self.on_data(data, fx),
+            Event::Timer(never) => match never {},
+        }
+    }
+}
+
+impl<P: Payload, G: AtLeast<Reliable>> CausalPast<P, G> {
+    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+        let id = self.ids.next(fx.me());
+        let message = DataMessage { id, payload };
+        let past = self.past.clone();
+        self.past.push(message.clone());
+        fx.request(Broadcast(CausalPastMessage { past, message }));
+    }
+
+    fn on_data(&mut self, data: CausalPastMessage<P>, fx: &mut impl Effects<Self>) {
+        for predecessor in data.past {
+            if self.deliver(predecessor, fx) {
+                fx.mark("causal_past_filled_a_gap");
+            }
+        }
+        self.deliver(data.message, fx);
+    }
+
+    /// Delivers a message unless it was already delivered. Returns `true` if it was new.
+    fn deliver(&mut self, message: DataMessage<P>, fx: &mut impl Effects<Self>) -> bool {
+        if !self.delivered.insert(message.id) {
+            return false;
+        }
+        fx.indicate(message.deliver());
+        // This process's own messages were already added to `past` when they were broadcast.
+        if message.id.origin != fx.me() {
+            self.past.push(message);
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim_core::kernel::test_harness::TestHarness;
+
+    type Layer = CausalPast<char, Reliable>;
+
+    fn data_message(origin: u32, seq: u32, payload: char) -> DataMessage<char> {
+        let origin = NodeId(origin);
+        let id = MsgId { origin, seq };
+        DataMessage { id, payload }
+    }
+
+    fn data(
+        past: &[DataMessage<char>],
+        message: DataMessage<char>,
+    ) -> Deliver<CausalPastMessage<char>> {
+        Deliver {
+            origin: message.id.origin,
+            payload: CausalPastMessage {
+                past: past.into(),
+                message,
+            },
+        }
+    }
+
+    fn deliver_effect(origin: u32, payload: char) -> Effect<Layer> {
+        Effect::Indicate(Deliver {
+            origin: NodeId(origin),
+            payload,
+        })
+    }
+
+    /// CRB5 (causal delivery): message `q` is delivered from the causal past of its reply `a`. When `q` itself arrives
+    /// later, it is ignored.
+    #[test]
+    fn delivers_causal_past_first() {
+        let (question, answer) = (data_message(1, 0, 'q'), data_message(2, 0, 'a'));
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot();
+        assert_eq!(
+            harness
+                .indication(data(core::slice::from_ref(&question), answer))
+                .effects(),
+            [deliver_effect(1, 'q'), deliver_effect(2, 'a')]
+        );
+        assert_eq!(harness.marks(), ["causal_past_filled_a_gap"]);
+        assert_eq!(harness.indication(data(&[], question)).effects(), []);
+    }
+
+    /// A local message appears in the past only once, although it is both broadcast and delivered.
+    #[test]
+    fn broadcast_carries_causal_past() {
+        let mut harness = TestHarness::new(Layer::new());
+        let first = data_message(0, 0, 'x');
+        harness.boot().request(Broadcast('x'));
+        harness.indication(data(&[], data_message(1, 0, 'q')));
+        harness.indication(data(&[], first.clone())).effects();
+        let expected = CausalPastMessage {
+            past: [first, data_message(1, 0, 'q')].into(),
+            message: data_message(0, 1, 'y'),
+        };
+        assert_eq!(
+            harness.request(Broadcast('y')).effects(),
+            [Effect::Request(Broadcast(expected))]
+        );
+    }
+}

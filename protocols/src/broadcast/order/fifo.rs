@@ -1,0 +1,178 @@
+//! FIFO-order broadcast with sequence numbers. Each sender's messages are delivered in the order in which they were
+//! broadcast.
+//!
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.12. Uses reliable broadcast. Implements FIFO-order reliable
+//! broadcast (FRB1 to FRB5).
+//!
+//! Cost: the same number of messages and message delays as the underlying broadcast, plus one sequence number per
+//! message.
+//!
+//! Model: same as the underlying broadcast.
+//!
+//! Limitations: over best-effort broadcast, a message can be lost when its sender crashes. The gap permanently blocks
+//! all later messages from that sender. Sequence numbers are not persisted, so after a restart they no longer match the
+//! numbers that receivers expect.
+
+use alloc::collections::BTreeMap;
+use core::fmt;
+use core::marker::PhantomData;
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::prelude::*;
+
+use crate::broadcast::{Broadcast, Deliver, FifoOrder, Multicast, Reliable};
+
+/// The wire message of FIFO broadcast: a payload with a per-sender sequence number.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename = "Data")]
+pub struct FifoMessage<P> {
+    /// The sender's sequence number, starting at 0.
+    pub seq: u32,
+    /// The application payload.
+    pub payload: P,
+}
+
+impl<P: fmt::Display> fmt::Display for FifoMessage<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Data{{#{} {}}}", self.seq, self.payload)
+    }
+}
+
+/// The FIFO broadcast layer of one process, over a broadcast with guarantee `G`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct FifoBySequence<P, G> {
+    /// Sequence number of the next local broadcast (`lsn` in the book).
+    next_seq: u32,
+    origins: BTreeMap<NodeId, HoldBackQueue<P>>,
+    guarantee: PhantomData<fn() -> G>,
+}
+
+/// The hold-back queue for one sender.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct HoldBackQueue<P> {
+    /// Sequence number of the next message to deliver.
+    next: u32,
+    /// Messages that arrived out of order, by sequence number.
+    pending: BTreeMap<u32, P>,
+}
+
+impl<P, G> FifoBySequence<P, G> {
+    /// Creates the layer with no pending messages.
+    #[must_use]
+    pub const fn new() -> Self {
+        FifoBySequence {
+            next_seq: 0,
+            origins: BTreeMap::new(),
+            guarantee: PhantomData,
+        }
+    }
+}
+
+impl<P, G> Default for FifoBySequence<P, G> {
+    fn default() -> Self {
+        FifoBySequence::new()
+    }
+}
+
+impl<P: Payload, G: AtLeast<Reliable>> Protocol for FifoBySequence<P, G> {
+    type Offers = Multicast<P, FifoOrder>;
+    type Needs = Multicast<FifoMessage<P>, G>;
+    type Timer = Never;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(_) => (),
+            Event::Request(Broadcast(payload)) => {
+                let seq = self.next_seq;
+                self.next_seq += 1;
+                fx.request(Broadcast(FifoMessage { seq, payload }));
+            }
+            Event::Indication(Deliver { origin, payload }) => self.on_data(origin, payload, fx),
+            Event::Timer(never) => match never {},
+        }
+    }
+}
+
+impl<P: Payload, G: AtLeast<Reliable>> FifoBySequence<P, G> {
+    fn on_data(&mut self, origin: NodeId, data: FifoMessage<P>, fx: &mut impl Effects<Self>) {
+        let queue = self.origins.entry(origin).or_insert_with(|| HoldBackQueue {
+            next: 0,
+            pending: BTreeMap::new(),
+        });
+        // Reject old messages. Also reject `u32::MAX`, whose successor would overflow.
+        if data.seq < queue.next || data.seq == u32::MAX {
+            return fx.mark("fifo_sequence_rejected");
+        }
+        if data.seq > queue.next {
+            fx.mark("fifo_waited");
+        }
+        queue.pending.insert(data.seq, data.payload);
+        while let Some(payload) = queue.pending.remove(&queue.next) {
+            queue.next += 1;
+            fx.indicate(Deliver { origin, payload });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim_core::kernel::test_harness::TestHarness;
+
+    fn data(origin: u32, seq: u32, payload: char) -> Deliver<FifoMessage<char>> {
+        Deliver {
+            origin: NodeId(origin),
+            payload: FifoMessage { seq, payload },
+        }
+    }
+
+    fn deliver_effect(origin: u32, payload: char) -> Effect<FifoBySequence<char, Reliable>> {
+        Effect::Indicate(Deliver {
+            origin: NodeId(origin),
+            payload,
+        })
+    }
+
+    #[test]
+    fn assigns_consecutive_sequence_numbers() {
+        let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
+        for (seq, payload) in [(0, 'a'), (1, 'b')] {
+            assert_eq!(
+                harness.request(Broadcast(payload)).effects(),
+                [Effect::Request(Broadcast(FifoMessage { seq, payload }))]
+            );
+        }
+    }
+
+    /// FRB5 (FIFO delivery): out-of-order messages are held back, independently for each sender.
+    #[test]
+    fn holds_back_out_of_order_messages() {
+        let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
+        assert_eq!(harness.indication(data(1, 1, 'b')).effects(), []);
+        assert_eq!(harness.indication(data(1, 2, 'c')).effects(), []);
+        assert_eq!(harness.marks(), ["fifo_waited", "fifo_waited"]);
+        assert_eq!(
+            harness.indication(data(2, 0, 'x')).effects(),
+            [deliver_effect(2, 'x')]
+        );
+        assert_eq!(
+            harness.indication(data(1, 0, 'a')).effects(),
+            [
+                deliver_effect(1, 'a'),
+                deliver_effect(1, 'b'),
+                deliver_effect(1, 'c')
+            ]
+        );
+    }
+
+    #[test]
+    fn rejects_old_and_maximum_sequence_numbers() {
+        let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
+        harness.indication(data(1, 0, 'a')).effects();
+        for seq in [0, u32::MAX] {
+            assert_eq!(harness.indication(data(1, seq, 'z')).effects(), []);
+            assert_eq!(harness.marks(), ["fifo_sequence_rejected"]);
+        }
+    }
+}

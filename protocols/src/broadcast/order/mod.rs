@@ -1,0 +1,18 @@
+//! FIFO, causal and total-order broadcast (Cachin, Guerraoui and Rodrigues, §3.9 and §6.1).
+//!
+//! Each ordering algorithm is a separate layer over a configurable broadcast algorithm, a point-to-point link, or both.
+//! The checkers for the ordering properties are in [`multicast::property`](crate::broadcast::property).
+
+mod causal_past;
+mod causal_waiting;
+mod fifo;
+mod isis;
+mod lamport;
+mod sequencer;
+
+pub use causal_past::{CausalPast, CausalPastMessage};
+pub use causal_waiting::{CausalWaiting, VectorClockMessage};
+pub use fifo::{FifoBySequence, FifoMessage};
+pub use isis::{Isis, IsisMessage, Priority, PriorityProposal};
+pub use lamport::{LamportOrder, LamportOrderMessage};
+pub use sequencer::{FixedSequencer, SequencerBroadcast, SequencerUnicast, SequencerVariant};

@@ -1,0 +1,317 @@
+//! The leader role. The leader runs the log broker and withholds the effects of each write until all in-sync replicas
+//! have it.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec;
+use alloc::vec::Vec;
+
+use sim_core::kernel::prelude::*;
+
+use super::journal::{Journal, JournalEntry, JournalWrite};
+use super::message::ReplicationMessage;
+use super::server::{Acks, IsrServer, ServerSettings, ServerTimer};
+use crate::messaging::partitioned_log::captured::CapturedEffects;
+use crate::messaging::partitioned_log::message::Message as ClientMessage;
+use crate::messaging::partitioned_log::{Broker, SessionTimer};
+use crate::messaging::{MessageEvent, ProducerMessage};
+
+/// Maximum number of changes in one `FetchResponse` message.
+const MAX_CHANGES_PER_APPEND: usize = 100;
+
+/// The volatile state of the leader.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct LeaderState<Q: AtLeast<FairLoss>> {
+    broker: Broker<Q>,
+    followers: BTreeMap<NodeId, FollowerState>,
+    /// Withheld broker effects, each with the high watermark at which it is released.
+    deferred: VecDeque<(u64, Effect<Broker<Q>>)>,
+    /// Journal index that the high watermark must reach before the broker's next effect is released.
+    required_index: u64,
+    /// ISR that the leader has proposed and the controller has not confirmed yet.
+    proposed_isr: Option<Vec<NodeId>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct FollowerState {
+    /// End of the follower's journal (exclusive), according to its last fetch.
+    end_index: u64,
+    /// Index of the previous fetch, if that index was below `end_index`.
+    regressed_index: Option<u64>,
+    /// Whether the follower has a fetch that is waiting for new changes.
+    fetch_pending: bool,
+    /// Length of the leader's journal at the follower's last fetch.
+    leader_end_at_last_fetch: u64,
+    /// Last time that the follower was caught up, meaning that a fetch reached `leader_end_at_last_fetch`.
+    last_caught_up: LocalTime,
+}
+
+impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
+    /// Creates the leader state and boots the broker from the entire local journal, including changes that are not
+    /// fully replicated.
+    pub(super) fn become_leader(
+        journal: &mut Journal,
+        settings: &ServerSettings,
+        fx: &mut impl Effects<IsrServer<Q>>,
+    ) -> Self {
+        let (me, now) = (fx.me(), fx.monotonic());
+        let follower = FollowerState {
+            end_index: 0,
+            regressed_index: None,
+            fetch_pending: false,
+            leader_end_at_last_fetch: u64::MAX,
+            last_caught_up: now,
+        };
+        let others = (1..=settings.brokers)
+            .map(NodeId)
+            .filter(|peer| *peer != me);
+        let mut leader = LeaderState {
+            broker: Broker::new(settings.broker.clone()),
+            followers: others.map(|peer| (peer, follower.clone())).collect(),
+            deferred: VecDeque::new(),
+            required_index: journal.len(),
+            proposed_isr: None,
+        };
+        let boot = Boot {
+            disk: journal.build_store(),
+            incarnation: journal.leader_and_isr.epoch,
+        };
+        leader.run_broker(Event::Boot(boot), journal, settings, fx);
+        fx.gauge("in_sync", journal.leader_and_isr.in_sync.len() as u64);
+        leader
+    }
+
+    /// Steps down and cancels the consumers' session timers. The next leader starts new sessions.
+    pub(super) fn step_down(self, fx: &mut impl Effects<IsrServer<Q>>) {
+        for member in self.broker.members() {
+            fx.disarm(ServerTimer::ConsumerSession(SessionTimer(member)));
+        }
+        fx.gauge("lag", 0);
+    }
+
+    /// Handles a message from a producer or consumer. With `Acks::All`, drops records while the ISR is smaller than
+    /// `min_insync_replicas`. Producers retransmit them.
+    pub(super) fn on_message(
+        &mut self,
+        arrival: Arrival<ClientMessage>,
+        journal: &mut Journal,
+        settings: &ServerSettings,
+        fx: &mut impl Effects<IsrServer<Q>>,
+    ) {
+        let is_record = matches!(
+            arrival.msg,
+            Either::Left(ProducerMessage::Publish { .. } | ProducerMessage::Batch { .. })
+        );
+        if is_record && settings.acks == Acks::All && self.is_under_min_isr(journal, settings) {
+            return fx.mark("not_enough_replicas");
+        }
+        self.run_broker(Event::Indication(arrival), journal, settings, fx);
+    }
+
+    fn is_under_min_isr(&self, journal: &Journal, settings: &ServerSettings) -> bool {
+        journal.leader_and_isr.in_sync.len() < settings.min_insync_replicas as usize
+    }
+
+    /// Passes an event to the broker and intercepts its effects. Writes are appended to the journal for replication.
+    /// Messages and indications are deferred until the preceding writes are replicated.
+    pub(super) fn run_broker(
+        &mut self,
+        event: Event<Broker<Q>>,
+        journal: &mut Journal,
+        settings: &ServerSettings,
+        fx: &mut impl Effects<IsrServer<Q>>,
+    ) {
+        let mut captured = CapturedEffects::new(fx.env());
+        self.broker.on(event, &mut captured);
+        for effect in captured.effects {
+            match effect {
+                Effect::Persist(change) => {
+                    let needs_replication =
+                        settings.offset_acks == Acks::All || !change.is_offset_commit();
+                    let epoch = journal.leader_and_isr.epoch;
+                    let entry = JournalWrite::Appended(vec![JournalEntry { epoch, change }]);
+                    if settings.flush_interval.is_none() {
+                        fx.persist(entry.clone());
+                    }
+                    journal.apply(entry);
+                    if needs_replication {
+                        self.required_index = journal.len();
+                    }
+                }
+                Effect::Arm(timer, duration) => {
+                    fx.arm(ServerTimer::ConsumerSession(timer), duration)
+                }
+                Effect::Disarm(timer) => fx.disarm(ServerTimer::ConsumerSession(timer)),
+                Effect::Mark(name) => fx.mark(name),
+                Effect::Gauge(name, value) => fx.gauge(name, value),
+                // `Routed` makes no durability guarantee, so report it immediately. If it were deferred and this
+                // leader crashed, the write could survive without the report.
+                Effect::Indicate(indication @ MessageEvent::Routed { .. }) => {
+                    fx.indicate(indication)
+                }
+                Effect::Request(_) | Effect::Indicate(_) => {
+                    if settings.acks != Acks::All && is_confirm(&effect) {
+                        Self::emit_deferred(effect, fx);
+                    } else {
+                        self.deferred.push_back((self.required_index, effect));
+                    }
+                }
+            }
+        }
+        self.advance(journal, fx);
+    }
+
+    /// Handles a fetch from a follower that has all changes before `fetch_index`. `last_epoch` is the epoch of the
+    /// follower's last change.
+    pub(super) fn on_fetch(
+        &mut self,
+        from: NodeId,
+        fetch_index: u64,
+        last_epoch: u32,
+        journal: &mut Journal,
+        settings: &ServerSettings,
+        fx: &mut impl Effects<IsrServer<Q>>,
+    ) {
+        let high_watermark = self.high_watermark(journal);
+        let Some(follower) = self.followers.get_mut(&from) else {
+            return fx.mark("broker_message_rejected");
+        };
+        if fetch_index > journal.len() || journal.epoch_before(fetch_index) != last_epoch {
+            let msg = ReplicationMessage::Truncate {
+                epoch: journal.leader_and_isr.epoch,
+                new_len: journal.divergence_point(fetch_index, last_epoch),
+                fetched_at: (fetch_index, last_epoch),
+            };
+            return fx.send(from, Either::Right(msg));
+        }
+        // A fetch whose index is below the follower's known `end_index` may be an old, reordered message, so ignore
+        // the first such fetch. A follower that has actually lost changes repeats the fetch.
+        let has_regressed = fetch_index < follower.end_index;
+        if has_regressed && follower.regressed_index.replace(fetch_index) != Some(fetch_index) {
+            return;
+        }
+        follower.regressed_index = None;
+        if fetch_index >= follower.leader_end_at_last_fetch {
+            follower.last_caught_up = fx.monotonic();
+        }
+        (
+            follower.end_index,
+            follower.fetch_pending,
+            follower.leader_end_at_last_fetch,
+        ) = (fetch_index, true, journal.len());
+        let in_sync = &journal.leader_and_isr.in_sync;
+        if fetch_index >= high_watermark && self.proposed_isr.is_none() && !in_sync.contains(&from)
+        {
+            let mut expanded_isr = [&in_sync[..], &[from]].concat();
+            expanded_isr.sort();
+            self.propose_isr(expanded_isr, journal, settings, fx);
+        }
+        self.advance(journal, fx);
+    }
+
+    /// Proposes to remove lagging followers from the ISR, or retransmits a pending proposal.
+    pub(super) fn on_heartbeat(
+        &mut self,
+        journal: &Journal,
+        settings: &ServerSettings,
+        fx: &mut impl Effects<IsrServer<Q>>,
+    ) {
+        let now = fx.monotonic();
+        let is_caught_up = |node: &NodeId| {
+            let follower = self.followers.get(node);
+            follower.is_none_or(|peer| now.since(peer.last_caught_up) <= settings.max_replica_lag)
+        };
+        let in_sync = &journal.leader_and_isr.in_sync;
+        let shrunk_isr: Vec<NodeId> = in_sync.iter().copied().filter(is_caught_up).collect();
+        if let Some(proposed_isr) = self.proposed_isr.clone() {
+            self.propose_isr(proposed_isr, journal, settings, fx);
+        } else if shrunk_isr.len() < in_sync.len() {
+            self.propose_isr(shrunk_isr, journal, settings, fx);
+        }
+    }
+
+    /// Handles an ISR change that the controller has persisted.
+    pub(super) fn on_isr_updated(
+        &mut self,
+        journal: &Journal,
+        settings: &ServerSettings,
+        fx: &mut impl Effects<IsrServer<Q>>,
+    ) {
+        self.proposed_isr = None;
+        // Do not confirm under-replicated records. Producers retransmit them and get a confirm once the ISR is large
+        // enough.
+        if settings.acks == Acks::All && self.is_under_min_isr(journal, settings) {
+            self.deferred.retain(|(_, effect)| !is_confirm(effect));
+        }
+        fx.gauge("in_sync", journal.leader_and_isr.in_sync.len() as u64);
+        self.advance(journal, fx);
+    }
+
+    fn propose_isr(
+        &mut self,
+        in_sync: Vec<NodeId>,
+        journal: &Journal,
+        settings: &ServerSettings,
+        fx: &mut impl Effects<IsrServer<Q>>,
+    ) {
+        self.proposed_isr = Some(in_sync.clone());
+        let expected_version = journal.leader_and_isr.epoch_and_version();
+        let msg = ReplicationMessage::AlterIsr {
+            expected_version,
+            in_sync,
+        };
+        fx.send(settings.controller, Either::Right(msg));
+    }
+
+    /// Returns the high watermark: every in-sync replica has all changes below this index. Members of the proposed ISR
+    /// count as in sync, because the controller may already consider them eligible for election.
+    fn high_watermark(&self, journal: &Journal) -> u64 {
+        let in_sync = journal.leader_and_isr.in_sync.iter();
+        let replicas = in_sync.chain(self.proposed_isr.iter().flatten());
+        let end_indices = replicas.filter_map(|node| Some(self.followers.get(node)?.end_index));
+        end_indices.min().unwrap_or(journal.len())
+    }
+
+    /// Responds to pending fetches and releases the deferred effects up to the high watermark.
+    fn advance(&mut self, journal: &Journal, fx: &mut impl Effects<IsrServer<Q>>) {
+        for (node, follower) in &mut self.followers {
+            let changes = journal.read(follower.end_index, MAX_CHANGES_PER_APPEND);
+            if follower.fetch_pending && !changes.is_empty() {
+                let msg = ReplicationMessage::FetchResponse {
+                    epoch: journal.leader_and_isr.epoch,
+                    from: follower.end_index,
+                    changes: changes.to_vec(),
+                };
+                fx.send(*node, Either::Right(msg));
+                follower.fetch_pending = false;
+            }
+        }
+        let high_watermark = self.high_watermark(journal);
+        while self
+            .deferred
+            .front()
+            .is_some_and(|deferred| deferred.0 <= high_watermark)
+            && let Some((_, effect)) = self.deferred.pop_front()
+        {
+            Self::emit_deferred(effect, fx);
+        }
+    }
+
+    fn emit_deferred(effect: Effect<Broker<Q>>, fx: &mut impl Effects<IsrServer<Q>>) {
+        match effect {
+            Effect::Request(Transmit { to, msg }) => fx.send(to, Either::Left(msg)),
+            Effect::Indicate(indication) => fx.indicate(indication),
+            _ => unreachable!("only requests and indications are deferred"),
+        }
+    }
+}
+
+/// Returns `true` if the effect sends a publisher confirm.
+const fn is_confirm<Q: AtLeast<FairLoss>>(effect: &Effect<Broker<Q>>) -> bool {
+    matches!(
+        effect,
+        Effect::Request(Transmit {
+            msg: Either::Left(ProducerMessage::Confirm { .. }),
+            ..
+        })
+    )
+}

@@ -1,0 +1,141 @@
+//! Messages between brokers, the controller and clients.
+
+use core::fmt;
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+use sim_core::kernel::either::Either;
+use sim_core::kernel::id::NodeId;
+
+use super::journal::JournalEntry;
+use crate::messaging::partitioned_log::message::Message as ClientMessage;
+
+/// Any message in a replicated cluster: client traffic to or from the leader, or a replication message.
+pub type Message = Either<ClientMessage, ReplicationMessage>;
+
+/// The current leader and in-sync replicas (ISR), as decided by the controller. The ISR is the set of brokers that have
+/// every committed change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct LeaderAndIsr {
+    /// Leader epoch, which increases with every election.
+    pub epoch: u32,
+    /// Number of ISR changes in this epoch.
+    pub version: u32,
+    /// The leader, if any, and its incarnation. A leader that restarts loses its leadership.
+    pub leader: Option<(NodeId, u32)>,
+    /// In-sync replicas, in ascending order.
+    pub in_sync: Vec<NodeId>,
+}
+
+impl LeaderAndIsr {
+    /// Returns the pair `(epoch, version)`. The pair is greater for a newer `LeaderAndIsr`.
+    #[must_use]
+    pub const fn epoch_and_version(&self) -> (u32, u32) {
+        (self.epoch, self.version)
+    }
+
+    /// Returns the leader, if any.
+    #[must_use]
+    pub fn leader(&self) -> Option<NodeId> {
+        self.leader.map(|(node, _)| node)
+    }
+}
+
+impl fmt::Display for LeaderAndIsr {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "e{}.{}", self.epoch, self.version)?;
+        match self.leader {
+            Some((NodeId(leader), _)) => write!(f, ", leader n{leader}")?,
+            None => f.write_str(", no leader")?,
+        }
+        f.write_str(", isr")?;
+        for NodeId(node) in &self.in_sync {
+            write!(f, " n{node}")?;
+        }
+        Ok(())
+    }
+}
+
+/// A message for replication or leader discovery.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum ReplicationMessage {
+    /// Broker to controller: a heartbeat.
+    BrokerHeartbeat {
+        /// The broker's incarnation.
+        incarnation: u32,
+    },
+    /// Client to controller: requests the current leader. Sent when a producer or consumer starts.
+    MetadataRequest,
+    /// Controller to brokers and clients: the current leader and ISR.
+    LeaderAndIsr(LeaderAndIsr),
+    /// Leader to controller: proposes a new ISR.
+    AlterIsr {
+        /// Epoch and version that the proposal is based on.
+        expected_version: (u32, u32),
+        /// Proposed ISR, in ascending order.
+        in_sync: Vec<NodeId>,
+    },
+    /// Follower to leader: requests the changes starting at an index, and acknowledges all earlier changes.
+    Fetch {
+        /// Current leader epoch.
+        epoch: u32,
+        /// Index of the first requested change.
+        from: u64,
+        /// Epoch of the follower's last change, or 0 if it has none.
+        last_epoch: u32,
+    },
+    /// Leader to follower: the response to a fetch.
+    FetchResponse {
+        /// Current leader epoch.
+        epoch: u32,
+        /// Index of the first change.
+        from: u64,
+        /// One or more changes.
+        changes: Vec<JournalEntry>,
+    },
+    /// Leader to follower: the follower's journal has diverged and must be truncated.
+    Truncate {
+        /// Current leader epoch.
+        epoch: u32,
+        /// Length to truncate to.
+        new_len: u64,
+        /// Length and last epoch of the follower's journal, as reported in its fetch.
+        fetched_at: (u64, u32),
+    },
+}
+
+impl fmt::Display for ReplicationMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ReplicationMessage::BrokerHeartbeat { .. } => f.write_str("BrokerHeartbeat"),
+            ReplicationMessage::MetadataRequest => f.write_str("MetadataRequest"),
+            ReplicationMessage::LeaderAndIsr(leader_and_isr) => {
+                write!(f, "LeaderAndIsr{{{leader_and_isr}}}")
+            }
+            ReplicationMessage::AlterIsr { in_sync, .. } => {
+                f.write_str("AlterIsr{")?;
+                for (index, NodeId(node)) in in_sync.iter().enumerate() {
+                    let space = if index == 0 { "" } else { " " };
+                    write!(f, "{space}n{node}")?;
+                }
+                f.write_str("}")
+            }
+            ReplicationMessage::Fetch { epoch, from, .. } => {
+                write!(f, "Fetch{{e{epoch} from {from}}}")
+            }
+            ReplicationMessage::FetchResponse {
+                epoch,
+                from,
+                changes,
+            } => write!(
+                f,
+                "FetchResponse{{e{epoch} from {from}, {}}}",
+                changes.len()
+            ),
+            ReplicationMessage::Truncate { epoch, new_len, .. } => {
+                write!(f, "Truncate{{e{epoch} to {new_len}}}")
+            }
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! The files that a run leaves behind: run directories, traces, JSON results and bundles.
+
+pub mod bundle;
+pub mod json;
+pub mod run_directory;
+pub mod trace;
