@@ -292,7 +292,7 @@ pub enum TraceLevelArg {
     Summary,
     /// Requests, messages, deliveries, faults and marks
     Messages,
-    /// Also timers and stable storage
+    /// Everything in `messages`, plus timers and stable storage
     Full,
 }
 

@@ -76,8 +76,8 @@ fn joining_node_is_exempt_from_earlier_requests() {
     }
 }
 
-/// A late joiner's delivery at 11 s does not hide that another node missed its deadline. The joiner itself must deliver
-/// the messages that are broadcast after it joins.
+/// Node 1 misses its deadline. This is still a violation, even though the late joiner delivers later, at 11 s. The
+/// joiner itself must deliver the messages that are broadcast after it joins.
 #[test]
 fn members_keep_their_obligations() {
     let slow = run_with_late_joiner(
@@ -153,12 +153,12 @@ fn last_churn_restart_counts_as_repair() {
     assert_eq!(
         churn("")[0].0,
         AssertionStatus::Violated,
-        "churn without an end has no last repair"
+        "endless churn should violate validity, because the faults never stop"
     );
 }
 
 #[test]
-fn frequent_fault_skips_no_node() {
+fn too_frequent_fault_is_rejected() {
     let with_fault = |fault: &str| {
         scenario(&format!(
             r#"nodes: 200, protocol: BestEffortMulticast, links: Weaker(FairLoss),

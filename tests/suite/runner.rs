@@ -235,7 +235,7 @@ fn expired_bound_is_a_violation() {
 /// Runs a scenario that uses built-in protocols.
 fn run_builtin(text: &str) -> Run {
     let mut sources = Sources::new();
-    let file = sources.add("shipped.ron", text);
+    let file = sources.add("builtin.ron", text);
     let parsed = read(
         &sources,
         file,

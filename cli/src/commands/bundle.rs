@@ -81,7 +81,8 @@ fn build_archive(
     }
     let path = dir.join(run_directory::RESOLVED);
     let Some(scenario) = load_resolved_scenario(registry, &path) else {
-        let message = "cannot read this scenario (was it run by a program with other protocols?)";
+        let message =
+            "cannot read this scenario (it may use a protocol that this build does not include)";
         return Err((format!("{}: {message}", path.display()), Exit::Usage));
     };
     let name = output.file_name().unwrap_or_default().to_string_lossy();
@@ -180,8 +181,8 @@ fn regenerate(out: Console, registry: &Registry, dir: &Path, run_name: &str) -> 
         .map_or(Ok(()), Err)
 }
 
-/// Prints and returns whether `actual`, the fingerprint of a re-execution, matches the one stored in the bundle.
-/// Returns false for a UDP run, which only `replay` can verify.
+/// Compares the re-execution's fingerprint, `actual`, with the stored one and prints the result. Returns true if they
+/// match. Returns false for a UDP run, which only `replay` can verify.
 pub fn report_fingerprint_match(out: Console, dir: &Path, actual: Option<&str>) -> bool {
     if has_recordings(dir) {
         return false;

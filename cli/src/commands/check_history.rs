@@ -22,7 +22,7 @@ pub struct CheckHistoryArgs {
     /// Initial value of every register [default: nil]
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     pub initial: Option<InitialValue>,
-    /// Meaning of a value with two elements, such as `[1 2]` [default: inferred]
+    /// How to read a two-element list, such as `[1 2]` [default: inferred]
     #[arg(long, value_name = "MEANING")]
     pub pairs: Option<Pairs>,
     /// Approximate memory limit. The result is inconclusive if the search reaches it.
@@ -33,9 +33,9 @@ pub struct CheckHistoryArgs {
 /// The meaning of a value with two elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Pairs {
-    /// A key and its value, as in `jepsen.independent`
+    /// `[1 2]` is key 1 with value 2, as in `jepsen.independent`
     KeyValue,
-    /// A single value
+    /// `[1 2]` is a single two-element list
     Value,
 }
 

@@ -26,7 +26,7 @@ use crate::output::sweep_table::{
 /// Arguments of `stormglass compare`.
 #[derive(Clone, Debug, Args)]
 pub struct CompareArgs {
-    /// Scenario files, one per protocol
+    /// Scenario files to compare, one for each protocol
     #[arg(required = true, num_args = 2.., value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// Vary a parameter in all scenarios: `-s n=4,8,16..=64`
@@ -47,7 +47,7 @@ pub struct CompareArgs {
     /// Metric on the y-axis
     #[arg(short, value_name = "METRIC", default_value = "messages")]
     pub y: String,
-    /// Use linear instead of logarithmic axes
+    /// Use linear axes [default: logarithmic]
     #[arg(long)]
     pub linear: bool,
     /// Number of parallel jobs [default: number of CPUs]

@@ -50,8 +50,7 @@ pub fn build_chart(
         let source = sources.add(path.display().to_string(), text);
         let read_result = read(&sources, source, &Overrides::default(), registry.entries());
         let Some(mut scenario) = read_result.scenario else {
-            let message =
-                "cannot read this scenario (was it run by a program with other protocols?)";
+            let message = "cannot read this scenario (it may use a protocol that this build does not include)";
             return Err((format!("{}: {message}", path.display()), Exit::Usage));
         };
         let expressions = parse_metrics(&scenario, requested)?;

@@ -21,8 +21,8 @@ use crate::plan;
 /// Arguments of `stormglass plot`.
 #[derive(Clone, Debug, Args)]
 pub struct PlotArgs {
-    /// Sweep directories or `latest`. Several sweeps share the same axes. With `--spread`, `--latency` or
-    /// `--over-time`, pass runs instead.
+    /// Sweep directories or `latest`. Several sweeps share the same axes. `--spread`, `--latency` and `--over-time`
+    /// take run directories instead of sweep directories.
     #[arg(required = true, value_name = "RESULTS")]
     pub results: Vec<PathBuf>,
     /// Parameter or metric on the x-axis [default: the only varied parameter, or `n`]
@@ -204,7 +204,7 @@ fn plot_runs(out: Console, args: &PlotArgs) -> Exit {
             out.eprintln(if args.spread {
                 "error: no delivery was recorded in these runs"
             } else {
-                "error: these runs recorded no remote delivery that was caused by a request"
+                "error: cannot plot latency: no request in these runs led to a delivery on another node"
             });
             Exit::Usage
         }
@@ -286,7 +286,7 @@ pub fn report_error(out: Console, registry: &Registry, error: &ResultsError) -> 
     }
 }
 
-/// Returns the metric of a missing column. Some metrics are measured only on request.
+/// Returns the metric that would produce `column`, so that the error can suggest `--measure`.
 fn metric_of_column(registry: &Registry, column: &str) -> Option<&'static str> {
     let metrics = registry.metrics().into_iter();
     let mut names = metrics.map(|info| info.name);

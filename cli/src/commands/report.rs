@@ -26,7 +26,7 @@ pub struct ReportArgs {
     /// Parameter on the x-axis [default: the only varied parameter, or `n`]
     #[arg(short, value_name = "COLUMN")]
     pub x: Option<String>,
-    /// Metrics, one chart each [default: messages, bytes, and steps if measured]
+    /// Metrics to plot, each in its own chart [default: messages and bytes; also steps if it was measured]
     #[arg(short = 'y', value_name = "METRIC")]
     pub metrics: Vec<String>,
     /// Plot one series per value of this column: a parameter name, `variant` or `protocol`

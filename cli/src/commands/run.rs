@@ -38,7 +38,7 @@ pub struct RunArgs {
     /// Try these seeds in order, and stop at the first failure: `--seeds 1..100`, `--seeds 1,5,9`, `--seeds 100`
     #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "profile"])]
     pub seeds: Option<Seeds>,
-    /// Run twice to detect nondeterminism, and report the first differing event
+    /// Run the scenario twice to detect nondeterminism, and report the first differing event
     #[arg(long = "check-determinism")]
     pub twice: bool,
     /// Treat a run as inconclusive if one of its faults never fired
@@ -50,7 +50,7 @@ pub struct RunArgs {
     /// Maximum size of a trace file
     #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = parse_size)]
     pub trace_limit: u64,
-    /// Profile the simulator: event queue, protocol, network, properties, trace
+    /// Report the time spent in the event queue, the protocol, the network, the checkers and the trace
     #[arg(long, conflicts_with = "json")]
     pub profile: bool,
     /// Directory in which runs are saved

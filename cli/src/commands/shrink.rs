@@ -66,7 +66,7 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
     };
     let Some(scenario) = read(&sources, file, &overrides, registry.entries()).scenario else {
         out.eprintln(format_args!(
-            "error: {path}: cannot read this scenario (was it run by a program with other protocols?)"
+            "error: {path}: cannot read this scenario (it may use a protocol that this build does not include)"
         ));
         return Exit::Usage;
     };

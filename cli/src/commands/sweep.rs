@@ -29,7 +29,7 @@ use crate::plan::{self, diagnostic_style};
 /// Arguments of `stormglass sweep`.
 #[derive(Clone, Debug, Default, Args)]
 #[command(after_help = "\
-An axis has one of these forms:
+AXIS gives the values of a parameter, in one of these forms:
   -s n=4,8,16                  a list of numbers
   -s mode=ring,star            a list of names
   -s k=0..=7                   a range
@@ -37,7 +37,7 @@ An axis has one of these forms:
   -s 'loss=Lin(0.0, 0.2, 5)'   evenly spaced values
   -s 'n=Log(1, 1000, 7)'       logarithmically spaced values
 
-An axis replaces the scenario's axis of the same name. Parameters set with `-p` stay fixed.
+If the scenario file already varies a parameter, `-s` replaces its values. Parameters set with `-p` stay fixed.
 Sweeps are resumable: repeating the command reuses the completed runs, unless they came from another build.")]
 pub struct SweepArgs {
     /// A scenario file, or `-` for standard input
@@ -49,14 +49,14 @@ pub struct SweepArgs {
     /// Number of runs per point, or a range of seeds such as `100..=119`
     #[arg(long, value_name = "K")]
     pub seeds: Option<String>,
-    /// Plot the message count against the first axis, with the theoretical curve and a fit. FILE must be `.svg` or
-    /// `.png`.
+    /// Plot the message count against the first varied parameter, with the theoretical curve and a fit. FILE must be
+    /// `.svg` or `.png`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["list", "run", "only", "shard", "json"])]
     pub plot: Option<PathBuf>,
     /// Overwrite a file that Stormglass did not create
     #[arg(long, requires = "plot")]
     pub force: bool,
-    /// Also measure this metric: `--measure rounds`
+    /// Measure this metric in addition to the default metrics: `--measure rounds`
     #[arg(long, value_name = "METRIC")]
     pub measure: Vec<String>,
     /// Overrides

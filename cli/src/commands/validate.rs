@@ -32,12 +32,12 @@ pub struct ValidateArgs {
 /// A format for diagnostics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum MessageFormat {
-    /// With source excerpts
+    /// Print each diagnostic with a source excerpt
     #[default]
     Human,
-    /// One line each
+    /// Print each diagnostic on one line
     Short,
-    /// One JSON object per line
+    /// Print each diagnostic as a JSON object on one line
     Json,
 }
 

@@ -32,7 +32,7 @@ pub struct ViewArgs {
     /// Run directories, bundles, or `latest`; two runs are shown side by side
     #[arg(default_value = "latest")]
     pub run: Vec<String>,
-    /// Also plot these metrics over time, such as `throughput` or `p99(call_latency)`
+    /// Metrics to plot over time in the viewer, such as `throughput` or `p99(call_latency)`
     #[arg(long, value_name = "METRIC")]
     pub over_time: Vec<String>,
     /// Output file [default: `view.html` in the run directory]

@@ -290,14 +290,14 @@ impl RunReport<'_> {
                 ))
             }
             StopReason::Events => Some(format!(
-                "the event limit was reached (stop.events, {}; raise it with `--set stop.events=..`)",
+                "the limit of {} events was reached (raise it with `--set stop.events=..`)",
                 scenario.stop.events
             )),
             StopReason::Memory => {
                 let (state, limit_bytes) = (run.state_bytes, scenario.stop.memory);
                 let label_text = match state > limit_bytes {
                     true => format!(
-                        "{} nodes and the checkers take about {}",
+                        "{} nodes and the checkers use about {} of memory",
                         scenario.nodes,
                         format_size_rounded(state)
                     ),

@@ -227,7 +227,7 @@ fn explanations_name_the_cause() {
 #[test]
 fn the_memory_limit_covers_checkers() {
     let command = "run checker-memory.ron --trace off --set stop.memory=\"8MiB\"";
-    assert_command(&copy_inputs(), command, 3, "and the checkers take about");
+    assert_command(&copy_inputs(), command, 3, "and the checkers use about");
 }
 
 #[test]

@@ -43,7 +43,7 @@ impl ProtocolSpec for PushGossip {
             doc,
         );
         let draw = one_of([FanoutMode::Fixed, FanoutMode::Random]).or(FanoutMode::Fixed);
-        let doc = "Whether the fanout is fixed, or each peer is chosen independently with a mean of `fanout`";
+        let doc = "`Fixed` picks exactly `fanout` peers. `Random` picks each peer independently, giving `fanout` peers on average.";
         let draw = args.field("fanout_mode", draw, doc);
         let scaled = |factor: f64| (fanout * factor).round();
         PushGossip {

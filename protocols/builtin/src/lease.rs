@@ -59,7 +59,7 @@ impl ProtocolSpec for LeaseManager {
         let doc = "Lease duration, on the manager's clock";
         let term = args.field("term", positive_time().or(SimDuration::from_secs(1)), doc);
         let doc =
-            "Safety margin: the holder gives up the lease this much earlier, on its own clock";
+            "How long before expiry the holder gives up the lease, measured on the holder's clock";
         let margin = args.field("margin", time().or(SimDuration::from_millis(10)), doc);
         if !args.is_describing() && margin >= term {
             let span = args.span_of("margin");

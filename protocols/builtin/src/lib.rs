@@ -6,19 +6,18 @@
 mod best_effort;
 mod bugs;
 mod byzantine;
-mod clocked;
+mod clocked_multicast;
 mod commit;
 mod consensus;
 mod crash_detection;
 mod detector;
 mod eager;
-mod exchanges;
 mod exclusion;
 mod gossip_probabilistic;
 mod gossip_push;
 mod gossip_rounds;
-mod in_sync;
-mod ip;
+mod in_sync_replicas;
+mod ip_multicast;
 mod isis;
 mod lamport;
 mod lazy;
@@ -28,6 +27,7 @@ mod ordered;
 mod partitioned_log;
 mod pbft;
 mod queue;
+mod queue_exchanges;
 mod quorum_log;
 mod raft;
 mod register;
@@ -56,13 +56,13 @@ pub fn builtin_registry() -> &'static Registry {
 fn registry() -> Registry {
     Registry::new()
         .with::<best_effort::BestEffortMulticast>()
-        .with::<clocked::ClockedMulticast>()
+        .with::<clocked_multicast::ClockedMulticast>()
         .with::<eager::EagerMulticast>()
         .with::<lazy::LazyMulticast>()
         .with::<uniform::UniformMajorityAck>()
         .with::<uniform::UniformAllAck>()
         .with::<gossip_push::PushGossip>()
-        .with::<ip::IpMulticast>()
+        .with::<ip_multicast::IpMulticast>()
         .with::<gossip_rounds::RumorMongering>()
         .with::<gossip_rounds::AntiEntropy>()
         .with::<gossip_probabilistic::EagerProbabilistic>()
@@ -85,7 +85,7 @@ fn registry() -> Registry {
         .with::<rpc::RetryRpc>()
         .with::<queue::Queue>()
         .with::<partitioned_log::PartitionedLog>()
-        .with::<in_sync::InSyncReplicas>()
+        .with::<in_sync_replicas::InSyncReplicas>()
         .with::<quorum_log::QuorumLog>()
         .with::<topics::Topics>()
         .with::<consensus::Paxos>()

@@ -27,8 +27,8 @@ use scenarios::parse_message_body;
 use scenarios::port_spec::PortSpec;
 use scenarios::protocol_spec::ProtocolSpec;
 
-use super::exchanges::{Queues, check_names, read_queues};
 use super::partitioned_log::check_group;
+use super::queue_exchanges::{Queues, check_names, read_queues};
 
 /// Parameters of `Queue`.
 #[derive(Clone, Debug)]

@@ -12,10 +12,10 @@ use crate::syntax::expr::Value;
 use crate::syntax::fields::Fields;
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::overrides::{Node, RelativeOverride, Segment};
+use crate::syntax::parse_errors;
 use crate::syntax::raw::{Entry as Field, Origin, RawRon, ShallowValue};
 use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
-use crate::syntax::syntax;
 use crate::syntax::tokens::{Token, Tokens, trimmed_range};
 use crate::syntax::vocabulary::FieldDoc;
 pub use overrides::Overrides;
@@ -70,8 +70,8 @@ pub(crate) fn read_tree(
     };
     // The pretty-printed scenario must fit the file size limit. Pretty-printing expands the text by less than a factor
     // of eight, so only long scenarios need to be checked.
-    if raw.text.len() > syntax::BYTES_MAX / 8
-        && tree.without_defaults().to_file_text().len() > syntax::BYTES_MAX
+    if raw.text.len() > parse_errors::BYTES_MAX / 8
+        && tree.without_defaults().to_file_text().len() > parse_errors::BYTES_MAX
     {
         return None;
     }
@@ -338,7 +338,7 @@ fn file_value(sources: &Sources, file: SourceId) -> Result<RawRon<'_>, Box<Diagn
     } else {
         0
     };
-    syntax::check(file, &text[start..], start)?;
+    parse_errors::check(file, &text[start..], start)?;
     // Skip attributes such as `#![type = ".."]`, which only editors use.
     let mut start = start;
     let is_attribute = |rest: &str| {

@@ -279,7 +279,7 @@ fn counterexample<S: Service>(
     let reason = match allowed_replies.as_slice() {
         [] => "which is not possible in any linearization".to_owned(),
         replies => format!(
-            "but the earlier responses only allow {}",
+            "but after the earlier responses the result must be {}",
             replies.join(" or ")
         ),
     };
@@ -429,7 +429,7 @@ mod tests {
             .expect("the stale read should be a violation");
         assert_eq!(
             violation.description,
-            "lines 7 to 8  process 2  read → 1, but the earlier responses only allow 2"
+            "lines 7 to 8  process 2  read → 1, but after the earlier responses the result must be 2"
         );
         assert_eq!(violation.context.len(), 3);
     }

@@ -417,7 +417,7 @@ fn check_property(
             let elapsed = verdict.recovery_time.zip(outcome.last_repair);
             let elapsed = elapsed.map(|(elapsed, repair)| {
                 let repair_phrase = describe_last_repair(scenario, repair);
-                format!(", {} {repair_phrase}", elapsed.rounded())
+                format!("; satisfied {} {repair_phrase}", elapsed.rounded())
             });
             match Truncation::detect(scenario, outcome.stop_reason) {
                 Some(Truncation::ResourceLimit) => {

@@ -8,10 +8,10 @@ use super::context::Context;
 use super::diagnostic::{Code, Diagnostic};
 use super::message_text::{join_names, sanitize_input};
 use super::overrides::{Node, RelativeOverride};
+use super::parse_errors;
 use super::raw::{Entry, Origin, RawRon, ShallowValue};
 use super::resolved::RonValue;
 use super::source_span::SourceSpan;
-use super::syntax;
 use super::variation::{FreeSetting, Variation};
 use super::vocabulary::{FieldDoc, Vocabulary};
 
@@ -402,7 +402,7 @@ impl<'r> Fields<'r> {
             ShallowValue::Map(_) if names.contains(&"") && raw.origin == Origin::Source => {
                 let shift = |range: std::ops::Range<usize>| raw.subspan(range.start, range.end);
                 self.cx
-                    .report(syntax::diagnose_curly_braces(raw.text, 0, &shift));
+                    .report(parse_errors::diagnose_curly_braces(raw.text, 0, &shift));
                 return None;
             }
             ShallowValue::Text(text) if names.contains(&text.as_str()) && !text.is_empty() => {

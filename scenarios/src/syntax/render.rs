@@ -248,7 +248,7 @@ impl Excerpt {
         };
         let mut position = start;
         for line in source[start..end].split('\n') {
-            excerpt.line(line, position, ranges);
+            excerpt.push_line(line, position, ranges);
             position += line.len() + 1;
         }
         excerpt.text.pop();
@@ -257,7 +257,7 @@ impl Excerpt {
 
     /// Adds the line that starts at byte `start` of the source. If the line is too long, keeps only the part around the
     /// first of `ranges` on that line.
-    fn line(&mut self, line: &str, start: usize, ranges: &[Range<usize>]) {
+    fn push_line(&mut self, line: &str, start: usize, ranges: &[Range<usize>]) {
         let line = line.strip_suffix('\r').unwrap_or(line);
         let boundary = |position: usize| {
             (0..=position.min(line.len()))

@@ -80,7 +80,7 @@ impl<'s, C> Engine<'s, C> {
     pub(super) fn new(mut setup: Setup, real_time: Option<RealTimeState>, cluster: C) -> Self {
         let (base, start_time) = real_time
             .as_ref()
-            .map_or((0, SimTime::ZERO), RealTimeState::origin);
+            .map_or((0, SimTime::ZERO), RealTimeState::id_offset_and_start_time);
         setup.limits.max_events = setup.limits.max_events.saturating_add(base);
         let choice_seed = real_time
             .as_ref()

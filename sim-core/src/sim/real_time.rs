@@ -84,8 +84,8 @@ pub struct BootState {
 }
 
 impl BootState {
-    /// Returns the first draw ordinal of this incarnation.
-    pub(super) const fn first_ordinal(&self) -> u32 {
+    /// Returns the index of this incarnation's first random draw.
+    pub(super) const fn first_draw_index(&self) -> u32 {
         (self.incarnation % 1_024) << 20
     }
 
@@ -182,7 +182,7 @@ pub(super) struct RealTimeState {
     outputs: Vec<Output>,
     /// Time up to which all events have been processed.
     processed_until: SimTime,
-    /// The time that the engine is catching up to, if a backlog takes several calls of `advance` to process. This is
+    /// The target time while the engine works through a backlog over several `advance` calls. This is
     /// the `now` of the first such call. Missed timers are postponed until this time.
     catch_up_time: Option<SimTime>,
     /// Whether the workload has been stopped.
@@ -220,7 +220,7 @@ impl RealTimeState {
     }
 
     /// Returns the offset of event numbers and the start time of the instance.
-    pub(super) const fn origin(&self) -> (u64, SimTime) {
+    pub(super) const fn id_offset_and_start_time(&self) -> (u64, SimTime) {
         (self.instance.number_offset, self.instance.start_time)
     }
 

@@ -425,7 +425,7 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         let process = &mut self.processes[boot_state.node.index()];
         process.disk = disk;
         // Start from new ordinals, so that this incarnation does not repeat the draws of an earlier one.
-        process.sends = boot_state.first_ordinal();
+        process.sends = boot_state.first_draw_index();
         true
     }
 

@@ -128,7 +128,7 @@ pub fn render(trace: &Trace) -> String {
     text
 }
 
-/// Writes the `fault` field, unless the event comes from network behavior without a named fault.
+/// Writes the `fault` field. Omits it if the network model, rather than a fault, caused the event.
 fn write_fault_field(out: &mut impl Write, fault: u32) -> fmt::Result {
     if fault == u32::MAX {
         return Ok(());

@@ -4,9 +4,9 @@
 //! processes, and each process's incarnation. The store rejects a file that might be missing the last commit, because a
 //! process that has lost state is more dangerous than one that does not start.
 //!
-//! **Incarnation numbers are never reused**, even if the file is restored from an older copy. The next incarnation
-//! number is at least a value derived from the host's clock. If a number were reused, peers would mistake the new
-//! incarnation for the old one and drop its messages.
+//! **Incarnation numbers are never reused**, even if the file is restored from an older copy. The host's clock provides
+//! a lower bound for the next incarnation number. If a number were reused, peers would mistake the new incarnation for
+//! the old one and drop its messages.
 //!
 //! **Each commit consists of two transactions**, and the second is empty. The database keeps the roots of its last two
 //! transactions. If the newer root fails its checksum, the database assumes a crash during a commit and falls back to

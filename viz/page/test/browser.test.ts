@@ -40,7 +40,7 @@ function findChromium(): string | undefined {
   for (const name of [process.env.CHROMIUM, "chromium", "chromium-browser", "google-chrome"]) {
     try {
       if (name) return execFileSync("which", [name], { encoding: "utf8" }).trim();
-    } catch { /* The next one. */ }
+    } catch { /* Not installed; try the next name. */ }
   }
   return undefined;
 }
@@ -230,7 +230,7 @@ test("typing in the toolbar does not trigger shortcuts", { skip }, async () => {
 });
 
 /** Generates a long run in which each node forwards the messages that it receives. */
-function long(count: number): TraceLine[] {
+function generateLongTrace(count: number): TraceLine[] {
   const lines: TraceLine[] = [];
   for (let id = 1; lines.length < count; id += 2) {
     const node = id % 32;
@@ -241,7 +241,7 @@ function long(count: number): TraceLine[] {
 }
 
 test("loads and scrolls 100,000 events quickly", { skip }, async (context) => {
-  const tab = await open("long", [data({ nodes: 32 }, long(100_000))]);
+  const tab = await open("long", [data({ nodes: 32 }, generateLongTrace(100_000))]);
   const took = await tab.evaluate(() => Number(document.body.dataset.took));
   const [frameTime, unit] = await tab.evaluate(async () => {
     const scroll = document.querySelector(".scroll") as HTMLElement;

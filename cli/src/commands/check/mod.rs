@@ -63,18 +63,19 @@ pub struct CheckArgs {
     /// Stop each search at the first failure
     #[arg(long = "fail-fast")]
     pub first: bool,
-    /// With `--fail-fast`: repeat the search with N sets of seeds, and report the median number of runs to the first
-    /// failure
+    /// Repeat the search with N sets of seeds, and report the median number of runs to the first failure. Requires
+    /// `--fail-fast`.
     #[arg(long, value_name = "N", requires = "first", value_parser = parse_positive)]
     pub searches: Option<usize>,
-    /// Repeat only this run of the search, check every assertion, and print the full report
+    /// Rerun only run number N from the search, check every assertion, and print the full report
     #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first"])]
     pub only: Option<u64>,
     /// Inject random faults within the protocol's fault model. Overrides `Chaos(..)` in the scenario. [possible values:
     /// all, crashes, restarts, partitions, pauses, delays, targeted-delays, losses, clocks, disks, byzantine]
     #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = parse_fault_families)]
     pub chaos: Option<FaultFamilies>,
-    /// Exceed the fault model: N nodes may fail arbitrarily, lose their disks or stay partitioned
+    /// Inject faults that the protocol is not designed to tolerate: up to N nodes in total may fail arbitrarily, lose
+    /// their disks or stay partitioned
     #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
     pub faulty: Option<u32>,
     /// Randomize the protocol settings that the scenario leaves unset, and add random operations to the workload.

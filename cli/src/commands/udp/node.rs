@@ -38,7 +38,7 @@ pub struct NodeArgs {
     /// Key file of this node, if the peers have keys
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
-    /// Database for the node's persistent state. Create it with `--fresh`.
+    /// Database for the node's persistent state. On the first start, add `--fresh` to create the database.
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,
     /// Start the node for the first time, with a new database
@@ -56,7 +56,7 @@ pub struct NodeArgs {
     /// Time to keep running after SIGTERM or Ctrl-C
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
     pub drain: SimDuration,
-    /// When restarting a node: the time elapsed since the scenario began
+    /// Time elapsed since the scenario began; set this when you restart a node
     #[arg(long = "start-time", value_name = "TIME", default_value = "0s", value_parser = parse_duration)]
     pub since: SimDuration,
     /// Output directory for the recording

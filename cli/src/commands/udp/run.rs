@@ -44,7 +44,7 @@ pub struct UdpRunArgs {
     /// IPv4 or IPv6 address to bind
     #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
     pub bind: std::net::IpAddr,
-    /// Port of node 0; the other nodes use the following ports [default: any free ports]
+    /// Port of node 0; node i uses this port + i [default: any free ports]
     #[arg(long, value_name = "PORT")]
     pub port: Option<u16>,
     /// Skip scenarios that take longer than this in virtual time

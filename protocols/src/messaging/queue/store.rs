@@ -29,7 +29,7 @@ pub struct StoredMessage {
 /// The messages and dead letters of a broker's queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct QueueStore {
-    /// Undelivered and unacknowledged messages, by offset.
+    /// Messages that are waiting for delivery or for an acknowledgment, by offset.
     pub messages: BTreeMap<u64, StoredMessage>,
     /// The built-in dead-letter queue, by original offset.
     pub dead_letters: BTreeMap<u64, StoredMessage>,

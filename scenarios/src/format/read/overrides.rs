@@ -3,9 +3,9 @@
 use super::{OwnedOverride, trimmed_suffix};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::overrides::Segment;
+use crate::syntax::parse_errors;
 use crate::syntax::raw::{Origin, ShallowValue};
 use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
-use crate::syntax::syntax;
 
 /// The command-line overrides for a scenario file. Each override has its own entry in [`Sources`], so its errors are
 /// rendered like errors in the file.
@@ -55,7 +55,7 @@ pub(super) fn parse_axis(
     };
     let mut origin = Origin::Unquoted;
     if value.contains(['(', '[', '{', '"', '\'']) {
-        syntax::check(id, value, end + 1)?;
+        parse_errors::check(id, value, end + 1)?;
         origin = Origin::Source;
     }
     let path = ["sweep", "vary", name.trim()].map(segment).to_vec();
@@ -87,7 +87,7 @@ pub(super) fn parse_assignment(
         return Err(syntax_error("missing value"));
     }
     let start = path.len() + 1;
-    let ron = syntax::check(id, value, start);
+    let ron = parse_errors::check(id, value, start);
     let mut raw = trimmed_suffix(sources, id, start, Origin::Source);
     let is_literal = ron.is_ok()
         && matches!(

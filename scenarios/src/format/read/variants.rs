@@ -6,9 +6,9 @@ use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};
 use crate::syntax::overrides::Segment;
+use crate::syntax::parse_errors;
 use crate::syntax::raw::{Entry as Field, RawRon, ShallowValue};
 use crate::syntax::source_span::SourceSpan;
-use crate::syntax::syntax;
 
 /// A variant defined in a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,9 +84,11 @@ pub(super) fn parse_variants<'s>(
             ShallowValue::Tuple("", items) if items.is_empty() => Vec::new(),
             ShallowValue::Map(_) => {
                 let value = entry.value;
-                cx.report(syntax::diagnose_curly_braces(value.text, 0, &|range| {
-                    value.subspan(range.start, range.end)
-                }));
+                cx.report(parse_errors::diagnose_curly_braces(
+                    value.text,
+                    0,
+                    &|range| value.subspan(range.start, range.end),
+                ));
                 continue;
             }
             other => {

@@ -161,7 +161,7 @@ impl Processes {
     pub(crate) fn restore_counters(&mut self, boot_state: &BootState) {
         let nodes = self.len();
         *self.incarnations.get_mut(boot_state.node, nodes) = boot_state.incarnation;
-        *self.writes.get_mut(boot_state.node, nodes) = boot_state.first_ordinal();
+        *self.writes.get_mut(boot_state.node, nodes) = boot_state.first_draw_index();
     }
 
     /// Returns the ordinal of a node's next write and increments the counter.

@@ -32,13 +32,13 @@ pub(super) struct Copies {
     slowest: LongestWait,
     /// The number of deliveries, including duplicates.
     deliveries: u32,
-    /// The receiver's last recovery at which it delivered the message, and the number of deliveries at that recovery.
+    /// When the receiver last replayed this message while recovering, and how many copies it replayed then.
     replayed: Option<(Moment, u32)>,
 }
 
 impl Copies {
     /// Counts a delivery that occurs at the instant of `recovery`. Returns whether it repeats an earlier delivery.
-    fn is_replay(&mut self, recovery: Moment) -> bool {
+    fn record_recovery_delivery(&mut self, recovery: Moment) -> bool {
         let earlier = self.replayed.filter(|(last, _)| *last == recovery);
         let reports = earlier.map_or(1, |(_, reports)| reports + 1);
         self.replayed = Some((recovery, reports));
@@ -57,7 +57,7 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
             let copies = self.ledger.entries.entry(transmission).or_default();
             if event == LinkEvent::Sent {
                 copies.pending.push_back(moment);
-            } else if !recovery.is_some_and(|recovery| copies.is_replay(recovery)) {
+            } else if !recovery.is_some_and(|recovery| copies.record_recovery_delivery(recovery)) {
                 copies.deliveries = copies.deliveries.saturating_add(1);
                 if let Some(sent) = copies.pending.pop_front() {
                     copies.discharged += 1;
@@ -108,7 +108,7 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
                 (ObligationStatus::Late(at), _) => format!(", which delivered it only at {at}ms"),
                 (_, 1) => ", which never delivered it".into(),
                 (_, sent) => format!(
-                    " {sent} times, which delivered it only {}",
+                    " {sent} times, but the receiver delivered only {} of the copies",
                     copies.discharged
                 ),
             },

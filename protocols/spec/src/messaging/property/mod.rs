@@ -56,7 +56,7 @@ pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo::new(
         "no_duplicate_effect",
         PropertyKind::Safety,
-        "No message is processed twice from one queue. Repeating an inbox entry at recovery does not count.",
+        "No message is processed twice from one queue. A recovering consumer may report a message from its inbox again; that is not a duplicate.",
     ),
     PropertyInfo::new(
         "key_order",
@@ -76,7 +76,7 @@ pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo::new(
         "every_reply_received",
         PropertyKind::Liveness,
-        "Every request of a producer that does not crash permanently eventually gets a reply that the producer can correlate.",
+        "Unless a producer crashes permanently, each of its requests eventually gets a reply that it can match to the request.",
     ),
     PropertyInfo::new(
         "no_lost_event",
@@ -106,7 +106,7 @@ pub const ASSERTABLE: &[PropertyInfo] = &[
     PropertyInfo::new(
         "exact_counts",
         PropertyKind::Liveness,
-        "Once no more records with a key arrive, its counts eventually add up to the number of accepted records.",
+        "For each key, once its records stop arriving, the reported counts eventually add up to the number of accepted records.",
     ),
 ];
 

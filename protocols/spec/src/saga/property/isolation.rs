@@ -10,12 +10,11 @@ use sim_core::kernel::property::{
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
-/// Checks that if a service rejects a step because of another saga's step, the service does not later compensate that
-/// other step.
+/// Checks that a service never compensates a step that made it reject another saga.
 ///
-/// Such a rejection is an aborted read (G1a in Adya 1999). Sagas do not guarantee this property (Garcia-Molina and
-/// Salem 1987). A service rejects a step when other steps use all of its capacity, so a rejection depends on every
-/// uncompensated step at that service.
+/// A rejection caused by a step that is later compensated is an aborted read (G1a in Adya 1999). Sagas do not guarantee
+/// this property (Garcia-Molina and Salem 1987). A service rejects a step when other steps use all of its capacity, so
+/// a rejection depends on every uncompensated step at that service.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Isolation {
     failures: FailurePattern,

@@ -52,7 +52,7 @@ impl Property<Sagas> for Termination {
         let held = CheckResult::held(self.ended, "saga");
         self.active.finish(end, "saga", held, |saga, _, status| {
             let status = status.describe("ended", "has not ended");
-            format!("saga {saga} had begun, and {status}")
+            format!("saga {saga} started but {status}")
         })
     }
 }

@@ -85,7 +85,7 @@ impl ProtocolSpec for IpMulticast {
         let doc =
             "Repair method: NACKs to the sender, NACKs to all peers, or positive acknowledgments";
         let repair = args.field("repair", repair.vary(&["Peers", "Acks"]), doc);
-        let doc = "Interval between retransmissions, NACKs, and announcements of the sender's last sequence number";
+        let doc = "Interval at which retransmissions, NACKs and announcements of the sender's last sequence number are repeated";
         let period = args.field(
             "every",
             positive_time()
