@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-/// Makes the scenario library available as `directory/scenarios`.
+/// Makes the scenario library available as `directory/scenarios/library`.
 pub fn add_library(directory: &Path) {
     let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library");
     let target = directory.join("scenarios/library");
+    fs::create_dir(directory.join("scenarios")).expect("creating the directory should succeed");
     #[cfg(unix)]
     if std::os::unix::fs::symlink(&library, &target).is_ok() {
         return;
@@ -23,7 +24,7 @@ fn copy_dir(from: &Path, to: &Path) {
             .file_name();
         if from.join(&name).is_file() {
             fs::copy(from.join(&name), to.join(&name)).expect("copying the file should succeed");
-        } else if name != "src" {
+        } else {
             copy_dir(&from.join(&name), &to.join(&name));
         }
     }

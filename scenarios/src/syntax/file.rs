@@ -239,7 +239,7 @@ mod tests {
         assert_eq!(relative("src", "Cargo.toml"), "../Cargo.toml");
         assert_eq!(relative("", "Cargo.toml"), "Cargo.toml");
         assert_eq!(
-            relative("src/reader", "src/format/mod.rs"),
+            relative("src/syntax", "src/format/mod.rs"),
             "../format/mod.rs"
         );
         // There is no relative path from a nonexistent directory.

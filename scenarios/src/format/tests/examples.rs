@@ -5,8 +5,8 @@ use super::*;
 #[test]
 fn every_example_is_a_valid_scenario() {
     for (path, text) in examples() {
-        // One example references a graph file in `overlays/`.
-        let fixture = Fixture::with_path("overlays/test.ron", &text);
+        // One example references a graph file in `library/overlays/`.
+        let fixture = Fixture::with_path("library/overlays/test.ron", &text);
         assert_eq!(fixture.short_diagnostics(), [""; 0], "{path}\n{text}");
         let (_, option) = path.rsplit_once('.').unwrap();
         let scenario = fixture.scenario();
@@ -15,7 +15,7 @@ fn every_example_is_a_valid_scenario() {
             assert!(debug_text.contains(option), "{path}: {debug_text}");
         }
         let reparsed =
-            Fixture::with_path("overlays/test.ron", &scenario.resolved_text()).scenario();
+            Fixture::with_path("library/overlays/test.ron", &scenario.resolved_text()).scenario();
         assert_eq!(reparsed.resolved_text(), scenario.resolved_text(), "{path}");
         assert_eq!(
             comparable_text(&reparsed),

@@ -175,9 +175,9 @@ impl DeferredEvents {
         }
     }
 
-    /// Returns whether nothing is deferred.
+    /// Returns whether the window is unbounded, in which case no event is deferred.
     #[inline]
-    pub(crate) const fn is_empty(&self) -> bool {
+    pub(crate) const fn is_idle(&self) -> bool {
         self.window_end == u64::MAX
     }
 
@@ -270,7 +270,7 @@ impl Scheduler {
         let count = count as u64;
         let exceeds_window = self.queue.len() as u64 + count > self.deferred.window_size;
         let handle = message.to_handle();
-        if count >= MIN_DEFERRED_RECEIVERS && (exceeds_window || !self.deferred.is_empty()) {
+        if count >= MIN_DEFERRED_RECEIVERS && (exceeds_window || !self.deferred.is_idle()) {
             return self.defer_multicast(from, receivers, handle, draws);
         }
         let (now, network) = (self.now, Rc::clone(&self.network));
@@ -320,7 +320,7 @@ impl Scheduler {
         let latency = &self.network.default_channel.latency;
         deferred.multicast_count += 1;
         deferred.copies += copies;
-        if deferred.is_empty() {
+        if deferred.is_idle() {
             // The future load is unknown, so start with a short window.
             deferred.multicasts.push_back(multicast);
             deferred.window_end =

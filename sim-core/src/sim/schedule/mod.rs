@@ -136,7 +136,7 @@ impl Scheduler {
     pub(crate) fn next_at(&mut self) -> Option<u64> {
         loop {
             let at = self.queue.next_at();
-            if self.deferred.is_empty() || at.is_some_and(|at| !self.deferred.is_after_window(at)) {
+            if self.deferred.is_idle() || at.is_some_and(|at| !self.deferred.is_after_window(at)) {
                 return at;
             }
             self.next_window();

@@ -85,10 +85,11 @@ fn run(setup: &Setup, window: u64) -> (SimOutcome, u64) {
     let mut sim = Sim::new(setup.clone(), |_| Flood::default());
     sim.engine.scheduler.deferred.window_size = window;
     let outcome = sim.run();
-    assert!(
-        sim.engine.scheduler.deferred.is_empty() || outcome.stop_reason != StopReason::Quiescent
-    );
-    (outcome, sim.engine.scheduler.deferred.multicast_count)
+    let deferred = &sim.engine.scheduler.deferred;
+    if outcome.stop_reason == StopReason::Quiescent {
+        assert!(deferred.entries.is_empty() && deferred.copies == 0);
+    }
+    (outcome, deferred.multicast_count)
 }
 
 fn distributions() -> [Delay; 6] {
