@@ -35,6 +35,7 @@ use ron::Options;
 use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
 
+pub use viz::export;
 pub use {protocols, scenarios, serde, sim_core};
 
 #[cfg(feature = "builtin")]

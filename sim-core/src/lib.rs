@@ -2,7 +2,7 @@
 //!
 //! * [`kernel`]: the API for writing protocols and property checkers.
 //! * [`sim`]: the engine that runs protocols deterministically in virtual time.
-//! * [`trace`]: recorded events, their analysis and their export formats.
+//! * [`trace`]: recorded events and their analysis.
 //!
 //! The kernel never imports the engine, and this crate does not depend on any specific protocol.
 

@@ -25,6 +25,7 @@ extern crate self as viz;
 mod backend;
 mod chart;
 mod draw;
+pub mod export;
 mod font;
 mod math;
 mod number;

@@ -10,9 +10,8 @@ use scenarios::storage::bundle::is_bundle;
 use scenarios::storage::run_directory::{self, open_trace};
 use scenarios::storage::trace::TraceHeader;
 use sim_core::kernel::canonical::StableHasher;
-use sim_core::trace::{
-    Trace, TraceEvent, causes, csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz,
-};
+use sim_core::trace::{Trace, TraceEvent, causes};
+use viz::export::{csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz};
 use viz::space_time::{self, SpaceTimeDiagram};
 
 use crate::build_id::note_if_other_build;

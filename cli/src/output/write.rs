@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use scenarios::storage::bundle::MANIFEST_FILE;
-use sim_core::trace::{csv, shiviz};
+use viz::export::{csv, shiviz};
 
 use crate::exit::Exit;
 use crate::output::console::Console;

@@ -1,8 +1,8 @@
-//! Traces: the recorded events of a run, with functions to analyze and export them.
+//! Traces: the recorded events of a run, with functions to analyze and print them.
 //!
 //! Each [`TraceEvent`] has an ID and the ID of its cause.
 //!
-//! * [`text`] prints the fixed-column format used in snapshots, and [`jsonl`] prints one JSON object per line.
+//! * [`text`] prints the fixed-column format used in snapshots. The other formats are in `viz::export`.
 //! * [`causes`] extracts the causal chain of an event.
 //! * [`clocks`] computes logical timestamps.
 //! * [`first_difference()`] finds the point at which two runs diverge.
@@ -12,19 +12,11 @@
 
 pub mod causes;
 pub mod clocks;
-pub mod csv;
-pub mod dot;
 mod fields;
 mod first_difference;
 mod interner;
-pub mod jsonl;
-pub mod mermaid;
-pub mod otlp;
-pub mod pcapng;
-pub mod perfetto;
 mod record;
 mod recorder;
-pub mod shiviz;
 pub mod text;
 
 pub use fields::EventFields;

@@ -5,8 +5,8 @@
 
 use std::fmt::{self, Write};
 
-use super::{Trace, TraceEvent, TraceEventKind};
-use crate::kernel::id::NodeId;
+use sim_core::kernel::id::NodeId;
+use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
 
 /// Writes one event as a JSON object, without a newline.
 ///

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use super::{Trace, TraceEvent, TraceEventKind};
-use crate::kernel::id::NodeId;
+use sim_core::kernel::id::NodeId;
+use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
 
 /// The size of the largest diagram that Mermaid renders by default (`maxTextSize`).
 pub const MAX_BYTES: usize = 50_000;
@@ -105,8 +105,8 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::time::SimTime;
-    use crate::trace::{DropReason, StringId};
+    use sim_core::kernel::time::SimTime;
+    use sim_core::trace::{DropReason, StringId};
 
     #[test]
     fn messages_are_drawn_at_their_receive_or_drop() {

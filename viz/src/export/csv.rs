@@ -3,9 +3,9 @@
 
 use std::fmt::{self, Display, Write};
 
-use super::{Trace, TraceEvent};
-use crate::kernel::id::NodeId;
-use crate::kernel::time::SimDuration;
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimDuration;
+use sim_core::trace::{Trace, TraceEvent};
 
 /// The header row.
 pub const HEADER: &str = "id,cause,t_ns,node,kind,text,msg,peer,fault,reason,duration_ns\n";
@@ -49,8 +49,8 @@ pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::time::SimTime;
-    use crate::trace::{DropReason, StringId, TraceEventKind};
+    use sim_core::kernel::time::SimTime;
+    use sim_core::trace::{DropReason, StringId, TraceEventKind};
 
     #[test]
     fn every_kind_has_the_same_columns() {

@@ -8,9 +8,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use sim_core::kernel::id::NodeId;
+use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
+
 use super::jsonl::write_escaped;
-use super::{Trace, TraceEvent, TraceEventKind};
-use crate::kernel::id::NodeId;
 
 /// A span ID, which is the ID of the event that started the span.
 type SpanId = u64;
@@ -187,8 +188,8 @@ fn attribute(key: &str, value: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::time::SimTime;
-    use crate::trace::{DropReason, StringId};
+    use sim_core::kernel::time::SimTime;
+    use sim_core::trace::{DropReason, StringId};
 
     #[test]
     fn response_span_is_a_child_of_the_request_span() {

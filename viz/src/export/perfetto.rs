@@ -10,9 +10,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use sim_core::kernel::id::NodeId;
+use sim_core::trace::{Trace, TraceEvent, TraceEventKind, text};
+
 use super::jsonl::write_escaped;
-use super::{Trace, TraceEvent, TraceEventKind, text};
-use crate::kernel::id::NodeId;
 
 /// The maximum number of slices on a track that start at the same time.
 const NESTING_MAX: u64 = 500;
@@ -90,8 +91,8 @@ fn track(node: NodeId) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::time::SimTime;
-    use crate::trace::StringId;
+    use sim_core::kernel::time::SimTime;
+    use sim_core::trace::StringId;
 
     /// Without the shift, Perfetto would drop the most deeply nested slices.
     #[test]

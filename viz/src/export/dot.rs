@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use super::{Trace, TraceEvent, text};
-use crate::kernel::id::NodeId;
+use sim_core::kernel::id::NodeId;
+use sim_core::trace::{Trace, TraceEvent, text};
 
 /// The maximum number of events to export. Larger graphs take minutes to lay out and are unreadable.
 pub const MAX_EVENTS: usize = 2_000;
@@ -55,8 +55,8 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::time::SimTime;
-    use crate::trace::{StringId, TraceEventKind};
+    use sim_core::kernel::time::SimTime;
+    use sim_core::trace::{StringId, TraceEventKind};
 
     #[test]
     fn causes_are_edges() {
