@@ -16,7 +16,7 @@ use super::row::{
 };
 use super::shard_file::MergedSweep;
 use super::unmet::VerdictCounts;
-use crate::storage::run_directory::{self, error_with_path};
+use crate::storage::run_directory::{error_with_path, write_atomically};
 
 /// The results of a completed sweep.
 #[derive(Clone, Debug)]
@@ -40,17 +40,21 @@ pub fn write_results(directory: &Path, merged: &MergedSweep) -> io::Result<Sweep
     } = merged;
     let assertions = evaluate_assertions(description, rows);
     let columns = all_columns(rows);
-    let (mut lines, mut table) = (String::new(), csv_line(columns.iter()));
+    let (mut lines, mut table) = (String::new(), csv::Writer::from_writer(Vec::new()));
+    table.write_record(&columns)?;
     for row in rows {
         let row = row.project(&columns);
         lines.push_str(&row.to_json_line());
         lines.push('\n');
-        table.push_str(&csv_line(row.values()));
+        for cell in row.values() {
+            table.write_field(cell.as_bytes())?;
+        }
+        table.write_record(None::<&[u8]>)?;
     }
     fs::create_dir_all(directory).map_err(|error| error_with_path(directory, &error))?;
-    write_file(&directory.join("runs.jsonl"), &lines)?;
-    write_file(&directory.join("runs.csv"), &table)?;
-    write_file(&directory.join("points.csv"), &points_csv(rows, &columns))?;
+    write_atomically(&directory.join("runs.jsonl"), lines.as_bytes())?;
+    write_csv(&directory.join("runs.csv"), table)?;
+    write_csv(&directory.join("points.csv"), points_csv(rows, &columns)?)?;
     let expect = assertions.iter().map(|result| {
         json!({ "text": result.text, "verdict": result.verdict.as_str(), "detail": result.detail, "fits": result.fits })
     });
@@ -60,7 +64,7 @@ pub fn write_results(directory: &Path, merged: &MergedSweep) -> io::Result<Sweep
     document["builds"] = Value::from(builds.clone());
     let mut text = serde_json::to_string_pretty(&document).map_err(io::Error::other)?;
     text.push('\n');
-    write_file(&directory.join("sweep.json"), &text)?;
+    write_atomically(&directory.join("sweep.json"), text.as_bytes())?;
     Ok(SweepResults {
         assertions,
         document,
@@ -151,7 +155,7 @@ pub fn point_summaries(description: &SweepDescription, rows: &[RunRow]) -> Value
 }
 
 /// Builds `points.csv`, which has one line of statistics per point and metric.
-fn points_csv(rows: &[RunRow], columns: &[&str]) -> String {
+fn points_csv(rows: &[RunRow], columns: &[&str]) -> csv::Result<csv::Writer<Vec<u8>>> {
     let (params, metrics) = split_columns(columns);
     let first = ["point", "variant", "protocol"];
     let last = [
@@ -171,8 +175,8 @@ fn points_csv(rows: &[RunRow], columns: &[&str]) -> String {
         "max",
         "theory",
     ];
-    let header = first.iter().chain(&params).chain(&last);
-    let mut table = csv_line(header);
+    let mut table = csv::Writer::from_writer(Vec::new());
+    table.write_record(first.iter().chain(&params).chain(&last))?;
     for point in group_by_point(rows) {
         let key_columns = first.iter().chain(&params);
         let tally = point.verdict_counts();
@@ -185,10 +189,10 @@ fn points_csv(rows: &[RunRow], columns: &[&str]) -> String {
             let Some(line) = statistics_cells(&point, metric, samples) else {
                 continue;
             };
-            table.push_str(&csv_line(point_cells.iter().cloned().chain(line)));
+            table.write_record(point_cells.iter().chain(&line))?;
         }
     }
-    table
+    Ok(table)
 }
 
 /// Returns the cells of one `points.csv` line, starting at the `metric` column. Returns `None` if there are no samples.
@@ -210,22 +214,7 @@ fn statistics_cells(
     Some(line)
 }
 
-/// Formats one CSV line (RFC 4180).
-fn csv_line(cells: impl Iterator<Item = impl AsRef<str>>) -> String {
-    let mut line = String::with_capacity(256);
-    for cell in cells {
-        let cell = cell.as_ref();
-        match cell.contains([',', '"', '\n', '\r']) {
-            true => line.extend(["\"", &cell.replace('"', "\"\""), "\""]),
-            false => line.push_str(cell),
-        }
-        line.push(',');
-    }
-    line.pop();
-    line.push('\n');
-    line
-}
-
-fn write_file(path: &Path, text: &str) -> io::Result<()> {
-    run_directory::write_atomically(path, text.as_bytes())
+fn write_csv(path: &Path, table: csv::Writer<Vec<u8>>) -> io::Result<()> {
+    let bytes = table.into_inner().map_err(|error| error.into_error())?;
+    write_atomically(path, &bytes)
 }

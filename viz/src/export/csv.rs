@@ -1,7 +1,7 @@
 //! Exports a trace as CSV, with one row per event. Columns that do not apply to an event are empty. Times are integer
 //! nanoseconds.
 
-use std::fmt::{self, Display, Write};
+use std::fmt::{self, Write};
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
@@ -16,34 +16,26 @@ pub const HEADER: &str = "id,cause,t_ns,node,kind,text,msg,peer,fault,reason,dur
 /// Returns any error from `out`.
 pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Result {
     let fields = event.kind.fields();
-    let cell = |value: Option<&dyn Display>| value.map(ToString::to_string).unwrap_or_default();
-    let node = (event.node != NodeId::ALL).then_some(&event.node.0 as &dyn Display);
-    let cause = (event.cause > 0).then_some(&event.cause as &dyn Display);
-    let text = fields.text.map_or("", |text| trace.string(text));
-    let quoted = match text.contains(['"', ',', '\n', '\r']) {
-        true => format!("\"{}\"", text.replace('"', "\"\"")),
-        false => text.to_owned(),
-    };
-    writeln!(
-        out,
-        "{},{},{},{},{},{quoted},{},{},{},{},{}",
+    let row = (
         event.id,
-        cell(cause),
+        (event.cause > 0).then_some(event.cause),
         event.at.as_nanos(),
-        cell(node),
+        (event.node != NodeId::ALL).then_some(event.node.0),
         event.kind.name(),
-        cell(fields.msg.as_ref().map(|msg| msg as &dyn Display)),
-        cell(fields.peer.as_ref().map(|peer| &peer.0 as &dyn Display)),
-        fields.fault.map_or("", |fault| trace.fault_id(fault)),
-        fields.reason.map_or("", |reason| reason.as_str()),
-        cell(
-            fields
-                .duration
-                .map(SimDuration::as_nanos)
-                .as_ref()
-                .map(|duration| duration as &dyn Display)
-        ),
-    )
+        fields.text.map(|text| trace.string(text)),
+        fields.msg,
+        fields.peer.map(|peer| peer.0),
+        fields.fault.map(|fault| trace.fault_id(fault)),
+        fields.reason.map(|reason| reason.as_str()),
+        fields.duration.map(SimDuration::as_nanos),
+    );
+    let mut writer = csv::WriterBuilder::new()
+        .has_headers(false)
+        .buffer_capacity(256)
+        .from_writer(Vec::new());
+    writer.serialize(row).map_err(|_| fmt::Error)?;
+    let line = writer.into_inner().map_err(|_| fmt::Error)?;
+    out.write_str(&String::from_utf8_lossy(&line))
 }
 
 #[cfg(test)]

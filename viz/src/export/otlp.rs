@@ -6,12 +6,10 @@
 //! Source: *OpenTelemetry Protocol Specification* 1.5, JSON Protobuf Encoding.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
+use serde_json::{Value, json};
 use sim_core::kernel::id::NodeId;
 use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
-
-use super::jsonl::write_escaped;
 
 /// A span ID, which is the ID of the event that started the span.
 type SpanId = u64;
@@ -40,9 +38,10 @@ pub fn render(trace: &Trace, events: &[&TraceEvent], run_id: u64) -> String {
             services
                 .entry(event.node)
                 .or_default()
-                .push(render_span(trace, span, run_id));
+                .push(span_to_json(trace, span, run_id).to_string());
         }
     }
+    // The envelope is text, so that each span has its own line and only one span is in memory as a `Value`.
     let services = services.into_iter().map(|(node, spans)| {
         format!(
             "{{\"resource\":{{\"attributes\":[{}]}},\"scopeSpans\":[{{\"scope\":{{\"name\":\"stormglass\"}},\"spans\":[\n{}\n]}}]}}",
@@ -126,7 +125,7 @@ fn spans(trace: &Trace) -> BTreeMap<SpanId, OtlpSpan<'_>> {
     spans
 }
 
-fn render_span(trace: &Trace, span: &OtlpSpan<'_>, run_id: u64) -> String {
+fn span_to_json(trace: &Trace, span: &OtlpSpan<'_>, run_id: u64) -> Value {
     let TraceEvent {
         id, at, kind: what, ..
     } = *span.start_event;
@@ -137,52 +136,36 @@ fn render_span(trace: &Trace, span: &OtlpSpan<'_>, run_id: u64) -> String {
         .split(['{', '(', ' '])
         .next()
         .filter(|name| !name.is_empty());
-    let mut output = format!(
-        "{{\"traceId\":\"{run_id:016x}{:016x}\",\"spanId\":\"{id:016x}\",",
-        span.root
-    );
-    if span.parent > 0 {
-        // Writing to a String cannot fail.
-        let _ = write!(output, "\"parentSpanId\":\"{:016x}\",", span.parent);
-    }
-    output.push_str("\"name\":\"");
-    let _ = write_escaped(&mut output, name.unwrap_or(what.name()));
-    let _ = write!(
-        output,
-        "\",\"kind\":1,\"startTimeUnixNano\":\"{}\",\"endTimeUnixNano\":\"{}\",\"attributes\":[{},{}",
-        at.as_nanos(),
-        span.end,
-        attribute("text", text),
-        attribute("event", &id.to_string())
-    );
+    let mut attributes = vec![attribute("text", text), attribute("event", &id.to_string())];
     if let (Some(msg), Some(to)) = (fields.msg, fields.peer) {
-        let (msg, to) = (format!("#{msg}"), to.to_string());
-        let _ = write!(
-            output,
-            ",{},{}",
-            attribute("message", &msg),
-            attribute("to", &to)
-        );
+        attributes.push(attribute("message", &format!("#{msg}")));
+        attributes.push(attribute("to", &to.to_string()));
     }
     let events = span.events.iter().map(|(at, kind, text)| {
-        let text = attribute("text", text);
-        format!("{{\"timeUnixNano\":\"{at}\",\"name\":\"{kind}\",\"attributes\":[{text}]}}")
+        json!({ "timeUnixNano": at.to_string(), "name": kind, "attributes": [attribute("text", text)] })
     });
-    let events: Vec<String> = events.collect();
-    let _ = write!(output, "],\"events\":[{}],\"status\":{{", events.join(","));
-    if let Some(error) = &span.error {
-        output.push_str("\"code\":2,\"message\":\"");
-        let _ = write_escaped(&mut output, error);
-        output.push('"');
+    let mut object = json!({
+        "traceId": format!("{run_id:016x}{:016x}", span.root),
+        "spanId": format!("{id:016x}"),
+        "name": name.unwrap_or(what.name()),
+        "kind": 1,
+        "startTimeUnixNano": at.as_nanos().to_string(),
+        "endTimeUnixNano": span.end.to_string(),
+        "attributes": attributes,
+        "events": events.collect::<Value>(),
+        "status": {},
+    });
+    if span.parent > 0 {
+        object["parentSpanId"] = format!("{:016x}", span.parent).into();
     }
-    output + "}}"
+    if let Some(error) = &span.error {
+        object["status"] = json!({ "code": 2, "message": error });
+    }
+    object
 }
 
-fn attribute(key: &str, value: &str) -> String {
-    let mut output = format!("{{\"key\":\"{key}\",\"value\":{{\"stringValue\":\"");
-    // Writing to a String cannot fail.
-    let _ = write_escaped(&mut output, value);
-    output + "\"}}"
+fn attribute(key: &str, value: &str) -> Value {
+    json!({ "key": key, "value": { "stringValue": value } })
 }
 
 #[cfg(test)]
@@ -265,12 +248,12 @@ mod tests {
             (1, 2, 50, Some("partitioned faults[0]: partition"))
         );
         let events: Vec<&TraceEvent> = trace.events.iter().collect();
-        let output = render(&trace, &events, 255);
-        let head = "{\"traceId\":\"00000000000000ff0000000000000001\",\"spanId\":\"0000000000000004\",\"parentSpanId\":\"0000000000000002\",\"name\":\"Call\",";
-        assert!(output.contains(head), "{output}");
-        assert!(
-            output.contains("\"stringValue\":\"Call(\\\"x\\\")\""),
-            "{output}"
-        );
+        let output: Value = serde_json::from_str(&render(&trace, &events, 255)).unwrap();
+        let span = &output["resourceSpans"][1]["scopeSpans"][0]["spans"][0];
+        assert_eq!(span["traceId"], "00000000000000ff0000000000000001");
+        assert_eq!(span["spanId"], "0000000000000004");
+        assert_eq!(span["parentSpanId"], "0000000000000002");
+        assert_eq!(span["name"], "Call");
+        assert_eq!(span["attributes"][0]["value"]["stringValue"], "Call(\"x\")");
     }
 }

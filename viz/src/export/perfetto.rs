@@ -1,19 +1,17 @@
 //! Exports a trace for Perfetto in the JSON Trace Event Format, with one track per node.
 //!
 //! Messages overlap in time, but the slices on a track must not. Each event is therefore a one-nanosecond slice, and
-//! each message is a flow (an arrow) between two slices. Timestamps are microseconds with three decimals.
+//! each message is a flow (an arrow) between two slices. Timestamps are microseconds with up to three decimals.
 //!
 //! Perfetto nests slices that start at the same time and drops those deeper than 512 levels (`kMaxDepth` in its
 //! `SliceTracker`). To stay below that limit, simultaneous events on a node are split into batches of 500. Each batch
 //! is drawn one nanosecond after the previous one.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
+use serde_json::json;
 use sim_core::kernel::id::NodeId;
 use sim_core::trace::{Trace, TraceEvent, TraceEventKind, text};
-
-use super::jsonl::write_escaped;
 
 /// The maximum number of slices on a track that start at the same time.
 const NESTING_MAX: u64 = 500;
@@ -31,8 +29,7 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
         .into_iter()
         .map(|node| {
             let name = if node == NodeId::ALL { "cluster".to_owned() } else { trace.node_name(node) };
-            let track = track(node);
-            format!("{{\"ph\":\"M\",\"name\":\"thread_name\",\"pid\":1,\"tid\":{track},\"args\":{{\"name\":\"{name}\"}}}}")
+            json!({ "ph": "M", "name": "thread_name", "pid": 1, "tid": track(node), "args": { "name": name } }).to_string()
         })
         .collect();
     // The time of each node's latest event, and the number of earlier events at that same time.
@@ -44,40 +41,28 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
             _ => 0,
         };
         latest.insert(record.node, (now, count));
-        let at = now + count / NESTING_MAX;
-        let location = format!(
-            "\"pid\":1,\"tid\":{},\"ts\":{}.{:03}",
-            track(record.node),
-            at / 1_000,
-            at % 1_000
-        );
+        let ts = now.saturating_add(count / NESTING_MAX) as f64 / 1e3;
+        let (tid, kind) = (track(record.node), record.kind.name());
         let fields = record.kind.fields();
         let summary = fields.text.map_or("", |text| trace.string(text));
         let line = text::line(trace, record).to_string();
-        let mut event = format!(
-            "{{\"ph\":\"X\",\"dur\":0.001,{location},\"cat\":\"{}\",\"name\":\"",
-            record.kind.name()
-        );
-        // Writing to a String cannot fail.
-        let _ = write_escaped(
-            &mut event,
-            format!("{} {summary}", record.kind.name()).trim(),
-        );
-        let _ = write!(
-            event,
-            "\",\"args\":{{\"event\":{},\"cause\":{},\"line\":\"",
-            record.id, record.cause
-        );
-        let _ = write_escaped(&mut event, line.trim());
-        lines.push(event + "\"}}");
-        let flow = match record.kind {
-            TraceEventKind::Send { msg, .. } => Some(("s", msg)),
-            TraceEventKind::Recv { msg, .. } => Some(("f\",\"bp\":\"e", msg)),
-            _ => None,
+        let slice = json!({
+            "ph": "X", "pid": 1, "tid": tid, "ts": ts, "dur": 0.001,
+            "cat": kind, "name": format!("{kind} {summary}").trim(),
+            "args": { "event": record.id, "cause": record.cause, "line": line.trim() },
+        });
+        lines.push(slice.to_string());
+        let (phase, msg) = match record.kind {
+            TraceEventKind::Send { msg, .. } => ("s", msg),
+            TraceEventKind::Recv { msg, .. } => ("f", msg),
+            _ => continue,
         };
-        if let Some((phase, msg)) = flow {
-            lines.push(format!("{{\"ph\":\"{phase}\",{location},\"cat\":\"message\",\"name\":\"message\",\"id\":{msg}}}"));
+        let mut flow = json!({ "ph": phase, "pid": 1, "tid": tid, "ts": ts, "cat": "message", "name": "message", "id": msg });
+        if phase == "f" {
+            // Bind the end of the arrow to the enclosing slice instead of the next one.
+            flow["bp"] = "e".into();
         }
+        lines.push(flow.to_string());
     }
     output.push_str(&lines.join(",\n"));
     output + "\n]}\n"
@@ -110,10 +95,10 @@ mod tests {
         };
         let events: Vec<&TraceEvent> = trace.events.iter().collect();
         let output = render(&trace, &events);
-        let count_starting_at = |at: &str| output.matches(&format!("\"ts\":{at},")).count();
+        let count_starting_at = |at: &str| output.matches(&format!("\"ts\":{at}}}")).count();
         assert_eq!(
             [
-                count_starting_at("5.000"),
+                count_starting_at("5.0"),
                 count_starting_at("5.001"),
                 count_starting_at("5.002")
             ],
@@ -149,16 +134,23 @@ mod tests {
         };
         let events: Vec<&TraceEvent> = trace.events.iter().collect();
         let output = render(&trace, &events);
-        let lines: Vec<&str> = output.lines().collect();
-        assert_eq!(lines.len(), 8);
-        let slice = "{\"ph\":\"X\",\"dur\":0.001,\"pid\":1,\"tid\":1,\"ts\":1.500,\"cat\":\"send\",\"name\":\"send say \\\"hi\\\"\",";
-        assert!(lines[3].starts_with(slice), "{}", lines[3]);
-        let flow = "{\"ph\":\"s\",\"pid\":1,\"tid\":1,\"ts\":1.500,\"cat\":\"message\",\"name\":\"message\",\"id\":7},";
-        assert_eq!(lines[4], flow);
-        assert!(
-            lines[6].starts_with("{\"ph\":\"f\",\"bp\":\"e\",\"pid\":1,\"tid\":2,\"ts\":1000.002,"),
-            "{}",
-            lines[6]
+        assert_eq!(output.lines().count(), 8);
+        let output: serde_json::Value = serde_json::from_str(&output).unwrap();
+        let select = |index: usize, keys: [&str; 4]| {
+            json!(keys.map(|key| &output["traceEvents"][index][key]))
+        };
+        assert_eq!(
+            select(2, ["ph", "tid", "ts", "dur"]),
+            json!(["X", 1, 1.5, 0.001])
+        );
+        assert_eq!(output["traceEvents"][2]["name"], "send say \"hi\"");
+        assert_eq!(
+            select(3, ["ph", "tid", "ts", "id"]),
+            json!(["s", 1, 1.5, 7])
+        );
+        assert_eq!(
+            select(5, ["ph", "tid", "ts", "bp"]),
+            json!(["f", 2, 1000.002, "e"])
         );
     }
 }
