@@ -8,8 +8,6 @@ mod edn;
 mod models;
 mod operations;
 
-use std::fmt;
-
 use serde_json::Value;
 use spec::rpc::Service;
 use spec::rpc::property::{
@@ -75,18 +73,13 @@ pub enum PairMeaning {
 }
 
 /// An error in a history: a malformed or ambiguous event.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {message}")]
 pub struct HistoryError {
     /// The 1-based line number.
     pub line: usize,
     /// The error message.
     pub message: String,
-}
-
-impl fmt::Display for HistoryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.message)
-    }
 }
 
 /// The result of checking a history.

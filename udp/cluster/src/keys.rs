@@ -22,29 +22,18 @@ pub struct NodeKeys {
 }
 
 /// An error from selecting the keys of a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeysError {
     /// The peers have public keys, but no secret key was given.
+    #[error("the peers have public keys: specify this node's secret key")]
     NoSecretKey,
     /// The run used the secret key with this fingerprint, but that key was not given.
+    #[error("this run used the key {1} of {0}")]
     Missing(NodeId, String),
     /// A file is unreadable or does not match the peers. Holds the error message.
+    #[error("{0}")]
     InvalidFile(String),
 }
-
-impl fmt::Display for KeysError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            KeysError::NoSecretKey => {
-                f.write_str("the peers have public keys: specify this node's secret key")
-            }
-            KeysError::Missing(node, name) => write!(f, "this run used the key {name} of {node}"),
-            KeysError::InvalidFile(message) => f.write_str(message),
-        }
-    }
-}
-
-impl std::error::Error for KeysError {}
 
 fn invalid_file(error: impl fmt::Display) -> KeysError {
     KeysError::InvalidFile(error.to_string())

@@ -154,16 +154,9 @@ impl fmt::Debug for PublicKey {
 }
 
 /// The error returned when a string is not a valid public key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a public key must be 64 hexadecimal digits, as printed by keygen")]
 pub struct ParsePublicKeyError;
-
-impl fmt::Display for ParsePublicKeyError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a public key must be 64 hexadecimal digits, as printed by keygen")
-    }
-}
-
-impl std::error::Error for ParsePublicKeyError {}
 
 impl FromStr for PublicKey {
     type Err = ParsePublicKeyError;

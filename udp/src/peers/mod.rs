@@ -47,9 +47,10 @@ pub struct Peer {
 }
 
 /// An error from loading a peers file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeersError {
     /// The file cannot be read.
+    #[error("{}: {message}", text::path(.path))]
     Io {
         /// Path of the file.
         path: PathBuf,
@@ -59,6 +60,7 @@ pub enum PeersError {
         message: String,
     },
     /// The file has a syntax error.
+    #[error("{}:{line}:{column}: {message}", text::path(.path))]
     Syntax {
         /// Path of the file.
         path: PathBuf,
@@ -70,6 +72,7 @@ pub enum PeersError {
         message: String,
     },
     /// The file parses but contains an invalid value.
+    #[error("{}: {field_error}", text::path(.path))]
     Invalid {
         /// Path of the file.
         path: PathBuf,
@@ -79,7 +82,8 @@ pub enum PeersError {
 }
 
 /// A validation error in one field of a peers file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{field}: {message}")]
 pub struct PeerFieldError {
     /// Path of the field, such as `peers[1].address`.
     pub field: String,
@@ -420,32 +424,6 @@ fn check_group(group: SocketAddr, peers: &[Peer]) -> Result<(), PeerFieldError> 
         message: with_quoted_value(&group.to_string(), message),
     })
 }
-
-impl fmt::Display for PeerFieldError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.field, self.message)
-    }
-}
-
-impl fmt::Display for PeersError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            PeersError::Io { path, message, .. } => write!(f, "{}: {message}", text::path(path)),
-            PeersError::Syntax {
-                path,
-                line,
-                column,
-                message,
-            } => write!(f, "{}:{line}:{column}: {message}", text::path(path)),
-            PeersError::Invalid { path, field_error } => {
-                write!(f, "{}: {field_error}", text::path(path))
-            }
-        }
-    }
-}
-
-impl std::error::Error for PeerFieldError {}
-impl std::error::Error for PeersError {}
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,5 @@
 //! Storage errors, with hints on how to fix them.
 
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -10,24 +9,39 @@ use super::Owner;
 use crate::text;
 
 /// An error from opening or modifying a store.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// The file does not exist, although the processes have run before.
+    #[error(
+        "{}: no stable storage found. If these nodes have never run, pass --fresh. Otherwise, specify the \
+            path of their storage, or pass --state-lost if the protocol tolerates state loss",
+        text::path(.path)
+    )]
     Missing {
         /// The expected path of the file.
         path: PathBuf,
     },
     /// The file exists, although a new one was requested.
+    #[error(
+        "{0}: stable storage already exists. To resume from it, omit --fresh and --state-lost. To discard all \
+            state, remove it first: rm '{0}'",
+        text::path(.path)
+    )]
     Exists {
         /// Path of the file.
         path: PathBuf,
     },
     /// Another process has the file open.
+    #[error("{}: the file is locked by another process. Stop that process or use a different path", text::path(.path))]
     InUse {
         /// Path of the file.
         path: PathBuf,
     },
     /// The file belongs to another cluster, program or set of processes.
+    #[error(
+        "{}: this storage belongs to a different {attribute}: found {found}, expected {expected}. Specify the correct path",
+        text::path(.path)
+    )]
     OwnerMismatch {
         /// Path of the file.
         path: PathBuf,
@@ -39,6 +53,11 @@ pub enum StoreError {
         found: String,
     },
     /// The file is corrupted.
+    #[error(
+        "{}: the storage is corrupt: {reason}. Restore it from a backup. If there is no backup and the \
+            protocol tolerates state loss, remove it and pass --state-lost",
+        text::path(.path)
+    )]
     Corrupted {
         /// Path of the file.
         path: PathBuf,
@@ -46,6 +65,7 @@ pub enum StoreError {
         reason: String,
     },
     /// An I/O operation failed.
+    #[error("{}: {message}", text::path(.path))]
     Io {
         /// Path of the file.
         path: PathBuf,
@@ -55,6 +75,7 @@ pub enum StoreError {
         message: String,
     },
     /// A process has run out of incarnation numbers.
+    #[error("{}: {node} has reached the maximum incarnation number, {}", text::path(.path), u32::MAX)]
     IncarnationsExhausted {
         /// Path of the file.
         path: PathBuf,
@@ -62,65 +83,12 @@ pub enum StoreError {
         node: NodeId,
     },
     /// An earlier call failed, so the state of the file is unknown.
+    #[error("{}: an earlier error left the storage in an unknown state. Restart the node", text::path(.path))]
     Poisoned {
         /// Path of the file.
         path: PathBuf,
     },
 }
-
-impl fmt::Display for StoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            StoreError::Missing { path } => write!(
-                f,
-                "{}: no stable storage found. If these nodes have never run, pass --fresh. Otherwise, specify the \
-                    path of their storage, or pass --state-lost if the protocol tolerates state loss",
-                text::path(path)
-            ),
-            StoreError::Exists { path } => write!(
-                f,
-                "{0}: stable storage already exists. To resume from it, omit --fresh and --state-lost. To discard all \
-                    state, remove it first: rm '{0}'",
-                text::path(path)
-            ),
-            StoreError::InUse { path } => write!(
-                f,
-                "{}: the file is locked by another process. Stop that process or use a different path",
-                text::path(path)
-            ),
-            StoreError::OwnerMismatch {
-                path,
-                attribute,
-                expected,
-                found,
-            } => write!(
-                f,
-                "{}: this storage belongs to a different {attribute}: found {found}, expected {expected}. Specify the correct path",
-                text::path(path)
-            ),
-            StoreError::Corrupted { path, reason } => write!(
-                f,
-                "{}: the storage is corrupt: {reason}. Restore it from a backup. If there is no backup and the \
-                    protocol tolerates state loss, remove it and pass --state-lost",
-                text::path(path)
-            ),
-            StoreError::Io { path, message, .. } => write!(f, "{}: {message}", text::path(path)),
-            StoreError::IncarnationsExhausted { path, node } => write!(
-                f,
-                "{}: {node} has reached the maximum incarnation number, {}",
-                text::path(path),
-                u32::MAX
-            ),
-            StoreError::Poisoned { path } => write!(
-                f,
-                "{}: an earlier error left the storage in an unknown state. Restart the node",
-                text::path(path)
-            ),
-        }
-    }
-}
-
-impl std::error::Error for StoreError {}
 
 /// An internal error that does not yet carry the path.
 #[derive(Debug)]

@@ -1,7 +1,5 @@
 //! Decoding of datagrams into messages.
 
-use core::fmt;
-
 use sim_core::kernel::time::SimTime;
 
 use super::frame::Frame;
@@ -25,23 +23,31 @@ pub struct Decoder {
 }
 
 /// The reason why a datagram was rejected. The checks run in the order of the variants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RejectReason {
     /// Shorter than the minimum datagram size.
+    #[error("datagram too short")]
     TooShort,
     /// Longer than [`DATAGRAM_MAX`].
+    #[error("datagram too long")]
     TooLong,
     /// The first byte is not the magic byte.
+    #[error("not a Stormglass datagram")]
     BadMagic,
     /// Unsupported format version.
+    #[error("unsupported wire format version")]
     BadVersion,
     /// The header names a signer, but this node has no keys.
+    #[error("authenticated, but this node has no keys")]
     UnexpectedSigner,
     /// Corrupted, forged, or from another cluster.
+    #[error("corrupted, forged, or from another cluster")]
     BadTag,
     /// The tag is valid, but the frames cannot be decoded.
+    #[error("malformed frames")]
     Malformed,
     /// The tag is valid, but there are more than [`FRAMES_MAX`] frames.
+    #[error("too many frames")]
     TooManyFrames,
 }
 
@@ -198,20 +204,3 @@ fn decode_frames(mut bytes: &[u8]) -> Result<Vec<DecodedFrame<'_>>, RejectReason
     }
     Ok(frames)
 }
-
-impl fmt::Display for RejectReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            RejectReason::TooShort => "datagram too short",
-            RejectReason::TooLong => "datagram too long",
-            RejectReason::BadMagic => "not a Stormglass datagram",
-            RejectReason::BadVersion => "unsupported wire format version",
-            RejectReason::UnexpectedSigner => "authenticated, but this node has no keys",
-            RejectReason::BadTag => "corrupted, forged, or from another cluster",
-            RejectReason::Malformed => "malformed frames",
-            RejectReason::TooManyFrames => "too many frames",
-        })
-    }
-}
-
-impl core::error::Error for RejectReason {}

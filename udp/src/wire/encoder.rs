@@ -1,7 +1,5 @@
 //! Encoding of messages into datagrams.
 
-use core::fmt;
-
 use sim_core::kernel::id::NodeId;
 
 use super::frame::{Frame, FrameHeader};
@@ -31,12 +29,14 @@ pub struct Encoder {
 }
 
 /// The reason why a message is too large to send.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TooLarge {
     /// The body exceeds the configured limit.
+    #[error("the message is too long to be sent")]
     Body,
     /// The encoded receiver list is too long. The limit is about 500 receivers, or up to 4,096 if their ids are
     /// consecutive. An authenticated datagram allows only one receiver.
+    #[error("the list of receivers is too long for a datagram")]
     Receivers,
 }
 
@@ -158,14 +158,3 @@ impl Encoder {
         true
     }
 }
-
-impl fmt::Display for TooLarge {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            TooLarge::Body => "the message is too long to be sent",
-            TooLarge::Receivers => "the list of receivers is too long for a datagram",
-        })
-    }
-}
-
-impl core::error::Error for TooLarge {}

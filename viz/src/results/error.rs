@@ -1,13 +1,12 @@
 //! Errors from reading and plotting sweep results.
 
-use std::error::Error;
-use std::fmt;
 use std::path::PathBuf;
 
 /// An error from reading or plotting sweep results.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ResultsError {
     /// A file cannot be read.
+    #[error("{}: {reason}", .path.display())]
     File {
         /// The path of the file.
         path: PathBuf,
@@ -15,12 +14,20 @@ pub enum ResultsError {
         reason: String,
     },
     /// `sweep.json` is malformed.
+    #[error("sweep.json: {0}")]
     InvalidSweepJson(String),
     /// The directory has an unsupported format version.
+    #[error("unsupported results format {0} (expected format 1)")]
     UnsupportedFormat(u64),
     /// `runs.csv` is malformed.
+    #[error("runs.csv: {0}")]
     InvalidCsv(String),
     /// There is no such column.
+    #[error(
+        "the results have no column `{requested}`{}; available columns: {}",
+        .nearest.as_ref().map_or(String::new(), |name| format!(" (did you mean `{name}`?)")),
+        .columns.join(", ")
+    )]
     NoColumn {
         /// The requested column name.
         requested: String,
@@ -30,6 +37,7 @@ pub enum ResultsError {
         columns: Vec<String>,
     },
     /// A cell contains text where a number is required.
+    #[error("runs.csv:{line}: `{column}` is `{text}`, but an axis requires numbers")]
     NotANumber {
         /// The cell's column.
         column: String,
@@ -39,10 +47,19 @@ pub enum ResultsError {
         text: String,
     },
     /// The directory contains no completed sweep.
+    #[error(
+        "{}: no completed sweep found (create one with `stormglass sweep`, or plot a single run with \
+            `--spread` or `--latency`)",
+        .0.display()
+    )]
     NoSweep(PathBuf),
     /// A CDF or heat map was requested for more than one sweep.
+    #[error("a distribution or heat map requires exactly one sweep")]
     MultipleSweeps,
     /// No run has values in both columns.
+    #[error(
+        "nothing to plot: no run has both `{x}` and `{y}` (record more metrics with `stormglass sweep --measure`)"
+    )]
     NoData {
         /// The column of the horizontal axis.
         x: String,
@@ -68,50 +85,3 @@ impl ResultsError {
         }
     }
 }
-
-impl fmt::Display for ResultsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ResultsError::File { path, reason } => write!(f, "{}: {reason}", path.display()),
-            ResultsError::InvalidSweepJson(reason) => write!(f, "sweep.json: {reason}"),
-            ResultsError::UnsupportedFormat(found) => {
-                write!(f, "unsupported results format {found} (expected format 1)")
-            }
-            ResultsError::InvalidCsv(reason) => write!(f, "runs.csv: {reason}"),
-            ResultsError::NoColumn {
-                requested,
-                nearest,
-                columns,
-            } => {
-                write!(f, "the results have no column `{requested}`")?;
-                if let Some(nearest) = nearest {
-                    write!(f, " (did you mean `{nearest}`?)")?;
-                }
-                write!(f, "; available columns: {}", columns.join(", "))
-            }
-            ResultsError::NotANumber { column, line, text } => {
-                write!(
-                    f,
-                    "runs.csv:{line}: `{column}` is `{text}`, but an axis requires numbers"
-                )
-            }
-            ResultsError::NoSweep(directory) => write!(
-                f,
-                "{}: no completed sweep found (create one with `stormglass sweep`, or plot a single run with \
-                    `--spread` or `--latency`)",
-                directory.display()
-            ),
-            ResultsError::MultipleSweeps => {
-                f.write_str("a distribution or heat map requires exactly one sweep")
-            }
-            ResultsError::NoData { x, y } => {
-                write!(
-                    f,
-                    "nothing to plot: no run has both `{x}` and `{y}` (record more metrics with `stormglass sweep --measure`)"
-                )
-            }
-        }
-    }
-}
-
-impl Error for ResultsError {}

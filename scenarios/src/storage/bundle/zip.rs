@@ -2,8 +2,6 @@
 //!
 //! Source: PKWARE, *APPNOTE.TXT*, 4.3. Timestamps are fixed, so the same files always produce the same bytes.
 
-use std::fmt;
-
 use miniz_oxide::deflate::compress_to_vec;
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
 
@@ -28,24 +26,17 @@ const DATE: u16 = 1 << 5 | 1;
 const COMPRESSION_LEVEL: u8 = 6;
 
 /// An error from reading a ZIP archive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ZipError {
     /// The data is not a ZIP archive.
+    #[error("not a ZIP archive")]
     NotAnArchive,
     /// The archive is corrupted or uses unsupported features.
+    #[error("this archive is corrupt, or was not written by Stormglass")]
     Corrupted,
     /// The uncompressed size exceeds [`CONTENT_MAX`].
+    #[error("the archive contents exceed 1 GiB")]
     TooLarge,
-}
-
-impl fmt::Display for ZipError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            ZipError::NotAnArchive => "not a ZIP archive",
-            ZipError::Corrupted => "this archive is corrupt, or was not written by Stormglass",
-            ZipError::TooLarge => "the archive contents exceed 1 GiB",
-        })
-    }
 }
 
 /// Builds an archive from `entries`.

@@ -18,7 +18,6 @@ mod read;
 mod tests;
 mod write;
 
-use std::fmt::{self, Display};
 use std::io;
 
 use serde::{Deserialize, Serialize};
@@ -76,15 +75,25 @@ pub struct TraceFooter {
 }
 
 /// An error from reading a trace file.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum TraceError {
     /// An I/O operation failed.
-    Io(io::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
     /// The file is not a trace.
+    #[error("not a trace file")]
     NotATrace,
     /// The file has an unsupported format version.
+    #[error(
+        "the trace has format version {0}, but this build reads version {VERSION} (run the scenario again)"
+    )]
     Version(String),
     /// The file is truncated, because the run was killed or the disk was full. The earlier chunks are valid.
+    #[error(
+        "the trace is truncated {} because the run did not finish (byte {offset}, chunk {})",
+        if *.event == 0 { "before its first event".to_owned() } else { format!("after event {event}") },
+        .chunks + 1
+    )]
     Truncated {
         /// Byte offset of the incomplete frame.
         offset: u64,
@@ -94,6 +103,7 @@ pub enum TraceError {
         event: u64,
     },
     /// The file is corrupted.
+    #[error("the trace is corrupt: {reason} (byte {offset}, chunk {})", .chunks + 1)]
     Corrupted {
         /// Byte offset of the corrupted frame.
         offset: u64,
@@ -103,54 +113,8 @@ pub enum TraceError {
         reason: &'static str,
     },
     /// The trace has more than [`LOADED_EVENTS_MAX`] events.
+    #[error(
+        "cannot load more than {LOADED_EVENTS_MAX} events into memory (text and JSON Lines output are streamed and have no limit)"
+    )]
     TooLong,
-}
-
-impl Display for TraceError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TraceError::Io(error) => error.fmt(f),
-            TraceError::NotATrace => f.write_str("not a trace file"),
-            TraceError::Version(found) => write!(
-                f,
-                "the trace has format version {found}, but this build reads version {VERSION} (run the scenario again)"
-            ),
-            TraceError::Truncated {
-                offset,
-                chunks,
-                event,
-            } => {
-                let position = match event {
-                    0 => "before its first event".to_owned(),
-                    event => format!("after event {event}"),
-                };
-                write!(
-                    f,
-                    "the trace is truncated {position} because the run did not finish (byte {offset}, chunk {})",
-                    chunks + 1
-                )
-            }
-            TraceError::Corrupted {
-                offset,
-                chunks,
-                reason,
-            } => write!(
-                f,
-                "the trace is corrupt: {reason} (byte {offset}, chunk {})",
-                chunks + 1
-            ),
-            TraceError::TooLong => write!(
-                f,
-                "cannot load more than {LOADED_EVENTS_MAX} events into memory (text and JSON Lines output are streamed and have no limit)"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for TraceError {}
-
-impl From<io::Error> for TraceError {
-    fn from(error: io::Error) -> TraceError {
-        TraceError::Io(error)
-    }
 }
