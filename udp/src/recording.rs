@@ -3,9 +3,9 @@
 //! An engine is deterministic, so a recording replays exactly. [`replay`] feeds the inputs to another engine and
 //! compares every output byte for byte.
 //!
-//! Each entry is appended before its effects become externally visible. An entry starts with its length, a checksum of
-//! the length and a checksum of the payload. Earlier entries therefore remain readable if the process is killed, and
-//! truncation can be distinguished from corruption.
+//! Each entry is appended before its effects become externally visible. Each entry is a checksummed frame
+//! ([`FrameFormat`]). Earlier entries therefore remain readable if the process is killed, and truncation can be
+//! distinguished from corruption.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -20,13 +20,17 @@ use sim_core::kernel::time::SimTime;
 use sim_core::sim::{
     AnyEngine, BootState, InputError, InstanceConfig, Output, Packet, SimOutcome, StopReason,
 };
+use sim_core::trace::frame::{FrameFormat, FrameRead};
 
 use crate::platform;
 
 /// The first line of a recording, with the format name and version.
 const MAGIC: &[u8] = b"stormglass.recording/1\n";
-/// Size of an entry header: the length, its checksum and the payload's checksum, four bytes each.
-const ENTRY_HEADER_LEN: usize = 12;
+/// The body of each frame is one postcard-encoded [`Entry`].
+const FRAMES: FrameFormat = FrameFormat {
+    checksum: crc32fast::hash,
+    body_max: u32::MAX,
+};
 
 /// The description of a recorded run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,20 +103,12 @@ impl RecordingWriter {
     /// # Errors
     /// Returns I/O errors, annotated with the path.
     pub fn write(&mut self, entry: &Entry) -> io::Result<()> {
-        self.bytes.clear();
-        let bytes = postcard::to_extend(entry, std::mem::take(&mut self.bytes))
+        FRAMES.begin(&mut self.bytes);
+        self.bytes = postcard::to_extend(entry, std::mem::take(&mut self.bytes))
             .map_err(|error| error_with_path(&self.path, &io::Error::other(error)))?;
-        let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
-        let length = length.to_le_bytes();
-        let mut entry_header = [0; ENTRY_HEADER_LEN];
-        entry_header[..4].copy_from_slice(&length);
-        entry_header[4..8].copy_from_slice(&crc32fast::hash(&length).to_le_bytes());
-        entry_header[8..].copy_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
-        let result = self
-            .file
-            .write_all(&entry_header)
-            .and_then(|()| self.file.write_all(&bytes));
-        self.bytes = bytes;
+        let result = FRAMES
+            .seal(&mut self.bytes)
+            .and_then(|()| self.file.write_all(&self.bytes));
         result.map_err(|error| error_with_path(&self.path, &error))
     }
 
@@ -168,19 +164,23 @@ fn parse(bytes: &[u8]) -> Result<ParsedRecording, &'static str> {
         .ok_or("not a recording, or recorded by a different version of Stormglass")?;
     let mut header = None;
     let mut entries = Vec::new();
-    let mut is_truncated = false;
-    while !rest.is_empty() {
-        let Some((entry, remaining)) = next_entry(rest)? else {
-            is_truncated = true;
-            break;
+    let mut body = Vec::new();
+    let is_truncated = loop {
+        match FRAMES.read(&mut rest, &mut body) {
+            Ok(FrameRead::Complete(_)) => (),
+            Ok(FrameRead::Eof) => break false,
+            Ok(FrameRead::Truncated) => break true,
+            Ok(FrameRead::Corrupted(_)) | Err(_) => return Err(CORRUPTED),
+        }
+        let Ok((entry, [])) = postcard::take_from_bytes(&body) else {
+            return Err(CORRUPTED);
         };
         match (entry, &header) {
             (Entry::Header(first), None) => header = Some(*first),
             (_, None) | (Entry::Header(_), _) => return Err(CORRUPTED),
             (entry, _) => entries.push(entry),
         }
-        rest = remaining;
-    }
+    };
     let header = header.ok_or(TRUNCATED)?;
     Ok(ParsedRecording {
         header,
@@ -191,34 +191,6 @@ fn parse(bytes: &[u8]) -> Result<ParsedRecording, &'static str> {
 
 const TRUNCATED: &str = "the recording is truncated before its first entry";
 const CORRUPTED: &str = "the recording is corrupt; restore it from a backup";
-
-/// Decodes the next entry and returns it with the remaining bytes. Returns `None` if the entry is truncated.
-fn next_entry(bytes: &[u8]) -> Result<Option<(Entry, &[u8])>, &'static str> {
-    let Some((entry_header, rest)) = bytes.split_first_chunk::<ENTRY_HEADER_LEN>() else {
-        return Ok(None);
-    };
-    let word = |offset: usize| {
-        [
-            entry_header[offset],
-            entry_header[offset + 1],
-            entry_header[offset + 2],
-            entry_header[offset + 3],
-        ]
-    };
-    let checksum_matches =
-        |offset: usize, bytes: &[u8]| crc32fast::hash(bytes) == u32::from_le_bytes(word(offset));
-    if !checksum_matches(4, &word(0)) {
-        return Err(CORRUPTED);
-    }
-    let length = u32::from_le_bytes(word(0)) as usize;
-    let Some((body, rest)) = rest.split_at_checked(length) else {
-        return Ok(None);
-    };
-    match postcard::take_from_bytes(body) {
-        Ok((entry, [])) if checksum_matches(8, body) => Ok(Some((entry, rest))),
-        _ => Err(CORRUPTED),
-    }
-}
 
 /// A point at which a replay diverged from the recording.
 #[derive(Clone, Debug, PartialEq, Eq)]

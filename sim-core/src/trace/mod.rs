@@ -14,6 +14,7 @@ pub mod causes;
 pub mod clocks;
 mod fields;
 mod first_difference;
+pub mod frame;
 mod interner;
 mod record;
 mod recorder;

@@ -7,12 +7,11 @@
 //! footer frame              fingerprint and number of unrecorded events
 //! ```
 //!
-//! Each frame starts with its length and two checksums (`frame.rs`). Each chunk of events can be decoded independently
+//! Each frame starts with its length and two checksums ([`FrameFormat`]). Each chunk can be decoded independently
 //! (`chunk.rs`), so the file of a killed run is valid up to its last complete chunk, and a reader needs only one chunk
 //! in memory. The same run produces the same bytes on every machine.
 
 mod chunk;
-mod frame;
 mod read;
 #[cfg(test)]
 mod tests;
@@ -22,6 +21,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use sim_core::trace::MODEL_VERSION;
+use sim_core::trace::frame::FrameFormat;
 
 use crate::format::Scenario;
 use crate::run::fault_names;
@@ -32,6 +32,16 @@ pub use write::TraceWriter;
 /// Magic prefix of every trace file. The format version follows it.
 const MAGIC: &str = "stormglass.trace/";
 const VERSION: &str = "2";
+
+/// A typical chunk needs about a fifth of the maximum length, which must also fit a header that lists all faults.
+const FRAMES: FrameFormat = FrameFormat {
+    checksum: crc32fast::hash,
+    body_max: 4 << 20,
+};
+/// Frame kinds. The body of a frame is one kind byte, followed by the postcard-encoded payload.
+const HEADER: u8 = 0;
+const CHUNK: u8 = 1;
+const FOOTER: u8 = 2;
 
 /// Maximum number of events loaded into memory together. Each takes about 64 bytes.
 pub const LOADED_EVENTS_MAX: usize = 10_000_000;

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::io::Read;
 
+use sim_core::trace::frame::FrameRead;
 use sim_core::trace::{StringId, Trace};
 
-use super::frame::{self, FrameRead};
-use super::{LOADED_EVENTS_MAX, MAGIC, TraceError, TraceFooter, TraceHeader, VERSION, chunk};
+use super::{
+    CHUNK, FOOTER, FRAMES, HEADER, LOADED_EVENTS_MAX, MAGIC, TraceError, TraceFooter, TraceHeader,
+    VERSION, chunk,
+};
 
 /// A streaming trace reader that holds one chunk in memory at a time. It does not panic on any input.
 pub struct TraceReader<R> {
@@ -62,7 +65,7 @@ impl<R: Read> TraceReader<R> {
             return Err(reader.truncation_error());
         };
         let header = match reader.body.split_first() {
-            Some((&frame::HEADER, bytes)) => postcard::take_from_bytes(bytes).ok(),
+            Some((&HEADER, bytes)) => postcard::take_from_bytes(bytes).ok(),
             _ => None,
         };
         let Some((header, [])) = header else {
@@ -98,7 +101,7 @@ impl<R: Read> TraceReader<R> {
             return Err(self.truncation_error());
         };
         match self.body.split_first() {
-            Some((&frame::CHUNK, bytes)) => {
+            Some((&CHUNK, bytes)) => {
                 let read = chunk::decode(bytes, self.last_event_id, &mut self.chunk);
                 read.map_err(|reason| self.corruption_error(reason))?;
                 self.offset += length;
@@ -110,7 +113,7 @@ impl<R: Read> TraceReader<R> {
                     .map_or(self.last_event_id, |event| event.id);
                 Ok(Some(&self.chunk))
             }
-            Some((&frame::FOOTER, bytes)) => {
+            Some((&FOOTER, bytes)) => {
                 let Ok((footer, [])) = postcard::take_from_bytes(bytes) else {
                     return Err(self.corruption_error("invalid footer"));
                 };
@@ -172,7 +175,7 @@ impl<R: Read> TraceReader<R> {
 
     /// Reads the next frame and returns its length, or `None` if the frame is incomplete.
     fn read_frame(&mut self) -> Result<Option<u64>, TraceError> {
-        match frame::read_frame(&mut self.input, &mut self.body)? {
+        match FRAMES.read(&mut self.input, &mut self.body)? {
             FrameRead::Complete(length) => Ok(Some(length)),
             FrameRead::Eof | FrameRead::Truncated => Ok(None),
             FrameRead::Corrupted(reason) => Err(self.corruption_error(reason)),

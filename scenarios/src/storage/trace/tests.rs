@@ -10,7 +10,7 @@ use sim_core::trace::{
     DropReason, EVENTS_PER_CHUNK, StringId, Trace, TraceEvent, TraceEventKind, TraceSink,
 };
 
-use super::{LoadedTrace, TraceError, TraceHeader, TraceReader, TraceWriter, frame};
+use super::{CHUNK, FRAMES, LoadedTrace, TraceError, TraceHeader, TraceReader, TraceWriter};
 
 fn header() -> TraceHeader {
     TraceHeader {
@@ -357,7 +357,8 @@ proptest! {
         cut in any::<prop::sample::Index>(),
     ) {
         let mut chunk = Vec::new();
-        frame::begin(&mut chunk, frame::CHUNK);
+        FRAMES.begin(&mut chunk);
+        chunk.push(CHUNK);
         let body = chunk.len();
         let mut chunk = super::chunk::ChunkEncoder::default()
             .encode(&trace.events, &trace.strings, chunk)
@@ -367,7 +368,7 @@ proptest! {
             let position = body - 1 + position.index(chunk.len() - body + 1);
             chunk[position] = byte;
         }
-        frame::seal(&mut chunk).expect("the frame should be within the size limit");
+        FRAMES.seal(&mut chunk).expect("the frame should be within the size limit");
         let bytes = encode(&Trace::default());
         let end = bytes.len() - 17; // The footer frame has a 12-byte prefix, a kind byte, and two numbers in four bytes.
         let file = [&bytes[..end], &chunk, &bytes[end..]].concat();

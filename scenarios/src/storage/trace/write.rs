@@ -7,7 +7,7 @@ use serde::Serialize;
 use sim_core::trace::{EVENTS_PER_CHUNK, Trace, TraceEvent, TraceSink};
 
 use super::chunk::ChunkEncoder;
-use super::{MAGIC, TraceFooter, TraceHeader, VERSION, frame};
+use super::{CHUNK, FOOTER, FRAMES, HEADER, MAGIC, TraceFooter, TraceHeader, VERSION};
 
 /// A trace writer that emits one chunk at a time. It can serve as the [`TraceSink`] of a run's recorder, or write a
 /// trace that is already in memory.
@@ -43,7 +43,7 @@ impl<W: Write> TraceWriter<W> {
             bytes_max: u64::MAX,
             error: None,
         };
-        writer.write_value_frame(frame::HEADER, header)?;
+        writer.write_value_frame(HEADER, header)?;
         Ok(writer)
     }
 
@@ -94,7 +94,7 @@ impl<W: Write> TraceWriter<W> {
             Some(error) => Err(error),
             None => self
                 .write_value_frame(
-                    frame::FOOTER,
+                    FOOTER,
                     &TraceFooter {
                         fingerprint,
                         unrecorded_events: omitted,
@@ -112,14 +112,16 @@ impl<W: Write> TraceWriter<W> {
     }
 
     fn write_value_frame(&mut self, kind: u8, value: &impl Serialize) -> io::Result<()> {
-        frame::begin(&mut self.frame, kind);
+        FRAMES.begin(&mut self.frame);
+        self.frame.push(kind);
         self.frame = postcard::to_extend(value, std::mem::take(&mut self.frame))
             .map_err(io::Error::other)?;
         self.write_frame()
     }
 
     fn write_chunk_frame(&mut self, events: &[TraceEvent], strings: &[String]) -> io::Result<()> {
-        frame::begin(&mut self.frame, frame::CHUNK);
+        FRAMES.begin(&mut self.frame);
+        self.frame.push(CHUNK);
         let frame = std::mem::take(&mut self.frame);
         self.frame = self
             .encoder
@@ -129,7 +131,7 @@ impl<W: Write> TraceWriter<W> {
     }
 
     fn write_frame(&mut self) -> io::Result<()> {
-        frame::seal(&mut self.frame)?;
+        FRAMES.seal(&mut self.frame)?;
         self.bytes += self.frame.len() as u64;
         self.out.write_all(&self.frame)
     }
