@@ -1,9 +1,5 @@
 //! The chart data model, independent of layout.
 
-use crate::table::Table;
-use crate::theme::Theme;
-use crate::{png, svg};
-
 /// A chart with a title, two axes and a body. [`Chart::svg`] and [`Chart::png`] draw it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Chart {
@@ -172,30 +168,6 @@ impl Chart {
             notes: Vec::new(),
             size: (760, 460),
         }
-    }
-
-    /// Renders the chart as an SVG file.
-    #[must_use]
-    pub fn svg(&self, theme: Theme) -> String {
-        svg::render_chart(self, theme)
-    }
-
-    /// Renders an SVG element for an HTML page that defines the colors. See [`crate::report`].
-    pub(crate) fn inline_svg(&self) -> String {
-        svg::render_inline(self)
-    }
-
-    /// Renders the chart as a PNG file, magnified by `scale` relative to [`Chart::size`]. A scale of 2 is sharp on most
-    /// screens and in print.
-    #[must_use]
-    pub fn png(&self, theme: Theme, scale: u32) -> Vec<u8> {
-        png::render_chart(self, theme, scale)
-    }
-
-    /// Returns the chart's data as a table with one row per point.
-    #[must_use]
-    pub fn table(&self) -> Table {
-        Table::from_chart(self)
     }
 }
 

@@ -9,9 +9,13 @@ use crate::draw;
 use crate::font::{self, to_f32};
 use crate::theme::{ColorRole, Rgb, Theme};
 
-/// Renders a chart as a PNG file. `scale` is clamped to between 1 and 8.
-pub(crate) fn render_chart(chart: &Chart, theme: Theme, scale: u32) -> Vec<u8> {
-    render(theme, scale, |canvas| draw::draw(chart, canvas))
+impl Chart {
+    /// Renders the chart as a PNG file, magnified by `scale` relative to [`Chart::size`]. A scale of 2 is sharp on most
+    /// screens and in print. The scale is clamped to between 1 and 8.
+    #[must_use]
+    pub fn png(&self, theme: Theme, scale: u32) -> Vec<u8> {
+        render(theme, scale, |canvas| draw::draw(self, canvas))
+    }
 }
 
 /// Renders the output of `draw` as a PNG file.

@@ -10,9 +10,21 @@ use crate::chart::Chart;
 use crate::draw;
 use crate::theme::{ColorRole, Rgb, SERIES_COLORS, Theme};
 
-/// Renders a chart as a standalone SVG file.
-pub(crate) fn render_chart(chart: &Chart, theme: Theme) -> String {
-    render(&chart.title, theme, |svg| draw::draw(chart, svg))
+impl Chart {
+    /// Renders the chart as an SVG file.
+    #[must_use]
+    pub fn svg(&self, theme: Theme) -> String {
+        render(&self.title, theme, |svg| draw::draw(self, svg))
+    }
+
+    /// Renders an inline SVG element whose colors are CSS variables, such as `--text` and `--series-0`.
+    pub(crate) fn inline_svg(&self) -> String {
+        let paint = |role| match name(role) {
+            Some(name) => format!("var(--{name})"),
+            None => hex(Theme::Light.color(role)),
+        };
+        write(&self.title, &paint, "", |svg| draw::draw(self, svg))
+    }
 }
 
 /// Renders the output of `draw` as a standalone SVG file.
@@ -22,16 +34,7 @@ pub(crate) fn render(title: &str, theme: Theme, draw: impl FnOnce(&mut Svg<'_>))
     write(title, &paint, namespace, draw)
 }
 
-/// Renders an inline SVG element whose colors are CSS variables, such as `--text` and `--series-0`.
-pub(crate) fn render_inline(chart: &Chart) -> String {
-    let paint = |role| match name(role) {
-        Some(name) => format!("var(--{name})"),
-        None => hex(Theme::Light.color(role)),
-    };
-    write(&chart.title, &paint, "", |svg| draw::draw(chart, svg))
-}
-
-/// Returns the CSS declarations of the variables that [`render_inline`] uses.
+/// Returns the CSS declarations of the variables that [`Chart::inline_svg`] uses.
 pub(crate) fn css_variables(theme: Theme) -> String {
     let fixed_roles = [
         ColorRole::Background,

@@ -12,14 +12,18 @@ pub struct Table {
     pub rows: Vec<Vec<String>>,
 }
 
-impl Table {
-    pub(crate) fn from_chart(chart: &Chart) -> Table {
-        match &chart.body {
-            Body::Series(all_series) => series_table(chart, all_series),
-            Body::HeatMap(heat_map) => heat_map_table(chart, heat_map),
+impl Chart {
+    /// Returns the chart's data as a table with one row per point.
+    #[must_use]
+    pub fn table(&self) -> Table {
+        match &self.body {
+            Body::Series(all_series) => series_table(self, all_series),
+            Body::HeatMap(heat_map) => heat_map_table(self, heat_map),
         }
     }
+}
 
+impl Table {
     /// Formats the table as CSV with a header row.
     #[must_use]
     pub fn csv(&self) -> String {

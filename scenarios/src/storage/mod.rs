@@ -1,6 +1,7 @@
 //! The files that a run leaves behind: run directories, traces, JSON results and bundles.
 
 pub mod bundle;
+mod files;
 pub mod json;
 pub mod run_directory;
 pub mod trace;

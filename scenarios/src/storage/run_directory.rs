@@ -28,14 +28,10 @@ use crate::metrics::MetricValue;
 use crate::storage::bundle;
 use crate::storage::trace::{LoadedTrace, TraceError, TraceHeader, TraceReader, TraceWriter};
 
-/// File name of the resolved scenario.
-pub const RESOLVED: &str = "scenario.resolved.ron";
-/// File name of the report.
-pub const REPORT: &str = "report.txt";
+pub use crate::storage::files::{REPORT, RESOLVED, RESULT, error_with_path, write_atomically};
+
 /// File name of the index in the root directory, which has one line per run.
 pub const INDEX: &str = "index.jsonl";
-/// File name of the JSON result.
-pub const RESULT: &str = "result.json";
 /// File names of the finished trace and of the trace in progress.
 const TRACE: &str = "trace.bin";
 const TRACE_PART: &str = "trace.part";
@@ -217,7 +213,7 @@ pub fn update_latest(root: &Path, directory: &Path) -> io::Result<()> {
     }
     #[cfg(unix)]
     {
-        let temporary = temporary_path(&latest);
+        let temporary = super::files::temporary_path(&latest);
         let _ = fs::remove_file(&temporary);
         if std::os::unix::fs::symlink(target, &temporary).is_ok() {
             return fs::rename(&temporary, &latest)
@@ -264,26 +260,6 @@ pub fn is_portable_file_name(name: &str) -> bool {
         && !name.is_empty()
         && !name.ends_with(['.', ' '])
         && !name.contains(|c: char| c.is_control() || r#"<>:"/\|?*"#.contains(c))
-}
-
-/// Returns a temporary path for writing `path`. It is unique because another process may write the same file
-/// concurrently.
-fn temporary_path(path: &Path) -> PathBuf {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    path.with_file_name(format!(".{name}.{}.new", process::id()))
-}
-
-/// Writes a file atomically. A failure, such as a full disk, leaves no partial file behind.
-///
-/// # Errors
-/// Fails on an I/O error. The message includes the path.
-pub fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let temporary = temporary_path(path);
-    let result = fs::write(&temporary, bytes).and_then(|()| fs::rename(&temporary, path));
-    result.map_err(|error| {
-        let _ = fs::remove_file(&temporary);
-        error_with_path(path, &error)
-    })
 }
 
 /// A trace file that is written during the run. It has a temporary name until it is complete.
@@ -483,12 +459,6 @@ pub fn trace_io_error(path: &Path, error: TraceError) -> io::Error {
             format!("{}: {error}", path.display()),
         ),
     }
-}
-
-/// Adds the path to an error's message.
-#[must_use]
-pub fn error_with_path(path: &Path, error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
 #[cfg(test)]

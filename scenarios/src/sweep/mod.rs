@@ -34,11 +34,12 @@ pub use assertions::{
 pub use examples::{copy_examples, example_path, save_examples};
 pub use execute::execute;
 pub use output::{SweepResults, point_summaries, write_results};
-pub use plan::{Axis, Plan, PlannedRun, SweepDescription, Theory, directory, plan};
+pub use plan::{Axis, Plan, PlannedRun, SweepDescription, directory, plan};
 pub use points::{SweepPoint, group_by_point};
 pub use row::RunRow;
 pub use shard::Shard;
 pub use shard_file::{
     BuildSelection, CompletedRuns, MergedSweep, ShardContents, ShardError, ShardFile, merge, read,
 };
+pub use theory::Theory;
 pub use unmet::{UnmetAssertion, VerdictCounts};

@@ -14,7 +14,7 @@ use crate::format::{
 };
 use crate::metrics;
 use description::describe;
-pub use description::{Axis, SweepDescription, Theory};
+pub use description::{Axis, SweepDescription};
 
 /// Maximum number of points. A larger grid is assumed to be a user error.
 const POINTS_MAX: usize = 1_000_000;

@@ -1,7 +1,8 @@
 //! Theoretical predictions for a sweep point, from the scenario file and from the protocol's documented message
 //! complexity.
 
-use super::plan::Theory;
+use serde::{Deserialize, Serialize};
+
 use crate::format::{
     MessageComplexity, NodeSet, Overrides, PredictedValues, Prediction, RegistryEntry,
     RequestSchedule, Scenario, SourceId, Sources, Sweep, Value, evaluate_formula,
@@ -9,6 +10,16 @@ use crate::format::{
 };
 use crate::overlay::TopologySpec;
 use sim_core::kernel::id::NodeId;
+
+/// A theoretical prediction for a metric.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Theory {
+    /// An expression over the parameters. Empty if the source gives a table of values instead.
+    pub formula: String,
+    /// Citation. Empty for the message costs that `stormglass list protocols` prints.
+    #[serde(skip_serializing_if = "String::is_empty", default)]
+    pub source: String,
+}
 
 /// A metric name, its prediction, and the predicted value at one point.
 type MetricPrediction = (String, Option<Theory>, Option<f64>);

@@ -5,10 +5,10 @@ use std::fmt;
 use std::io;
 use std::marker::PhantomData;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::mpsc::{
     Receiver, RecvTimeoutError, SyncSender, TryRecvError, TrySendError, sync_channel,
 };
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use sim_core::kernel::port::{Ind, Port, Req};
 use sim_core::kernel::time::SimDuration;
 use sim_core::kernel::wire;
 
-use super::listener::ChannelListener;
+use super::listener::{ChannelListener, SharedState};
 use super::{Host, HostError, REQUESTS_MAX};
 use crate::event_loop::{BoundSockets, LoopCommand};
 use crate::sockets::Waker;
@@ -34,25 +34,6 @@ pub struct NodeHandle<O: Port> {
     shared: Arc<SharedState>,
     address: SocketAddr,
     drain_timeout: SimDuration,
-}
-
-/// State shared between a node's thread and its [`NodeHandle`].
-#[derive(Debug)]
-pub(super) struct SharedState {
-    command: Mutex<LoopCommand>,
-    stats: Mutex<LoopStats>,
-}
-
-impl SharedState {
-    /// Locks and returns the latest command from the [`NodeHandle`].
-    pub(super) fn command(&self) -> MutexGuard<'_, LoopCommand> {
-        self.command.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Locks and returns the node's latest counters.
-    pub(super) fn stats(&self) -> MutexGuard<'_, LoopStats> {
-        self.stats.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// A handle that sends requests to a node from any thread.
@@ -79,10 +60,7 @@ impl<O: Port> NodeHandle<O> {
     ) -> (NodeHandle<O>, ChannelListener) {
         let (request_tx, request_rx) = sync_channel(REQUESTS_MAX);
         let (indication_tx, indication_rx) = sync_channel(host.indications_max);
-        let shared = Arc::new(SharedState {
-            command: Mutex::new(LoopCommand::Continue),
-            stats: Mutex::default(),
-        });
+        let shared = Arc::new(SharedState::new());
         let waker = sockets.waker();
         let listener = ChannelListener::new(
             host.me,

@@ -1,14 +1,13 @@
 //! The node's end of the channels: receives the application's requests and commands, and sends indications.
 
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::Counters;
 
 use super::REQUESTS_MAX;
-use super::handle::SharedState;
 use crate::event_loop::{Listener, LoopCommand, LoopStatus};
 use crate::sockets::Waker;
 use crate::stats::LoopStats;
@@ -80,5 +79,31 @@ impl Listener for ChannelListener {
 
     fn on_metrics(&mut self, _: SimTime, stats: &LoopStats, _: &Counters) {
         *self.shared.stats() = stats.clone();
+    }
+}
+
+/// State shared between a node's thread and its `NodeHandle`.
+#[derive(Debug)]
+pub(super) struct SharedState {
+    command: Mutex<LoopCommand>,
+    stats: Mutex<LoopStats>,
+}
+
+impl SharedState {
+    pub(super) fn new() -> SharedState {
+        SharedState {
+            command: Mutex::new(LoopCommand::Continue),
+            stats: Mutex::default(),
+        }
+    }
+
+    /// Locks and returns the latest command from the `NodeHandle`.
+    pub(super) fn command(&self) -> MutexGuard<'_, LoopCommand> {
+        self.command.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Locks and returns the node's latest counters.
+    pub(super) fn stats(&self) -> MutexGuard<'_, LoopStats> {
+        self.stats.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -13,7 +13,7 @@ use std::path::{Component, Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::format::{Scenario, Sources};
-use crate::storage::run_directory::{REPORT, RESOLVED, RESULT, error_with_path, write_atomically};
+use crate::storage::files::{REPORT, RESOLVED, RESULT, error_with_path, write_atomically};
 use crate::syntax::message_text::sanitize_input;
 use zip::Entry;
 

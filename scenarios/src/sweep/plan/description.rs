@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 use sim_core::trace::MODEL_VERSION;
 
 use crate::format::{Amount, Dimension, Scenario, Value};
+use crate::sweep::theory::Theory;
 
 /// Sweep metadata, stored at the start of `sweep.json` and of each shard file. It depends only on the scenario file and
 /// the overrides.
@@ -70,16 +71,6 @@ pub struct NumericValues {
     pub unit: String,
     /// One number per axis value.
     pub numbers: Vec<f64>,
-}
-
-/// A theoretical prediction for a metric.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Theory {
-    /// An expression over the parameters. Empty if the source gives a table of values instead.
-    pub formula: String,
-    /// Citation. Empty for the message costs that `stormglass list protocols` prints.
-    #[serde(skip_serializing_if = "String::is_empty", default)]
-    pub source: String,
 }
 
 pub(super) fn describe(
