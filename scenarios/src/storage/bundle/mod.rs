@@ -4,7 +4,7 @@
 //! scenario references are stored under `files/`. Opening a bundle extracts it into the directory that holds all runs.
 //! The extracted bundle behaves like any other run directory.
 
-mod zip;
+mod archive;
 
 use std::fs;
 use std::io;
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::format::{Scenario, Sources};
 use crate::storage::files::{REPORT, RESOLVED, RESULT, error_with_path, write_atomically};
 use crate::syntax::message_text::sanitize_input;
-use zip::Entry;
+use archive::Entry;
 
 /// Name of the directory into which bundles are extracted. It is inside the directory that holds all runs.
 const BUNDLES_DIRECTORY: &str = "bundles";
@@ -109,7 +109,7 @@ pub fn pack(
         .iter()
         .map(|(_, content)| content.len())
         .sum::<usize>()
-        > zip::CONTENT_MAX
+        > archive::CONTENT_MAX
     {
         let reason = "cannot bundle a run larger than 1 GiB (`--trace messages` or `--trace-limit 512MiB` records less)";
         return Err(io::Error::other(format!(
@@ -117,7 +117,7 @@ pub fn pack(
             directory.display()
         )));
     }
-    Ok(zip::write(&entries))
+    archive::write(&entries)
 }
 
 fn read(path: &Path) -> io::Result<Vec<u8>> {
@@ -137,7 +137,7 @@ pub fn is_bundle(path: &Path) -> bool {
 /// Fails if the file cannot be read or is not a bundle. The error message includes the path.
 pub fn unpack(root: &Path, path: &Path) -> io::Result<PathBuf> {
     // Allow twice the content limit, to leave room for the archive's headers.
-    if fs::metadata(path).is_ok_and(|file| file.len() > 2 * zip::CONTENT_MAX as u64) {
+    if fs::metadata(path).is_ok_and(|file| file.len() > 2 * archive::CONTENT_MAX as u64) {
         let reason = "too large for a bundle, which holds at most 1 GiB";
         return Err(error_with_path(path, &io::Error::other(reason)));
     }
@@ -163,7 +163,7 @@ pub fn unpack(root: &Path, path: &Path) -> io::Result<PathBuf> {
 
 /// Decompresses a bundle in memory and checks that its files are safe to extract.
 fn parse(bytes: &[u8]) -> Result<Vec<Entry>, String> {
-    let mut entries = zip::read(bytes).map_err(|error| error.to_string())?;
+    let mut entries = archive::read(bytes).map_err(|error| error.to_string())?;
     // Other ZIP tools add entries for directories.
     entries.retain(|(name, _)| !name.ends_with('/'));
     let has_entry = |name: &str| entries.iter().any(|(entry_name, _)| entry_name == name);
@@ -222,9 +222,7 @@ mod tests {
         let bundle = |depth| {
             let path = "a/".repeat(depth) + "b";
             let names = [MANIFEST_FILE, RESOLVED, RESULT, REPORT, &path];
-            parse(&zip::write(
-                &names.map(|name| (name.to_owned(), Vec::new())),
-            ))
+            parse(&archive::write(&names.map(|name| (name.to_owned(), Vec::new()))).unwrap())
         };
         assert!(bundle(7).is_ok());
         assert!(
