@@ -7,8 +7,7 @@ use sim_core::kernel::property::{
     CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
 };
 
-use super::Port;
-use super::ledger::{LinkEvent, MessageEntry, MessageLedger};
+use super::ledger::{LinkEvent, MessageEntry, MessageLedger, Port};
 
 /// The number of sends that approximates "infinitely often" in a finite run.
 pub const MIN_SENDS: u32 = 100;

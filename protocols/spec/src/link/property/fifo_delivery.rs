@@ -8,8 +8,7 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
-use super::Port;
-use super::ledger::{LinkEvent, MessageLedger};
+use super::ledger::{LinkEvent, MessageLedger, Port};
 
 /// Checker for FIFO delivery (FPL4): if a process sends `m1` and then `m2` to the same receiver, the receiver does not
 /// deliver `m2` unless it has already delivered `m1`.

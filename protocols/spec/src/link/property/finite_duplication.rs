@@ -7,8 +7,7 @@ use sim_core::kernel::property::{
     CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
 };
 
-use super::Port;
-use super::ledger::{LinkEvent, MessageLedger};
+use super::ledger::{LinkEvent, MessageLedger, Port};
 
 /// Checker for finite duplication (FLL2): if a correct process sends a message a finite number of times, the receiver
 /// does not deliver it infinitely often.

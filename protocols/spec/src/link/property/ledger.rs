@@ -9,7 +9,7 @@ use core::fmt;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::port::Payload;
+use sim_core::kernel::port::{Link, Payload, Perfect};
 use sim_core::kernel::property::{
     CheckResult, Disruptions, FailurePattern, Moment, ObligationStatus, ObligationSummary,
     Observation, RunEnd,
@@ -17,7 +17,9 @@ use sim_core::kernel::property::{
 use sim_core::kernel::summary::{pluralize, summary};
 use sim_core::kernel::time::SimTime;
 
-use super::Port;
+/// The port that the checkers observe. All link guarantees have the same requests and indications, so using one port
+/// type compiles each checker only once.
+pub(super) type Port<M> = Link<M, Perfect>;
 
 /// A message with its sender and receiver. Identical messages share one ledger entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

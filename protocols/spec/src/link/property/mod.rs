@@ -30,15 +30,12 @@ use fair_loss::FairDelivery;
 pub use fair_loss::MIN_SENDS;
 use fifo_delivery::FifoDelivery;
 use finite_duplication::FiniteDuplication;
-use ledger::MessageLedger;
+use ledger::{MessageLedger, Port};
 use no_creation::NoCreation;
 use no_duplication::NoDuplication;
 use reliable_delivery::ReliableDelivery;
+pub use reliable_delivery::Senders;
 use stubborn_delivery::StubbornDelivery;
-
-/// The port that the checkers observe. All link guarantees have the same requests and indications, so using one port
-/// type compiles each checker only once.
-type Port<M> = Link<M, Perfect>;
 
 /// The properties that make up a link guarantee.
 pub trait Guarantees: Guarantee {
@@ -46,15 +43,6 @@ pub trait Guarantees: Guarantee {
     const GUARANTEED: &'static [PropertyInfo];
     /// The senders whose messages must be delivered.
     const SENDERS: Senders = Senders::Correct;
-}
-
-/// The senders that reliable delivery covers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Senders {
-    /// All correct processes.
-    Correct,
-    /// Correct processes that have never crashed. A logged link persists received messages, but not outgoing ones.
-    NeverCrashed,
 }
 
 const FAIR_LOSS: PropertyInfo = PropertyInfo {

@@ -6,8 +6,7 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
-use super::Port;
-use super::ledger::{LinkEvent, MessageLedger};
+use super::ledger::{LinkEvent, MessageLedger, Port};
 
 /// Checker for no creation (FLL3, SL2, PL3, LPL3, FPL3): if a process `q` delivers a message with sender `p`, then `p`
 /// previously sent that message to `q`.

@@ -6,8 +6,7 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
-use super::Port;
-use super::ledger::{LinkEvent, MessageLedger};
+use super::ledger::{LinkEvent, MessageLedger, Port};
 
 /// Checker for no duplication (PL2, LPL2, FPL2, AL2): no process delivers a message more than once.
 ///

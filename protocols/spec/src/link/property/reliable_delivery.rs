@@ -8,8 +8,16 @@ use sim_core::kernel::property::{
     CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
 };
 
-use super::ledger::{LinkEvent, LongestWait, MessageLedger};
-use super::{Port, Senders};
+use super::ledger::{LinkEvent, LongestWait, MessageLedger, Port};
+
+/// The senders that reliable delivery covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Senders {
+    /// All correct processes.
+    Correct,
+    /// Correct processes that have never crashed. A logged link persists received messages, but not outgoing ones.
+    NeverCrashed,
+}
 
 /// Checker for reliable delivery (PL1, LPL1, FPL1, AL1): if a correct process sends a message to a correct process, the
 /// receiver eventually delivers it. For LPL1, the sender must never have crashed.

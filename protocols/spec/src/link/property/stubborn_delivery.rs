@@ -7,8 +7,7 @@ use sim_core::kernel::property::{
     CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
 };
 
-use super::Port;
-use super::ledger::{LinkEvent, LongestWait, MessageLedger};
+use super::ledger::{LinkEvent, LongestWait, MessageLedger, Port};
 
 /// Checker for stubborn delivery (SL1): if a correct process sends a message once to a correct process, the receiver
 /// delivers it infinitely often.

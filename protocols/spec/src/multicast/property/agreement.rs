@@ -3,7 +3,7 @@
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
-use super::Port;
+use super::common::Port;
 use super::message_table::{DeliveryObligation, MAX_TIMED_DELIVERIES, MessageTable};
 
 /// Checks that if a correct process delivers a message, every correct process eventually delivers it. Uniform agreement

@@ -16,7 +16,7 @@ use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, Run
 use sim_core::kernel::summary::summary;
 
 use super::broadcast_queue::{BroadcastQueues, Dependency, QueuePosition};
-use super::{Port, order_held};
+use super::common::{Port, order_held};
 use crate::multicast::port::{Broadcast, Deliver};
 
 /// Checks FIFO or causal delivery order.

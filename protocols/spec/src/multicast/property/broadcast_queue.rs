@@ -13,7 +13,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{FailurePattern, Moment, Observation};
 
-use super::Port;
+use super::common::Port;
 
 /// One queue of unstable broadcasts per sender.
 #[derive(Clone, Debug, Hash)]

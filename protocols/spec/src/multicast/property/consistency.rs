@@ -11,7 +11,7 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::summary::summary;
 
-use super::Port;
+use super::common::Port;
 use super::message_table::DeliveryCounts;
 use crate::multicast::port::Deliver;
 

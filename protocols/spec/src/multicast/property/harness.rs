@@ -8,7 +8,7 @@ use sim_core::kernel::time::{SimDuration, SimTime};
 
 use crate::multicast::port::{Broadcast, Deliver};
 
-type Port = super::Port<u32>;
+type Port = super::common::Port<u32>;
 
 /// A checker under test, with integer payloads.
 pub(super) struct Harness<T> {

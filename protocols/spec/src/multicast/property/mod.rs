@@ -18,6 +18,7 @@
 mod agreement;
 mod broadcast_order;
 mod broadcast_queue;
+mod common;
 mod consistency;
 mod dissemination;
 #[cfg(test)]
@@ -35,7 +36,7 @@ mod validity;
 use alloc::boxed::Box;
 
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{Adapted, CheckResult, Property, PropertyInfo, PropertyKind};
+use sim_core::kernel::property::{Adapted, Property, PropertyInfo, PropertyKind};
 
 use super::port::{
     BestEffort, ByzantineReliable, CausalOrder, Consistent, FifoOrder, Multicast, Probabilistic,
@@ -43,6 +44,7 @@ use super::port::{
 };
 use agreement::Agreement;
 use broadcast_order::BroadcastOrder;
+use common::Port;
 use consistency::Consistency;
 pub use dissemination::Dissemination;
 pub use latency::DeliveryLatency;
@@ -53,10 +55,6 @@ use total_order::TotalOrderChecker;
 use totality::Totality;
 pub use validity::RequiredReceivers;
 use validity::Validity;
-
-/// The port that the checkers observe. Requests and indications are the same for every guarantee, so fixing one
-/// guarantee compiles each checker only once.
-type Port<P> = Multicast<P, Reliable>;
 
 /// The properties that make up a multicast guarantee.
 pub trait Guarantees: Guarantee {
@@ -281,10 +279,4 @@ pub fn checker<P: Payload, G: Guarantees>(
     };
     let adapted = Adapted::new(property, |request| Some(request), |delivery| Some(delivery));
     Some(Box::new(adapted))
-}
-
-/// Returns the result for an ordering property that held for `deliveries` deliveries. The property is not exercised
-/// unless some delivery was constrained by another message.
-fn order_held(deliveries: u64, is_exercised: bool) -> CheckResult {
-    CheckResult::held(if is_exercised { deliveries } else { 0 }, "delivery")
 }

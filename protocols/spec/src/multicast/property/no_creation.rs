@@ -10,7 +10,7 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::summary::summary;
 
-use super::Port;
+use super::common::Port;
 use crate::multicast::port::{Broadcast, Deliver};
 
 /// Checks that if a process delivers a message with sender p, then p previously broadcast that message.

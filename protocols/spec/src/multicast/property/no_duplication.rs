@@ -8,7 +8,7 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 
-use super::Port;
+use super::common::Port;
 use super::message_table::{MessageRecord, MessageTable};
 use crate::multicast::port::Deliver;
 

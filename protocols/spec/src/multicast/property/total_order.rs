@@ -18,7 +18,7 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::summary::summary;
 
-use super::{Port, order_held};
+use super::common::{Port, order_held};
 use crate::multicast::port::{Broadcast, Deliver};
 
 /// The number of recent deliveries that are stored per process, so that a violation can name the conflicting message.

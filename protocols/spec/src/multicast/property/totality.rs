@@ -8,8 +8,9 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
+use super::agreement::Agreement;
+use super::common::Port;
 use super::message_table::MessageTable;
-use super::{Agreement, Port};
 use crate::multicast::port::Deliver;
 
 /// Checks that if a correct process delivers a message for a broadcast, every correct process eventually delivers a

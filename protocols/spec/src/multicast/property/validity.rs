@@ -3,7 +3,7 @@
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
-use super::Port;
+use super::common::Port;
 use super::message_table::{DeliveryObligation, MessageTable};
 
 /// The processes that must deliver a message that a correct process broadcasts.

@@ -12,7 +12,7 @@ use sim_core::kernel::property::{
 use sim_core::kernel::summary::node_list;
 use sim_core::kernel::time::SimTime;
 
-use super::format_content;
+use super::content::format_content;
 use crate::register::port::{Register, RegisterOperation, Reply};
 
 /// A checker for convergence: after the last write request, all correct processes eventually hold the same content.

@@ -7,6 +7,7 @@
 //! A write that is requested at a Byzantine process never completes, and may take effect at any later time.
 
 mod calls;
+mod content;
 mod convergence;
 mod linearizability;
 mod metrics;
@@ -18,12 +19,9 @@ mod termination;
 mod tests;
 
 use alloc::boxed::Box;
-use alloc::string::String;
-use alloc::vec::Vec;
 
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
-use sim_core::kernel::summary::summary;
 
 use super::port::{Atomic, EventuallyConsistent, Register};
 pub use convergence::Convergence;
@@ -126,15 +124,4 @@ pub fn checker<V: Payload, G: Guarantee>(
         "convergence" => Box::new(Convergence::new(nodes)),
         _ => return None,
     })
-}
-
-/// Formats the content of a register for a violation message.
-fn format_content<V: Payload>(content: &[V]) -> String {
-    match content {
-        [] => "nothing".into(),
-        content => {
-            let values: Vec<String> = content.iter().map(summary).collect();
-            values.join(" | ")
-        }
-    }
 }

@@ -11,7 +11,7 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::summary::summary;
 
-use super::format_content;
+use super::content::format_content;
 use crate::register::port::{Register, RegisterOperation, Reply};
 
 /// The set of earlier values that must not override a write.

@@ -8,7 +8,7 @@ use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
 use super::calls::{OperationEvent, OperationTracker};
-use super::format_content;
+use super::content::format_content;
 use crate::register::port::{Register, RegisterOperation, Reply};
 
 /// The maximum number of written values to track. Reads that return an evicted value are not checked.

@@ -8,7 +8,7 @@ use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 
 use super::calls::{Call, OperationEvent, OperationTracker};
-use super::format_content;
+use super::content::format_content;
 use crate::register::port::{Register, RegisterOperation, Reply};
 
 /// A checker for regularity (ONRR2): a read returns the last value written, or the value of a concurrent write.

@@ -1,0 +1,135 @@
+//! Metrics and their measured values.
+
+use std::collections::BTreeMap;
+
+use super::RunEnd;
+use crate::kernel::histogram::Histogram;
+use crate::kernel::id::NodeId;
+use crate::kernel::time::SimDuration;
+
+/// The definition of a metric that is measured at a port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Metric {
+    /// The name used in assertions, such as `residue`.
+    pub name: &'static str,
+    /// The type of value that the metric has in one run.
+    pub kind: MetricKind,
+    /// The meaning of the metric over a time window.
+    pub windowing: Windowing,
+    /// A short description.
+    pub description: &'static str,
+}
+
+impl Metric {
+    /// Defines a metric with one number per run: a count or a ratio.
+    #[must_use]
+    pub const fn number(name: &'static str, description: &'static str) -> Metric {
+        Metric::new(name, MetricKind::Number, description)
+    }
+
+    /// Defines a metric with many duration samples per run, such as a latency.
+    #[must_use]
+    pub const fn durations(name: &'static str, description: &'static str) -> Metric {
+        Metric::new(name, MetricKind::Durations, description)
+    }
+
+    /// Defines a gauge, which a protocol sets with [`Effects::gauge`](crate::kernel::protocol::Effects::gauge).
+    #[must_use]
+    pub const fn gauge(name: &'static str, description: &'static str) -> Metric {
+        Metric::new(name, MetricKind::Gauge, description)
+    }
+
+    const fn new(name: &'static str, kind: MetricKind, description: &'static str) -> Metric {
+        let windowing = Windowing::Delta;
+        Metric {
+            name,
+            kind,
+            windowing,
+            description,
+        }
+    }
+
+    /// Returns a copy with a different meaning over time windows.
+    #[must_use]
+    pub const fn with_windowing(self, windowing: Windowing) -> Metric {
+        Metric { windowing, ..self }
+    }
+}
+
+/// The way a metric is evaluated over a time window, as in `success_ratio after 20s`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Windowing {
+    /// The metric counts only the events within the window.
+    Delta,
+    /// The metric takes its value at the end of the window.
+    LastValue,
+    /// The metric is defined only for a whole run.
+    WholeRun,
+}
+
+/// The type of value that a metric has in one run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetricKind {
+    /// A single number: any [`MeasuredValue`] except [`MeasuredValue::Durations`].
+    Number,
+    /// A histogram of durations ([`MeasuredValue::Durations`]). Assertions select a statistic, as in
+    /// `p99(delivery_latency)`.
+    Durations,
+    /// A value that changes over time. Assertions select its `min`, `mean` or `max`.
+    Gauge,
+}
+
+/// The measured value of one metric.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Measurement {
+    /// The name of the metric, such as `residue`.
+    pub name: &'static str,
+    /// The measured value.
+    pub value: MeasuredValue,
+}
+
+/// The raw data of a measurement.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum MeasuredValue {
+    /// A count.
+    Count(u64),
+    /// A count for each ordered pair of nodes, such as the false suspicions of one node by another.
+    CountPerPair(BTreeMap<(NodeId, NodeId), u64>),
+    /// A ratio of two counts.
+    Ratio {
+        /// The numerator.
+        numerator: u64,
+        /// The denominator, which is never zero.
+        denominator: u64,
+    },
+    /// A ratio over the nodes that are currently correct, such as the fraction of expected deliveries that occurred.
+    ///
+    /// When a node crashes, its earlier contributions are removed from both counts. The value for a time window
+    /// therefore cannot be computed from the ratios at the window's start and end. Windows use `cumulative` instead.
+    RatioOverCorrect {
+        /// The numerator.
+        numerator: u64,
+        /// The denominator, which is never zero.
+        denominator: u64,
+        /// The numerator and denominator accumulated over the nodes that were correct at the time of each event.
+        /// Neither ever decreases.
+        cumulative: (u64, u64),
+    },
+    /// A histogram of durations.
+    Durations(Histogram),
+}
+
+impl Measurement {
+    /// Returns the average rate per second over the whole run, or `None` if the run took no time or the count is too
+    /// large.
+    #[must_use]
+    pub fn per_second(name: &'static str, count: u64, end: &RunEnd) -> Option<Measurement> {
+        let numerator = count.checked_mul(SimDuration::from_secs(1).as_nanos())?;
+        let denominator = end.at.as_nanos();
+        let value = MeasuredValue::Ratio {
+            numerator,
+            denominator,
+        };
+        (denominator > 0).then_some(Measurement { name, value })
+    }
+}
