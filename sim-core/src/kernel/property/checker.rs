@@ -23,6 +23,12 @@ pub trait Property<P: Port>: Fork<P> {
     fn finish(&mut self, end: &RunEnd) -> CheckResult;
 }
 
+/// A [`Property`] whose states can be compared, so that a search can recognize a state that it has
+/// already visited. See [`Ignored`](super::Ignored).
+pub trait Checker<P: Port>: Property<P> + Clone + Eq + Hash + 'static {}
+
+impl<P: Port, T: Property<P> + Clone + Eq + Hash + 'static> Checker<P> for T {}
+
 /// Object-safe versions of `Clone` and `Hash` for a boxed property. This trait is implemented for every property that
 /// derives both.
 #[diagnostic::on_unimplemented(note = "add `#[derive(Clone, Hash)]` to `{Self}`")]

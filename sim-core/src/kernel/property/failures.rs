@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Moment, Observation};
+use super::{Ignored, Moment, Observation};
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Port;
 
@@ -22,11 +22,12 @@ pub struct FailurePattern {
     histories: BTreeMap<NodeId, FailureHistory>,
 }
 
-/// The faults and membership changes of one node.
+/// The faults and membership changes of one node. The moments of recoveries and joins are logical
+/// state, because verdicts depend on their order relative to other events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct FailureHistory {
     /// The moment the node went down, if it is currently down.
-    down_since: Option<Moment>,
+    down_since: Option<Ignored<Moment>>,
     /// Whether the node is currently not a member.
     is_absent: bool,
     /// Whether the node has ever crashed.
@@ -36,11 +37,11 @@ struct FailureHistory {
     /// The most recent join.
     last_join: Option<Moment>,
     /// The first deviation from the algorithm.
-    first_deviation: Option<Moment>,
+    first_deviation: Option<Ignored<Moment>>,
     /// The first omitted message.
-    first_omission: Option<Moment>,
+    first_omission: Option<Ignored<Moment>>,
     /// The moment the node was excluded from the property.
-    excluded_since: Option<Moment>,
+    excluded_since: Option<Ignored<Moment>>,
 }
 
 impl FailurePattern {
@@ -67,7 +68,7 @@ impl FailurePattern {
             }
             Observation::Crashed(node) => {
                 let history = self.histories.entry(node).or_default();
-                history.down_since = Some(moment);
+                history.down_since = Some(Ignored(moment));
                 history.has_crashed |= !history.is_absent;
             }
             Observation::Recovered(node) => {
@@ -80,14 +81,14 @@ impl FailurePattern {
             }
             Observation::Byzantine(node) => {
                 let history = self.histories.entry(node).or_default();
-                history.first_deviation.get_or_insert(moment);
+                history.first_deviation.get_or_insert(Ignored(moment));
             }
             Observation::Omitted(node) => {
                 let history = self.histories.entry(node).or_default();
-                history.first_omission.get_or_insert(moment);
+                history.first_omission.get_or_insert(Ignored(moment));
             }
             Observation::Excluded(node) => {
-                self.histories.entry(node).or_default().excluded_since = Some(moment);
+                self.histories.entry(node).or_default().excluded_since = Some(Ignored(moment));
             }
         }
         true
@@ -120,7 +121,7 @@ impl FailurePattern {
         } = self.history(node);
         [down_since, first_deviation, first_omission, excluded_since]
             .into_iter()
-            .flatten()
+            .filter_map(|since| Some(since?.0))
             .min()
     }
 
@@ -230,7 +231,7 @@ impl FailurePattern {
             .histories
             .iter()
             .filter(|(_, history)| !history.is_absent);
-        crashed.filter_map(|(node, history)| Some((*node, history.down_since?)))
+        crashed.filter_map(|(node, history)| Some((*node, history.down_since?.0)))
     }
 }
 

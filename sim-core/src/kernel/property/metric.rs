@@ -120,16 +120,35 @@ pub enum MeasuredValue {
 }
 
 impl Measurement {
-    /// Returns the average rate per second over the whole run, or `None` if the run took no time or the count is too
-    /// large.
+    /// Returns a count.
     #[must_use]
-    pub fn per_second(name: &'static str, count: u64, end: &RunEnd) -> Option<Measurement> {
-        let numerator = count.checked_mul(SimDuration::from_secs(1).as_nanos())?;
-        let denominator = end.at.as_nanos();
+    pub const fn count(name: &'static str, count: u64) -> Measurement {
+        let value = MeasuredValue::Count(count);
+        Measurement { name, value }
+    }
+
+    /// Returns a copy of a histogram of durations.
+    #[must_use]
+    pub fn durations(name: &'static str, durations: &Histogram) -> Measurement {
+        let value = MeasuredValue::Durations(durations.clone());
+        Measurement { name, value }
+    }
+
+    /// Returns a ratio, or `None` if the denominator is zero.
+    #[must_use]
+    pub fn ratio(name: &'static str, numerator: u64, denominator: u64) -> Option<Measurement> {
         let value = MeasuredValue::Ratio {
             numerator,
             denominator,
         };
         (denominator > 0).then_some(Measurement { name, value })
+    }
+
+    /// Returns the average rate per second over the whole run, or `None` if the run took no time or the count is too
+    /// large.
+    #[must_use]
+    pub fn per_second(name: &'static str, count: u64, end: &RunEnd) -> Option<Measurement> {
+        let numerator = count.checked_mul(SimDuration::from_secs(1).as_nanos())?;
+        Measurement::ratio(name, numerator, end.at.as_nanos())
     }
 }

@@ -6,13 +6,16 @@
 //!
 //! # Writing a custom checker
 //!
-//! A checker is a type that implements [`Property`] for a port. These helpers cover the common needs:
+//! Most properties fit one of two combinators: [`always`] for safety and [`leads_to`] for liveness. Any other checker is
+//! a type that implements [`Property`] for a port. These helpers cover the common needs:
 //!
 //! * [`FailurePattern`] tracks which nodes are correct and which are Byzantine.
 //! * [`Obligations`] tracks pending liveness obligations and reports missed deadlines. If the obligations depend on
 //!   which nodes are correct at the end of the run, use [`RunEnd::obligation_status`] and [`ObligationSummary`]
 //!   instead.
 //! * [`CheckResult::held`] reports that a safety property held, and [`Violation::new`] reports a violation.
+//! * [`Stopwatch`] measures the time between two events.
+//! * [`Ignored`] keeps event numbers and times out of the logical state.
 //! * [`Adapted`] runs a checker on a port other than the one it was written for.
 //!
 //! The following checker verifies that every request for a number gets a response with the same number:
@@ -21,7 +24,7 @@
 //! use sim_core::kernel::id::NodeId;
 //! use sim_core::kernel::port::Port;
 //! use sim_core::kernel::property::{
-//!     Disruptions, RunEnd, Observation, FailurePattern, CheckResult, Moment, Obligations, Property, Violation,
+//!     CheckResult, Disruptions, Exempt, Moment, Observation, Property, RunEnd, Violation, leads_to,
 //! };
 //! use sim_core::kernel::time::{SimTime, SimDuration};
 //!
@@ -33,47 +36,23 @@
 //!     type Indication = u64;
 //! }
 //!
-//! /// Every request at a correct node gets a response, and there are no unsolicited responses.
-//! #[derive(Clone, Default, Hash)]
-//! struct EchoChecker {
-//!     failures: FailurePattern,
-//!     requests: Obligations<(NodeId, u64)>,
-//!     responses: u64,
-//! }
-//!
-//! impl Property<Echo> for EchoChecker {
-//!     fn observe(&mut self, moment: Moment, observation: &Observation<'_, Echo>) -> Result<(), Violation> {
-//!         self.failures.observe(moment, observation);
-//!         match *observation {
-//!             Observation::Requested(node, _) | Observation::Indicated(node, _)
-//!                 if self.failures.is_untrusted(node) => {}
-//!             Observation::Requested(node, n) => self.requests.add((node, *n), moment, node, ()),
-//!             Observation::Indicated(node, n) => {
-//!                 if !self.requests.discharge(&(node, *n), moment) {
-//!                     let message = format!("node {} got an unsolicited response {n}", node.0);
-//!                     return Err(Violation::new(moment, &[node], message));
-//!                 }
-//!                 self.responses += 1;
-//!             }
-//!             Observation::Crashed(node) | Observation::Byzantine(node) | Observation::Excluded(node) => self.requests.cancel_for_node(node),
-//!             Observation::Omitted(node) => self.requests.exempt(node),
-//!             Observation::Disrupted(until) => self.requests.suspend(moment, until),
-//!             Observation::Absent(_) | Observation::Recovered(_) | Observation::Healed => (),
-//!         }
-//!         Ok(())
-//!     }
-//!
-//!     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-//!         let held = CheckResult::held(self.responses, "response");
-//!         self.requests.finish(end, "request", held, |(node, n), _, status| {
-//!             let outcome = status.describe("got a response", "got no response");
-//!             format!("request {n} at node {} {outcome}", node.0)
-//!         })
-//!     }
-//! }
+//! let mut checker = leads_to::<Echo, (NodeId, u64), (), _>(
+//!     "request",
+//!     Exempt::Faulty,
+//!     (),
+//!     |pending, (), cx, observation| match *observation {
+//!         Observation::Requested(node, n) => pending.add((node, *n), cx.moment, node, ()),
+//!         Observation::Indicated(node, n) => cx.count_if(pending.discharge(&(node, *n), cx.moment)),
+//!         _ => (),
+//!     },
+//!     |(node, n), _, status| {
+//!         let outcome = status.describe("got a response", "got no response");
+//!         format!("request {n} at node {} {outcome}", node.0)
+//!     },
+//! );
 //!
 //! // In a simulation, the engine supplies these observations.
-//! let (mut checker, ms) = (EchoChecker::default(), |ms| SimTime::ZERO.after(SimDuration::from_millis(ms)));
+//! let ms = |ms| SimTime::ZERO.after(SimDuration::from_millis(ms));
 //! for (event, n) in [(1, 7), (2, 8), (3, 9)] {
 //!     checker.observe(Moment { at: ms(event), event }, &Observation::Requested(NodeId(0), &n))?;
 //! }
@@ -95,10 +74,12 @@
 
 mod adapted;
 mod checker;
+mod combinators;
 mod disruptions;
 mod exclude_nodes;
 mod exemptions;
 mod failures;
+mod ignored;
 mod info;
 mod metric;
 mod most_nodes;
@@ -107,19 +88,23 @@ mod observation;
 mod quiescence;
 mod result;
 mod run_end;
+mod stopwatch;
 
 pub use super::time::Moment;
 pub use adapted::Adapted;
-pub use checker::{Fork, Property};
+pub use checker::{Checker, Fork, Property};
+pub use combinators::{Context, always, leads_to};
 pub use disruptions::Disruptions;
 pub use exclude_nodes::ExcludeNodes;
 pub use exemptions::ReportExemptions;
 pub use failures::FailurePattern;
+pub use ignored::Ignored;
 pub use info::{PropertyInfo, PropertyKind};
 pub use metric::{MeasuredValue, Measurement, Metric, MetricKind, Windowing};
 pub use most_nodes::MostNodes;
-pub use obligations::{Obligation, ObligationStatus, ObligationSummary, Obligations};
+pub use obligations::{Exempt, Obligation, ObligationStatus, ObligationSummary, Obligations};
 pub use observation::Observation;
 pub use quiescence::Quiescence;
 pub use result::{CheckResult, Violation};
 pub use run_end::RunEnd;
+pub use stopwatch::Stopwatch;

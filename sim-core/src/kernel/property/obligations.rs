@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResult, Disruptions, Moment, RunEnd, Violation};
+use super::{CheckResult, Disruptions, Ignored, Moment, Observation, RunEnd, Violation};
 use crate::kernel::id::NodeId;
+use crate::kernel::port::Port;
 use crate::kernel::time::{SimDuration, SimTime};
 
 /// The status of an obligation at the end of a run.
@@ -124,11 +125,23 @@ impl ObligationSummary {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Obligation<N = ()> {
     /// The event that created the obligation.
-    pub since: Moment,
+    pub since: Ignored<Moment>,
     /// The node that must produce or receive the response.
     pub node: NodeId,
     /// Additional data for the checker.
     pub data: N,
+}
+
+/// The nodes whose obligations are canceled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Exempt {
+    /// Nodes that become Byzantine or are excluded.
+    Untrusted,
+    /// Untrusted nodes, and nodes that omit a message. Obligations survive a crash.
+    UntrustedOrOmitting,
+    /// Untrusted nodes, nodes that omit a message and nodes that crash. After a recovery, new
+    /// obligations apply again.
+    Faulty,
 }
 
 /// The pending obligations of a run, indexed by key.
@@ -140,9 +153,9 @@ pub struct Obligation<N = ()> {
 pub struct Obligations<K, N = ()> {
     pending: BTreeMap<K, Obligation<N>>,
     /// The discharged obligation with the longest undisrupted wait, and when it was discharged.
-    slowest: Option<(K, Obligation<N>, SimTime)>,
-    longest_wait: SimDuration,
-    disruptions: Disruptions,
+    slowest: Ignored<Option<(K, Obligation<N>, SimTime)>>,
+    longest_wait: Ignored<SimDuration>,
+    disruptions: Ignored<Disruptions>,
     exempt: BTreeSet<NodeId>,
 }
 
@@ -158,15 +171,15 @@ impl<K, N> Obligations<K, N> {
     pub const fn new() -> Self {
         Obligations {
             pending: BTreeMap::new(),
-            slowest: None,
-            longest_wait: SimDuration::ZERO,
-            disruptions: Disruptions::new(),
+            slowest: Ignored(None),
+            longest_wait: Ignored(SimDuration::ZERO),
+            disruptions: Ignored(Disruptions::new()),
             exempt: BTreeSet::new(),
         }
     }
 
-    /// Suspends deadlines from `moment` to `until`. Call this for every
-    /// [`Observation::Disrupted`](super::Observation::Disrupted).
+    /// Suspends deadlines from `moment` to `until`. [`observe`](Self::observe) calls this for every
+    /// [`Observation::Disrupted`].
     pub fn suspend(&mut self, moment: Moment, until: SimTime) {
         self.disruptions.add(moment.at, until);
     }
@@ -179,9 +192,29 @@ impl<K, N> Obligations<K, N> {
 }
 
 impl<K: Ord, N> Obligations<K, N> {
+    /// Handles a fault: cancels the obligations of an `exempt` node, or suspends the deadlines during
+    /// a temporary fault. Ignores all other observations.
+    pub fn observe<P: Port>(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+        exempt: Exempt,
+    ) {
+        match *observation {
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
+                self.cancel_for_node(node)
+            }
+            Observation::Omitted(node) if exempt != Exempt::Untrusted => self.exempt(node),
+            Observation::Crashed(node) if exempt == Exempt::Faulty => self.cancel_for_node(node),
+            Observation::Disrupted(until) => self.suspend(moment, until),
+            _ => (),
+        }
+    }
+
     /// Adds an obligation. Does nothing if one with the same key is already pending or if `node` is exempt.
     pub fn add(&mut self, key: K, since: Moment, node: NodeId, data: N) {
         if !self.exempt.contains(&node) {
+            let since = Ignored(since);
             let obligation = Obligation { since, node, data };
             self.pending.entry(key).or_insert(obligation);
         }
@@ -199,9 +232,9 @@ impl<K: Ord, N> Obligations<K, N> {
             return false;
         };
         let wait = self.disruptions.longest_wait(done.since.at, moment.at);
-        if self.slowest.is_none() || wait > self.longest_wait {
-            self.slowest = Some((key, done, moment.at));
-            self.longest_wait = wait;
+        if self.slowest.is_none() || wait > *self.longest_wait {
+            *self.slowest = Some((key, done, moment.at));
+            *self.longest_wait = wait;
         }
         true
     }
@@ -253,7 +286,7 @@ impl<K: Ord, N> Obligations<K, N> {
         let mut add = |key, obligation: &Obligation<N>, discharged| {
             let status = end.obligation_status(obligation.since.at, discharged);
             let message = || describe(key, obligation, status);
-            summary.add(obligation.since, status, &[obligation.node], &message);
+            summary.add(*obligation.since, status, &[obligation.node], &message);
             status == ObligationStatus::Violated
         };
         let mut is_violated = false;

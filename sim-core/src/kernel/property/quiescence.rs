@@ -1,7 +1,8 @@
 //! The `quiescent` property.
 
 use super::{
-    CheckResult, Moment, Observation, Property, PropertyInfo, PropertyKind, RunEnd, Violation,
+    CheckResult, Ignored, Moment, Observation, Property, PropertyInfo, PropertyKind, RunEnd,
+    Violation,
 };
 use crate::kernel::port::Port;
 use crate::kernel::time::SimTime;
@@ -11,7 +12,7 @@ use crate::kernel::time::SimTime;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Quiescence {
     /// The most recent request or fault.
-    last_disturbance: Option<Moment>,
+    last_disturbance: Ignored<Option<Moment>>,
 }
 
 impl Quiescence {
@@ -31,7 +32,7 @@ impl<P: Port> Property<P> for Quiescence {
         observation: &Observation<'_, P>,
     ) -> Result<(), Violation> {
         if !matches!(observation, Observation::Indicated(..)) {
-            self.last_disturbance = Some(moment);
+            *self.last_disturbance = Some(moment);
         }
         Ok(())
     }
