@@ -22,6 +22,7 @@ pub mod lease;
 pub mod link;
 pub mod messaging;
 pub mod multicast;
+mod property_table;
 pub mod publish_subscribe;
 pub mod register;
 pub mod replicated_log;

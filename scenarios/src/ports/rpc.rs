@@ -191,11 +191,11 @@ impl PortSpec for Rpc<Services> {
         vec![
             MetricSpec {
                 metrics: CallMetrics::METRICS,
-                observer: |_, _| Box::new(CallMetrics::new()),
+                observer: |_, _| Box::new(CallMetrics::default()),
             },
             MetricSpec {
-                metrics: Latency::<Services>::METRICS,
-                observer: |_, _| Box::new(Latency::<Services>::new()),
+                metrics: Latency::METRICS,
+                observer: |_, _| Box::new(Latency::default()),
             },
             MetricSpec {
                 metrics: Availability::METRICS,

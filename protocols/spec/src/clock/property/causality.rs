@@ -15,7 +15,7 @@ use crate::clock::port::{Clocked, Indication};
 const EVENTS_MAX: usize = 1_024;
 
 /// The causal history of a group of processes.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Causality<P, T> {
     events: Vec<StampedEvent<P, T>>,
     /// The index of each process's latest event.
@@ -29,7 +29,7 @@ pub(super) struct Causality<P, T> {
 }
 
 /// A timestamped broadcast or delivery event.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct StampedEvent<P, T> {
     pub(super) node: NodeId,
     pub(super) indication: Indication<P, T>,

@@ -26,7 +26,7 @@ pub enum Rule {
 /// [`Rule::Characterizes`], the timestamps of concurrent events must also be incomparable.
 ///
 /// The checker compares every pair among the first 1,024 events, except for events of Byzantine and excluded processes.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ClockCondition<P, T> {
     rule: Rule,
     history: Causality<P, T>,

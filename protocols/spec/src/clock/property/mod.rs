@@ -12,33 +12,29 @@ mod clock_condition;
 use alloc::boxed::Box;
 
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{Adapted, Property, PropertyInfo, PropertyKind};
+use sim_core::kernel::property::{Adapted, Property, PropertyInfo};
 
 use super::Timestamp;
 use super::port::{Clocked, Indication};
 use crate::multicast::property::{self as of_multicast, Guarantees};
+use crate::property_table::properties;
 pub use clock_condition::{ClockCondition, Rule};
-
-const CONSISTENT: PropertyInfo = PropertyInfo {
-    name: "consistent_with_causality",
-    number: "",
-    kind: PropertyKind::Safety,
-    description: "Clock condition: if one event happened before another, it has the smaller timestamp.",
-};
-
-const CHARACTERIZES: PropertyInfo = PropertyInfo {
-    name: "characterizes_causality",
-    number: "",
-    kind: PropertyKind::Safety,
-    description: "One event has a smaller timestamp than another if and only if it happened before the other.",
-};
 
 /// Returns the properties that a scenario can assert for a timestamped multicast: first those of the timestamps, then
 /// those of the multicast.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
-    [CONSISTENT, CHARACTERIZES]
-        .into_iter()
-        .chain(of_multicast::assertable::<G>())
+    let of_timestamps = OF_TIMESTAMPS.iter().copied();
+    of_timestamps.chain(of_multicast::assertable::<G>())
+}
+
+properties! {
+    const OF_TIMESTAMPS;
+    fn timestamp_checker<P: Payload, T: Timestamp, G: Guarantees>() -> Clocked<P, T, G>;
+
+    Safety consistent_with_causality => ClockCondition::new(Rule::Consistent),
+        "Clock condition: if one event happened before another, it has the smaller timestamp.";
+    Safety characterizes_causality => ClockCondition::new(Rule::Characterizes),
+        "One event has a smaller timestamp than another if and only if it happened before the other.";
 }
 
 /// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
@@ -47,21 +43,16 @@ pub fn checker<P: Payload, T: Timestamp, G: Guarantees>(
     name: &str,
     nodes: u32,
 ) -> Option<Box<dyn Property<Clocked<P, T, G>>>> {
-    Some(match name {
-        "consistent_with_causality" => Box::new(ClockCondition::new(Rule::Consistent)),
-        "characterizes_causality" => Box::new(ClockCondition::new(Rule::Characterizes)),
+    timestamp_checker(name).or_else(|| {
         // Properties of the underlying multicast use the multicast checkers, which observe the deliveries without
         // timestamps.
-        name => {
-            let property = of_multicast::checker::<P, G>(name, nodes)?;
-            Box::new(Adapted::new(
-                property,
-                |request| Some(request),
-                |indication| match indication {
-                    Indication::Delivered { message, .. } => Some(message),
-                    Indication::Broadcast(_) => None,
-                },
-            ))
-        }
+        Some(Box::new(Adapted::new(
+            of_multicast::checker::<P, G>(name, nodes)?,
+            |request| Some(request),
+            |indication| match indication {
+                Indication::Delivered { message, .. } => Some(message),
+                Indication::Broadcast(_) => None,
+            },
+        )))
     })
 }

@@ -6,7 +6,7 @@ use alloc::format;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Payload, Port};
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+    Checker, FailurePattern, Ignored, Moment, Observation, Violation, always,
 };
 use sim_core::kernel::summary::summary;
 
@@ -17,92 +17,53 @@ use crate::consensus::port::Decide;
 ///
 /// The property is checked on every prefix of the run. A process counts as correct until it crashes, because the run up
 /// to then could also have continued without the crash. The process is correct again after it recovers.
-#[derive(Clone, Debug, Hash)]
-pub struct Agreement<V> {
-    /// Whether the decisions of processes that crash or omit messages also count.
-    uniform: bool,
-    failures: FailurePattern,
-    /// The values that each process has decided, each with the moment of its latest decision. A process has several
-    /// values only if it has violated integrity.
-    decided: BTreeMap<NodeId, BTreeMap<V, Moment>>,
+pub(super) fn agreement<V: Payload, P: Port<Indication = Decide<V>>>() -> impl Checker<P> {
+    agreement_among::<V, P>(FailurePattern::is_correct)
 }
 
-impl<V> Agreement<V> {
-    /// Creates a checker for agreement among correct processes.
-    #[must_use]
-    pub const fn among_correct() -> Self {
-        Agreement::new(false)
-    }
-
-    /// Creates a checker for uniform agreement, which covers all processes that are neither Byzantine nor excluded.
-    #[must_use]
-    pub const fn uniform() -> Self {
-        Agreement::new(true)
-    }
-
-    const fn new(uniform: bool) -> Self {
-        Agreement {
-            uniform,
-            failures: FailurePattern::new(),
-            decided: BTreeMap::new(),
-        }
-    }
+/// Checker for uniform agreement, which covers all processes that are neither Byzantine nor excluded.
+pub(crate) fn uniform_agreement<V: Payload, P: Port<Indication = Decide<V>>>() -> impl Checker<P> {
+    agreement_among::<V, P>(|failures, node| !failures.is_untrusted(node))
 }
 
-impl<V: Payload> Agreement<V> {
-    /// Returns a violation if `node` and another process that the property covers have decided differently.
-    fn check(&self, node: NodeId) -> Result<(), Violation> {
-        let is_covered = |node: NodeId| match self.uniform {
-            true => !self.failures.is_untrusted(node),
-            false => self.failures.is_correct(node),
-        };
-        let Some(own) = self.decided.get(&node).filter(|_| is_covered(node)) else {
-            return Ok(());
-        };
-        let conflict = own.iter().find_map(|(value, at)| {
-            let mut others = self.decided.iter();
-            others.find_map(|(other, values)| {
-                let theirs = values.iter().find(|(theirs, _)| *theirs != value)?;
-                (*other != node && is_covered(*other)).then_some((value, at, other, theirs))
-            })
-        });
-        let Some((value, at, other, (theirs, before))) = conflict else {
-            return Ok(());
-        };
-        let (value, theirs) = (summary(value), summary(theirs));
-        let message = format!(
-            "node {} decided {value}, and node {} {theirs}",
-            node.0, other.0
-        );
-        Err(Violation {
-            conflicts_with: Some(*before),
-            ..Violation::new(*at, &[node, *other], message)
-        })
-    }
-}
-
-impl<V: Payload, P: Port<Indication = Decide<V>>> Property<P> for Agreement<V> {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, P>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
-        match observation {
-            Observation::Indicated(node, Decide(value)) if !self.failures.is_untrusted(*node) => {
-                let values = self.decided.entry(*node).or_default();
-                values.insert(value.clone(), moment);
-                self.check(*node)
+fn agreement_among<V: Payload, P: Port<Indication = Decide<V>>>(
+    is_covered: fn(&FailurePattern, NodeId) -> bool,
+) -> impl Checker<P> {
+    // The values that each process has decided, each with the moment of its latest decision. A
+    // process has several values only if it has violated integrity.
+    let decided = BTreeMap::<NodeId, BTreeMap<V, Ignored<Moment>>>::new();
+    always::<P, _>("decision", decided, move |decided, cx, observation| {
+        let node = match *observation {
+            Observation::Indicated(node, Decide(value)) => {
+                cx.count_if(!decided.contains_key(&node));
+                let values = decided.entry(node).or_default();
+                values.insert(value.clone(), Ignored(cx.moment));
+                node
             }
             // The process is correct again, so its earlier decisions count again.
-            Observation::Recovered(node) if self.failures.is_correct(*node) => self.check(*node),
-            _ => Ok(()),
+            Observation::Recovered(node) if cx.failures.is_correct(node) => node,
+            _ => return Ok(()),
+        };
+        let own = decided.get(&node).filter(|_| is_covered(cx.failures, node));
+        for (value, at) in own.into_iter().flatten() {
+            for (other, values) in decided.iter().filter(|(other, _)| **other != node) {
+                if let Some((theirs, before)) = values.iter().find(|(theirs, _)| *theirs != value)
+                    && is_covered(cx.failures, *other)
+                {
+                    let (value, theirs) = (summary(value), summary(theirs));
+                    let message = format!(
+                        "node {} decided {value}, and node {} {theirs}",
+                        node.0, other.0
+                    );
+                    return Err(Violation {
+                        conflicts_with: Some(before.0),
+                        ..Violation::new(at.0, &[node, *other], message)
+                    });
+                }
+            }
         }
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.decided.len() as u64, "decision")
-    }
+        Ok(())
+    })
 }
 
 #[cfg(test)]

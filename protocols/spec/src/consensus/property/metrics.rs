@@ -7,15 +7,14 @@ use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Payload, Port};
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::time::SimTime;
 
 use crate::consensus::port::{Decide, Propose};
 
 /// An observer that measures the time from the first proposal in the run to the first decision of each process.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ConsensusMetrics {
     first_proposal: Option<SimTime>,
     decided: BTreeSet<NodeId>,
@@ -52,9 +51,9 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![Measurement {
-            name: "decision_time",
-            value: MeasuredValue::Durations(self.decision_times.clone()),
-        }])
+        CheckResult::Measured(vec![Measurement::durations(
+            "decision_time",
+            &self.decision_times,
+        )])
     }
 }

@@ -9,17 +9,17 @@ mod metrics;
 mod termination;
 mod validity;
 
-use alloc::boxed::Box;
-
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
+use sim_core::kernel::property::PropertyInfo;
 
 use super::port::{Consensus, Randomized, Uniform};
-pub use agreement::Agreement;
-pub use integrity::Integrity;
+use crate::property_table::properties;
+use agreement::agreement;
+pub(crate) use agreement::uniform_agreement;
+pub(crate) use integrity::integrity;
 pub use metrics::ConsensusMetrics;
 pub use termination::{Termination, TerminationTrigger};
-pub use validity::Validity;
+use validity::validity;
 
 /// The properties that make up a consensus guarantee.
 pub trait Guarantees: Guarantee {
@@ -45,60 +45,25 @@ impl Guarantees for Randomized {
     ];
 }
 
-/// Randomized consensus terminates with probability 1. A single run cannot show a probability, so uniform and
-/// randomized consensus use the same check.
-const TERMINATION: PropertyInfo = PropertyInfo {
-    name: "termination",
-    number: "C1",
-    kind: PropertyKind::Liveness,
-    description: "Once a correct process has proposed, every correct process eventually decides.",
-};
-
-const VALIDITY: PropertyInfo = PropertyInfo {
-    name: "validity",
-    number: "C2",
-    kind: PropertyKind::Safety,
-    description: "If a process decides a value, some process has proposed it.",
-};
-
-const INTEGRITY: PropertyInfo = PropertyInfo {
-    name: "integrity",
-    number: "C3",
-    kind: PropertyKind::Safety,
-    description: "No process decides twice. Repeating a logged decision at recovery does not count.",
-};
-
-const AGREEMENT: PropertyInfo = PropertyInfo {
-    name: "agreement",
-    number: "C4",
-    kind: PropertyKind::Safety,
-    description: "No two correct processes decide differently.",
-};
-
-const UNIFORM_AGREEMENT: PropertyInfo = PropertyInfo {
-    name: "uniform_agreement",
-    number: "UC4",
-    kind: PropertyKind::Safety,
-    description: "No two processes, correct or faulty, decide differently.",
-};
-
 /// Returns the properties that a scenario can assert for consensus: first those that `G` guarantees, then the others.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
-    PropertyInfo::assertable(G::GUARANTEED, &[AGREEMENT, UNIFORM_AGREEMENT])
+    PropertyInfo::assertable(G::GUARANTEED, ALL)
 }
 
-/// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
-#[must_use]
-pub fn checker<V: Payload, G: Guarantee>(
-    name: &str,
-    nodes: u32,
-) -> Option<Box<dyn Property<Consensus<V, G>>>> {
-    Some(match name {
-        "termination" => Box::new(Termination::new(nodes, TerminationTrigger::OnceOneProposed)),
-        "validity" => Box::new(Validity::<V>::new()),
-        "integrity" => Box::new(Integrity::<V>::new()),
-        "agreement" => Box::new(Agreement::<V>::among_correct()),
-        "uniform_agreement" => Box::new(Agreement::<V>::uniform()),
-        _ => return None,
-    })
+properties! {
+    const ALL;
+    pub fn checker<V: Payload, G: Guarantee>(nodes: u32) -> Consensus<V, G>;
+
+    // Randomized consensus terminates with probability 1. A single run cannot show a probability, so
+    // uniform and randomized consensus use the same check.
+    Liveness termination("C1") as TERMINATION => Termination::new(nodes, TerminationTrigger::OnceOneProposed),
+        "Once a correct process has proposed, every correct process eventually decides.";
+    Safety validity("C2") as VALIDITY => validity(),
+        "If a process decides a value, some process has proposed it.";
+    Safety integrity("C3") as INTEGRITY => integrity(),
+        "No process decides twice. Repeating a logged decision at recovery does not count.";
+    Safety agreement("C4") as AGREEMENT => agreement(),
+        "No two correct processes decide differently.";
+    Safety uniform_agreement("UC4") as UNIFORM_AGREEMENT => uniform_agreement(),
+        "No two processes, correct or faulty, decide differently.";
 }

@@ -6,7 +6,7 @@ use alloc::format;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Payload, Port};
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, ObligationSummary, Observation, Property, RunEnd,
+    CheckResult, FailurePattern, Ignored, Moment, ObligationSummary, Observation, Property, RunEnd,
     Violation,
 };
 use sim_core::kernel::time::SimTime;
@@ -26,13 +26,13 @@ pub enum TerminationTrigger {
 ///
 /// The time limit starts when the [`TerminationTrigger`] holds. A process that joins the group later must decide only
 /// if it proposes, and its time limit starts at its own proposal.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Termination {
     nodes: u32,
     trigger: TerminationTrigger,
     failures: FailurePattern,
     proposed: BTreeMap<NodeId, Moment>,
-    decided: BTreeMap<NodeId, SimTime>,
+    decided: BTreeMap<NodeId, Ignored<SimTime>>,
 }
 
 impl Termination {
@@ -79,7 +79,7 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
                 self.proposed.entry(*node).or_insert(moment);
             }
             Observation::Indicated(node, _) => {
-                self.decided.entry(*node).or_insert(moment.at);
+                self.decided.entry(*node).or_insert(Ignored(moment.at));
             }
             Observation::Crashed(node) if self.trigger == TerminationTrigger::OnceOneProposed => {
                 self.proposed.remove(node);
@@ -102,7 +102,7 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
             let Some(since) = start.find(is_member_since) else {
                 continue;
             };
-            let status = end.obligation_status(since.at, self.decided.get(&node).copied());
+            let status = end.obligation_status(since.at, self.decided.get(&node).map(|at| at.0));
             let describe = || {
                 format!(
                     "node {} {}",

@@ -4,9 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 
 use sim_core::kernel::port::{Payload, Port};
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Observation, always};
 use sim_core::kernel::summary::summary;
 
 use crate::consensus::port::{Decide, Propose};
@@ -14,59 +12,23 @@ use crate::consensus::port::{Decide, Propose};
 /// Checker for validity (C2): if a process decides a value, some process has previously proposed that value.
 ///
 /// Decisions of Byzantine and excluded processes are ignored.
-#[derive(Clone, Debug, Hash)]
-pub struct Validity<V> {
-    failures: FailurePattern,
-    proposed: BTreeSet<V>,
-    decisions: u64,
-}
-
-impl<V> Default for Validity<V> {
-    fn default() -> Self {
-        Validity::new()
-    }
-}
-
-impl<V> Validity<V> {
-    /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
-        Validity {
-            failures: FailurePattern::new(),
-            proposed: BTreeSet::new(),
-            decisions: 0,
-        }
-    }
-}
-
-impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property<P>
-    for Validity<V>
+pub(super) fn validity<V: Payload, P>() -> impl Checker<P>
+where
+    P: Port<Request = Propose<V>, Indication = Decide<V>>,
 {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, P>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
-        match observation {
+    always::<P, BTreeSet<V>>("decision", BTreeSet::new(), |proposed, cx, observation| {
+        match *observation {
             Observation::Requested(_, Propose(value)) => {
-                self.proposed.insert(value.clone());
+                proposed.insert(value.clone());
             }
-            Observation::Indicated(node, Decide(value)) if !self.failures.is_untrusted(*node) => {
-                if !self.proposed.contains(value) {
-                    let value = summary(value);
-                    let message =
-                        format!("node {} decided {value}, which no node proposed", node.0);
-                    return Err(Violation::new(moment, &[*node], message));
-                }
-                self.decisions += 1;
+            Observation::Indicated(_, Decide(value)) if proposed.contains(value) => cx.count(),
+            Observation::Indicated(node, Decide(value)) => {
+                let value = summary(value);
+                let message = format!("node {} decided {value}, which no node proposed", node.0);
+                return cx.violation(&[node], message);
             }
             _ => (),
         }
         Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.decisions, "decision")
-    }
+    })
 }

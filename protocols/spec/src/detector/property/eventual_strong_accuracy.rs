@@ -5,7 +5,9 @@ use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Guarantee;
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::time::{SimDuration, SimTime};
 
 use super::suspicions::Suspicions;
@@ -19,16 +21,16 @@ use crate::detector::port::{Detector, DetectorEvent};
 ///
 /// Suspecting a process that is down or is not a member is allowed, but the suspicion must be revoked within `T` after
 /// that process recovers or joins.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EventualStrongAccuracy {
     suspicions: Suspicions,
     /// For each observer and suspect, the revoked suspicion that lasted longest after the system had stabilized.
-    worst: BTreeMap<(NodeId, NodeId), Revoked>,
+    worst: BTreeMap<(NodeId, NodeId), Ignored<Revoked>>,
     revoked: u64,
 }
 
 /// A suspicion that was revoked.
-#[derive(Clone, Copy, Debug, Hash)]
+#[derive(Clone, Copy, Debug)]
 struct Revoked {
     suspect: NodeId,
     observer: NodeId,
@@ -69,9 +71,12 @@ impl EventualStrongAccuracy {
             until: moment.at,
             wait: self.suspicions.disruptions.longest_wait(from, moment.at),
         };
-        let worst = self.worst.entry((observer, suspect)).or_insert(revoked);
+        let worst = self
+            .worst
+            .entry((observer, suspect))
+            .or_insert(Ignored(revoked));
         if worst.wait <= revoked.wait {
-            *worst = revoked;
+            *worst = Ignored(revoked);
         }
     }
 

@@ -17,7 +17,7 @@ use crate::detector::port::{Detector, DetectorEvent};
 
 /// An observer that measures false suspicions and detection times. Indications of Byzantine and excluded processes are
 /// ignored.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct DetectorMetrics {
     failures: FailurePattern,
     /// For each crashed process, the time of the crash and whether any process has suspected it since.
@@ -109,18 +109,14 @@ impl<G: Guarantee> Property<Detector<G>> for DetectorMetrics {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        let times = |name, times: &Histogram| Measurement {
-            name,
-            value: MeasuredValue::Durations(times.clone()),
-        };
         CheckResult::Measured(vec![
             Measurement {
                 name: "mistakes",
                 value: MeasuredValue::CountPerPair(self.mistakes.clone()),
             },
-            times("mistake_duration", &self.mistake_durations),
-            times("detection_time", &self.detection),
-            times("first_detection", &self.first_detection),
+            Measurement::durations("mistake_duration", &self.mistake_durations),
+            Measurement::durations("detection_time", &self.detection),
+            Measurement::durations("first_detection", &self.first_detection),
         ])
     }
 }

@@ -10,12 +10,11 @@ mod strong_accuracy;
 mod strong_completeness;
 mod suspicions;
 
-use alloc::boxed::Box;
-
 use sim_core::kernel::port::Guarantee;
-use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
+use sim_core::kernel::property::PropertyInfo;
 
 use super::port::{Accurate, Detector, EventuallyAccurate};
+use crate::property_table::properties;
 pub use eventual_strong_accuracy::EventualStrongAccuracy;
 pub use metrics::DetectorMetrics;
 pub use strong_accuracy::StrongAccuracy;
@@ -38,40 +37,20 @@ impl Guarantees for EventuallyAccurate {
     ];
 }
 
-const STRONG_COMPLETENESS: PropertyInfo = PropertyInfo {
-    name: "strong_completeness",
-    number: "PFD1",
-    kind: PropertyKind::Liveness,
-    description: "Eventually every process that crashes is permanently suspected by every correct process.",
-};
-
-const STRONG_ACCURACY: PropertyInfo = PropertyInfo {
-    name: "strong_accuracy",
-    number: "PFD2",
-    kind: PropertyKind::Safety,
-    description: "If a process is suspected by any process, it has crashed.",
-};
-
-const EVENTUAL_STRONG_ACCURACY: PropertyInfo = PropertyInfo {
-    name: "eventual_strong_accuracy",
-    number: "EPFD2",
-    kind: PropertyKind::Liveness,
-    description: "Once the system has been free of temporary faults for some time, no correct process is suspected by any correct process.",
-};
-
 /// Returns the properties that a scenario can assert for a failure detector: first those that `G` guarantees, then the
 /// others.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
-    PropertyInfo::assertable(G::GUARANTEED, &[STRONG_ACCURACY, EVENTUAL_STRONG_ACCURACY])
+    PropertyInfo::assertable(G::GUARANTEED, ALL)
 }
 
-/// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
-#[must_use]
-pub fn checker<G: Guarantees>(name: &str, nodes: u32) -> Option<Box<dyn Property<Detector<G>>>> {
-    Some(match name {
-        "strong_completeness" => Box::new(StrongCompleteness::new(nodes)),
-        "strong_accuracy" => Box::new(StrongAccuracy::default()),
-        "eventual_strong_accuracy" => Box::new(EventualStrongAccuracy::new(nodes)),
-        _ => return None,
-    })
+properties! {
+    const ALL;
+    pub fn checker<G: Guarantees>(nodes: u32) -> Detector<G>;
+
+    Liveness strong_completeness("PFD1") as STRONG_COMPLETENESS => StrongCompleteness::new(nodes),
+        "Eventually every process that crashes is permanently suspected by every correct process.";
+    Safety strong_accuracy("PFD2") as STRONG_ACCURACY => StrongAccuracy::default(),
+        "If a process is suspected by any process, it has crashed.";
+    Liveness eventual_strong_accuracy("EPFD2") as EVENTUAL_STRONG_ACCURACY => EventualStrongAccuracy::new(nodes),
+        "Once the system has been free of temporary faults for some time, no correct process is suspected by any correct process.";
 }

@@ -13,7 +13,7 @@ use crate::detector::port::{Detector, DetectorEvent};
 ///
 /// It is not a violation to suspect a process that has crashed and recovered, is Byzantine, or is not a member.
 /// Suspicions raised by Byzantine and excluded processes are ignored.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct StrongAccuracy {
     failures: FailurePattern,
     suspicions: u64,

@@ -20,7 +20,7 @@ use crate::detector::port::Detector;
 /// loses its suspicions, so its time limit starts again when it recovers.
 ///
 /// Leaving the group is not a crash. A process that joins after a crash need not detect it.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct StrongCompleteness {
     suspicions: Suspicions,
 }

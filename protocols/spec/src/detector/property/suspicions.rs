@@ -4,18 +4,18 @@ use alloc::collections::BTreeMap;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Guarantee;
-use sim_core::kernel::property::{Disruptions, FailurePattern, Moment, Observation};
+use sim_core::kernel::property::{Disruptions, FailurePattern, Ignored, Moment, Observation};
 
 use crate::detector::port::{Detector, DetectorEvent};
 
 /// The current suspicions. The representation is sparse, so an accurate detector needs little memory.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Suspicions {
     nodes: u32,
     /// The start of each suspicion, keyed by suspect and then by observer.
-    by_suspect: BTreeMap<NodeId, BTreeMap<NodeId, Moment>>,
+    by_suspect: BTreeMap<NodeId, BTreeMap<NodeId, Ignored<Moment>>>,
     pub(super) failures: FailurePattern,
-    pub(super) disruptions: Disruptions,
+    pub(super) disruptions: Ignored<Disruptions>,
 }
 
 impl Suspicions {
@@ -24,7 +24,7 @@ impl Suspicions {
             nodes,
             by_suspect: BTreeMap::new(),
             failures: FailurePattern::new(),
-            disruptions: Disruptions::new(),
+            disruptions: Ignored(Disruptions::new()),
         }
     }
 
@@ -38,7 +38,7 @@ impl Suspicions {
         match *observation {
             Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) => {
                 let observers = self.by_suspect.entry(*suspect).or_default();
-                observers.entry(observer).or_insert(moment);
+                observers.entry(observer).or_insert(Ignored(moment));
             }
             Observation::Indicated(observer, DetectorEvent::Restore(suspect)) => {
                 self.revoke(observer, *suspect);
@@ -68,7 +68,7 @@ impl Suspicions {
 
     /// Returns the moment at which `observer` began to suspect `suspect`, or `None` if there is no such suspicion now.
     pub(super) fn since(&self, observer: NodeId, suspect: NodeId) -> Option<Moment> {
-        self.by_suspect.get(&suspect)?.get(&observer).copied()
+        Some(self.by_suspect.get(&suspect)?.get(&observer)?.0)
     }
 
     /// Returns the current suspicions in which both the suspect and the observer are correct, as
@@ -77,8 +77,9 @@ impl Suspicions {
         self.by_suspect
             .iter()
             .flat_map(|(suspect, observers)| {
-                let pair = |(observer, since): (&NodeId, &Moment)| (*suspect, *observer, *since);
-                observers.iter().map(pair)
+                observers
+                    .iter()
+                    .map(|(observer, since)| (*suspect, *observer, since.0))
             })
             .filter(|(suspect, observer, _)| {
                 self.failures.is_up_and_honest(*suspect)

@@ -2,12 +2,11 @@
 
 use alloc::collections::BTreeSet;
 use alloc::format;
-use core::marker::PhantomData;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, ObligationStatus, Obligations, Observation, Property,
-    RunEnd, Violation,
+    CheckResult, Exempt, FailurePattern, Moment, ObligationStatus, Obligations, Observation,
+    Property, RunEnd, Violation,
 };
 
 use super::exclusive::{AccessEvent, AccessRequest, Exclusive};
@@ -16,43 +15,23 @@ use super::exclusive::{AccessEvent, AccessRequest, Exclusive};
 ///
 /// A request is ignored if the process already has access or is already waiting. A pending request is dropped if the
 /// process cancels it, crashes or becomes faulty. The time limit restarts at the end of each temporary fault.
-#[derive(Clone, Debug, Hash)]
-pub struct EventualGrant<P> {
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct EventualGrant {
     /// The pending request of each waiting process.
     waiting: Obligations<NodeId>,
     holders: BTreeSet<NodeId>,
     failures: FailurePattern,
     grants: u64,
-    port: PhantomData<fn() -> P>,
 }
 
-impl<P> EventualGrant<P> {
-    /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
-        EventualGrant {
-            waiting: Obligations::new(),
-            holders: BTreeSet::new(),
-            failures: FailurePattern::new(),
-            grants: 0,
-            port: PhantomData,
-        }
-    }
-}
-
-impl<P> Default for EventualGrant<P> {
-    fn default() -> Self {
-        EventualGrant::new()
-    }
-}
-
-impl<P: Exclusive> Property<P> for EventualGrant<P> {
+impl<P: Exclusive> Property<P> for EventualGrant {
     fn observe(
         &mut self,
         moment: Moment,
         observation: &Observation<'_, P>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
+        self.waiting.observe(moment, observation, Exempt::Faulty);
         match *observation {
             Observation::Requested(node, _) | Observation::Indicated(node, _)
                 if self.failures.is_untrusted(node) => {}
@@ -76,12 +55,9 @@ impl<P: Exclusive> Property<P> for EventualGrant<P> {
             Observation::Crashed(node)
             | Observation::Byzantine(node)
             | Observation::Excluded(node) => {
-                self.waiting.cancel_for_node(node);
                 self.holders.remove(&node);
             }
-            Observation::Omitted(node) => self.waiting.exempt(node),
-            Observation::Disrupted(until) => self.waiting.suspend(moment, until),
-            Observation::Recovered(_) | Observation::Healed | Observation::Absent(_) => (),
+            _ => (),
         }
         Ok(())
     }

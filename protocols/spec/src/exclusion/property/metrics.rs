@@ -1,13 +1,11 @@
 //! Mutual exclusion metrics.
 
-use alloc::collections::BTreeMap;
 use alloc::vec;
 
 use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
 };
 use sim_core::kernel::time::SimTime;
 
@@ -15,15 +13,13 @@ use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 /// An observer that counts entries into the critical section and measures the waiting time and the synchronization
 /// delay.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ExclusionMetrics {
-    /// The request time of each waiting process.
-    waiting: BTreeMap<NodeId, SimTime>,
+    waiting: Stopwatch<NodeId>,
     inside: Option<NodeId>,
     /// The time of the last exit, if other processes were waiting at that time.
     last_exit: Option<SimTime>,
     entries: u64,
-    waiting_times: Histogram,
     synchronization_delays: Histogram,
 }
 
@@ -49,26 +45,24 @@ impl Property<Exclusion> for ExclusionMetrics {
     ) -> Result<(), Violation> {
         match *observation {
             Observation::Requested(node, ExclusionRequest::Enter) if self.inside != Some(node) => {
-                self.waiting.entry(node).or_insert(moment.at);
+                self.waiting.start(node, moment.at);
             }
             Observation::Indicated(node, ExclusionIndication::Entered) => {
                 self.entries += 1;
                 self.inside = Some(node);
-                if let Some(since) = self.waiting.remove(&node) {
-                    self.waiting_times.add(since, moment);
-                }
+                self.waiting.stop(&node, moment);
                 if let Some(last_exit) = self.last_exit.take() {
                     self.synchronization_delays.add(last_exit, moment);
                 }
             }
             Observation::Indicated(_, ExclusionIndication::Exited) => {
                 self.inside = None;
-                self.last_exit = (!self.waiting.is_empty()).then_some(moment.at);
+                self.last_exit = (!self.waiting.is_idle()).then_some(moment.at);
             }
             Observation::Crashed(node) => {
-                self.waiting.remove(&node);
+                self.waiting.cancel(&node);
                 self.inside.take_if(|inside| *inside == node);
-                if self.waiting.is_empty() {
+                if self.waiting.is_idle() {
                     self.last_exit = None;
                 }
             }
@@ -78,17 +72,10 @@ impl Property<Exclusion> for ExclusionMetrics {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        let times = |name, times: &Histogram| Measurement {
-            name,
-            value: MeasuredValue::Durations(times.clone()),
-        };
         CheckResult::Measured(vec![
-            Measurement {
-                name: "entries",
-                value: MeasuredValue::Count(self.entries),
-            },
-            times("waiting_time", &self.waiting_times),
-            times("synchronization_delay", &self.synchronization_delays),
+            Measurement::count("entries", self.entries),
+            Measurement::durations("waiting_time", &self.waiting.durations),
+            Measurement::durations("synchronization_delay", &self.synchronization_delays),
         ])
     }
 }

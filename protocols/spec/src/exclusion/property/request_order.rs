@@ -4,9 +4,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Observation, always};
 use sim_core::kernel::time::SimTime;
 
 use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
@@ -18,62 +16,43 @@ use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 /// expose messages, so this checker orders requests by virtual time instead. An algorithm that satisfies ME3 passes
 /// this check if requests are more than one message delay apart. If two requests are closer together, such an algorithm
 /// may grant the later one first and fail the check.
-#[derive(Clone, Debug, Default, Hash)]
-pub struct RequestOrder {
-    /// The request time of each waiting process.
-    waiting: BTreeMap<NodeId, SimTime>,
-    inside: BTreeSet<NodeId>,
-    failures: FailurePattern,
-    entries: u64,
-}
-
-impl Property<Exclusion> for RequestOrder {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Exclusion>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
+pub(super) fn request_order() -> impl Checker<Exclusion> {
+    // The request time of each waiting process, and the processes in the critical section.
+    let state = (BTreeMap::<NodeId, SimTime>::new(), BTreeSet::new());
+    always::<Exclusion, _>("entry", state, |(waiting, inside), cx, observation| {
         match *observation {
-            Observation::Requested(node, _) | Observation::Indicated(node, _)
-                if self.failures.is_untrusted(node) => {}
             Observation::Requested(node, ExclusionRequest::Enter)
-                if !self.inside.contains(&node) =>
+                if !cx.failures.is_untrusted(node) && !inside.contains(&node) =>
             {
-                self.waiting.entry(node).or_insert(moment.at);
+                waiting.entry(node).or_insert(cx.moment.at);
             }
             Observation::Indicated(node, ExclusionIndication::Entered) => {
-                self.entries += 1;
-                self.inside.insert(node);
-                let requested_at = self.waiting.remove(&node);
-                let first = self.waiting.iter().min_by_key(|(_, since)| **since);
-                if let (Some(requested_at), Some((first, since))) = (requested_at, first)
+                cx.count();
+                inside.insert(node);
+                if let Some(requested_at) = waiting.remove(&node)
+                    && let Some((first, since)) = waiting.iter().min_by_key(|(_, since)| **since)
                     && *since < requested_at
                 {
-                    let (node, before) = (node.0, first.0);
                     let message = format!(
-                        "node {node} asked at {requested_at}ms and entered before node {before}, which had asked at {since}ms"
+                        "node {} asked at {requested_at}ms and entered before node {}, which had asked at {since}ms",
+                        node.0, first.0
                     );
-                    return Err(Violation::new(moment, &[*first, NodeId(node)], message));
+                    return cx.violation(&[*first, node], message);
                 }
             }
             Observation::Indicated(node, ExclusionIndication::Exited) => {
-                self.inside.remove(&node);
+                inside.remove(&node);
             }
             Observation::Crashed(node)
             | Observation::Byzantine(node)
             | Observation::Excluded(node) => {
-                self.waiting.remove(&node);
-                self.inside.remove(&node);
+                waiting.remove(&node);
+                inside.remove(&node);
             }
             _ => (),
         }
         Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.entries, "entry")
-    }
+    })
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use alloc::format;
 
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{
-    CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
+    CheckResult, Ignored, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
 };
 
 use super::ledger::{LinkEvent, MessageEntry, MessageLedger, Port};
@@ -21,7 +21,7 @@ pub const MIN_SENDS: u32 = 100;
 ///
 /// Random loss can cause a false positive. Its probability is 2^-100 at a loss rate of 50%, and about 1 in 40,000 at
 /// 90%.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct FairDelivery<M>(pub(super) MessageLedger<M>);
 
 impl<M: Payload> Property<Port<M>> for FairDelivery<M> {
@@ -47,7 +47,7 @@ impl<M: Payload> Property<Port<M>> for FairDelivery<M> {
                     }
                 }
                 LinkEvent::Delivered => {
-                    entry.delivered_at.get_or_insert(moment);
+                    entry.delivered_at.get_or_insert(Ignored(moment));
                 }
             }
         }

@@ -20,7 +20,7 @@ use super::ledger::{LinkEvent, MessageLedger, Port};
 /// A delivery is matched to the oldest undelivered send of an identical message. Sends that the receiver has already
 /// skipped are matched only if there is no other match. Only undelivered messages are stored. Messages from a Byzantine
 /// sender are not checked, nor are deliveries that a process replays at the instant of its recovery.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct FifoDelivery<M> {
     ledger: MessageLedger<M>,
     channels: BTreeMap<Endpoints, Channel<M>>,
@@ -36,7 +36,7 @@ struct Endpoints {
 }
 
 /// The messages from one sender to one receiver, numbered in send order.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Channel<M> {
     /// The sequence number of the next message.
     next: u64,

@@ -4,7 +4,7 @@ use alloc::format;
 
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{
-    CheckResult, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
+    CheckResult, Ignored, Moment, ObligationStatus, Observation, Property, RunEnd, Violation,
 };
 
 use super::ledger::{LinkEvent, MessageLedger, Port};
@@ -14,7 +14,7 @@ use super::ledger::{LinkEvent, MessageLedger, Port};
 ///
 /// The checker uses a finite approximation: no copy may be delivered after the time limit that starts at the last send.
 /// It stores the last send and the last delivery of each message.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct FiniteDuplication<M>(pub(super) MessageLedger<M>);
 
 impl<M: Payload> Property<Port<M>> for FiniteDuplication<M> {
@@ -27,7 +27,7 @@ impl<M: Payload> Property<Port<M>> for FiniteDuplication<M> {
             let entry = self.0.entries.entry(transmission).or_default();
             match event {
                 LinkEvent::Sent => entry.sent_at = Some(moment),
-                LinkEvent::Delivered => entry.delivered_at = Some(moment),
+                LinkEvent::Delivered => entry.delivered_at = Some(Ignored(moment)),
             }
         }
         Ok(())

@@ -9,9 +9,9 @@ use core::fmt;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::port::{Link, Payload, Perfect};
+use sim_core::kernel::port::{Arrival, Link, Payload, Perfect, Transmit};
 use sim_core::kernel::property::{
-    CheckResult, Disruptions, FailurePattern, Moment, ObligationStatus, ObligationSummary,
+    CheckResult, Disruptions, FailurePattern, Ignored, Moment, ObligationStatus, ObligationSummary,
     Observation, RunEnd,
 };
 use sim_core::kernel::summary::{pluralize, summary};
@@ -45,19 +45,18 @@ pub(super) enum LinkEvent {
 }
 
 /// The send and delivery counts and times of a message. Each checker updates only the fields that it needs.
-#[derive(Clone, Copy, Debug, Default, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct MessageEntry {
     pub(super) sent: u32,
     pub(super) sent_at: Option<Moment>,
-    pub(super) delivered: u32,
-    pub(super) delivered_at: Option<Moment>,
+    pub(super) delivered_at: Option<Ignored<Moment>>,
     /// The ledger's repair count when this entry was last reset.
     pub(super) repairs: u32,
 }
 
 /// The longest wait for a delivery, measured only while no disruption was active. If this wait met its deadline, so did
 /// all others.
-#[derive(Clone, Copy, Debug, Default, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct LongestWait(pub(super) Option<(Moment, SimTime)>);
 
 impl LongestWait {
@@ -80,7 +79,25 @@ impl LongestWait {
     }
 }
 
-impl<M> Transmission<M> {
+impl<M: Clone> Transmission<M> {
+    /// Returns one transmission for each receiver of a send request.
+    pub(super) fn sent(
+        from: NodeId,
+        transmit: &Transmit<M>,
+        overlay: &Overlay,
+    ) -> impl Iterator<Item = Self> {
+        transmit.to.receivers(from, overlay).map(move |to| {
+            let msg = transmit.msg.clone();
+            Transmission { from, to, msg }
+        })
+    }
+
+    /// Returns the transmission that `to` delivers.
+    pub(super) fn delivered(to: NodeId, arrival: &Arrival<M>) -> Self {
+        let (from, msg) = (arrival.from, arrival.msg.clone());
+        Transmission { from, to, msg }
+    }
+
     /// Returns whether the sender and the receiver have both been members since `moment`.
     pub(super) fn has_members_since(&self, failures: &FailurePattern, moment: Moment) -> bool {
         failures.is_member_since(self.from, moment) && failures.is_member_since(self.to, moment)
@@ -88,30 +105,24 @@ impl<M> Transmission<M> {
 }
 
 /// The entries of all messages, together with the faults observed so far.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct MessageLedger<M, T = MessageEntry> {
-    overlay: Overlay,
+    /// The overlay, which is constant and shared with the engine.
+    overlay: Ignored<Overlay>,
     pub(super) failures: FailurePattern,
     /// The number of repairs so far. A repair is a recovery, a join or the end of a temporary fault.
     pub(super) repairs: u32,
-    pub(super) disruptions: Disruptions,
+    pub(super) disruptions: Ignored<Disruptions>,
     pub(super) entries: BTreeMap<Transmission<M>, T>,
-}
-
-/// Skips the overlay, which is constant and shared with the engine.
-impl<M: core::hash::Hash, T: core::hash::Hash> core::hash::Hash for MessageLedger<M, T> {
-    fn hash<H: core::hash::Hasher>(&self, hasher: &mut H) {
-        (&self.failures, &self.entries).hash(hasher);
-    }
 }
 
 impl<M: Payload, T> MessageLedger<M, T> {
     pub(super) fn new(overlay: &Overlay) -> Self {
         MessageLedger {
-            overlay: overlay.clone(),
+            overlay: Ignored(overlay.clone()),
             failures: FailurePattern::new(),
             repairs: 0,
-            disruptions: Disruptions::new(),
+            disruptions: Ignored(Disruptions::new()),
             entries: BTreeMap::new(),
         }
     }
@@ -126,16 +137,11 @@ impl<M: Payload, T> MessageLedger<M, T> {
         self.failures.observe(moment, observation);
         match *observation {
             Observation::Requested(from, transmit) => {
-                let transmission = |to| {
-                    let msg = transmit.msg.clone();
-                    (Transmission { from, to, msg }, LinkEvent::Sent)
-                };
-                let to = transmit.to.receivers(from, &self.overlay);
-                to.map(transmission).collect()
+                let sent = Transmission::sent(from, transmit, &self.overlay);
+                sent.map(|sent| (sent, LinkEvent::Sent)).collect()
             }
             Observation::Indicated(to, arrival) if !self.failures.is_untrusted(to) => {
-                let (from, msg) = (arrival.from, arrival.msg.clone());
-                vec![(Transmission { from, to, msg }, LinkEvent::Delivered)]
+                vec![(Transmission::delivered(to, arrival), LinkEvent::Delivered)]
             }
             Observation::Recovered(_) | Observation::Healed => {
                 self.repairs += 1;

@@ -23,16 +23,17 @@ use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::{
     Authenticated, FairLoss, Fifo, Guarantee, Link, Logged, Payload, Perfect, Stubborn,
 };
-use sim_core::kernel::property::{Adapted, Property, PropertyInfo, PropertyKind};
+use sim_core::kernel::property::{Adapted, Property, PropertyInfo};
 
 use super::authenticated::AuthenticFairLoss;
+use crate::property_table::properties;
 use fair_loss::FairDelivery;
 pub use fair_loss::MIN_SENDS;
 use fifo_delivery::FifoDelivery;
 use finite_duplication::FiniteDuplication;
 use ledger::{MessageLedger, Port};
-use no_creation::NoCreation;
-use no_duplication::NoDuplication;
+use no_creation::no_creation;
+use no_duplication::no_duplication;
 use reliable_delivery::ReliableDelivery;
 pub use reliable_delivery::Senders;
 use stubborn_delivery::StubbornDelivery;
@@ -44,73 +45,6 @@ pub trait Guarantees: Guarantee {
     /// The senders whose messages must be delivered.
     const SENDERS: Senders = Senders::Correct;
 }
-
-const FAIR_LOSS: PropertyInfo = PropertyInfo {
-    name: "fair_loss",
-    number: "FLL1",
-    kind: PropertyKind::Liveness,
-    description: "If a correct process keeps sending a message to a correct process, copies of it keep arriving.",
-};
-
-const FINITE_DUPLICATION: PropertyInfo = PropertyInfo {
-    name: "finite_duplication",
-    number: "FLL2",
-    kind: PropertyKind::Liveness,
-    description: "If a correct process stops sending a message, copies of it stop arriving.",
-};
-
-const STUBBORN_DELIVERY: PropertyInfo = PropertyInfo {
-    name: "stubborn_delivery",
-    number: "SL1",
-    kind: PropertyKind::Liveness,
-    description: "If a correct process sends a message once to a correct process, the receiver delivers it infinitely often.",
-};
-
-const RELIABLE_DELIVERY: PropertyInfo = PropertyInfo {
-    name: "reliable_delivery",
-    number: "PL1",
-    kind: PropertyKind::Liveness,
-    description: "If a correct process sends a message to a correct process, the receiver eventually delivers it.",
-};
-
-const NO_DUPLICATION: PropertyInfo = PropertyInfo {
-    name: "no_duplication",
-    number: "PL2",
-    kind: PropertyKind::Safety,
-    description: "No process delivers a message more than once. Repeating a logged delivery at recovery does not count.",
-};
-
-const NO_CREATION: PropertyInfo = PropertyInfo {
-    name: "no_creation",
-    number: "PL3",
-    kind: PropertyKind::Safety,
-    description: "If a process delivers a message with sender p, then p previously sent that message to it.",
-};
-
-const FIFO_DELIVERY: PropertyInfo = PropertyInfo {
-    name: "fifo_delivery",
-    number: "FPL4",
-    kind: PropertyKind::Safety,
-    description: "If a process sends two messages to the same process, the later is not delivered before the earlier.",
-};
-
-const AUTHENTICITY: PropertyInfo = PropertyInfo {
-    name: "authenticity",
-    number: "AL3",
-    kind: PropertyKind::Safety,
-    description: "If a process delivers a message with a correct sender p, then p previously sent that message to it.",
-};
-
-const ALL: &[PropertyInfo] = &[
-    FAIR_LOSS,
-    FINITE_DUPLICATION,
-    STUBBORN_DELIVERY,
-    RELIABLE_DELIVERY,
-    NO_DUPLICATION,
-    NO_CREATION,
-    FIFO_DELIVERY,
-    AUTHENTICITY,
-];
 
 impl Guarantees for FairLoss {
     const GUARANTEED: &'static [PropertyInfo] =
@@ -163,30 +97,36 @@ pub fn assertable<Q: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     PropertyInfo::assertable(Q::GUARANTEED, ALL)
 }
 
+properties! {
+    const ALL;
+    fn port_checker<M: Payload>(overlay: &Overlay, senders: Senders) -> Port<M>;
+
+    Liveness fair_loss("FLL1") as FAIR_LOSS => FairDelivery(MessageLedger::new(overlay)),
+        "If a correct process keeps sending a message to a correct process, copies of it keep arriving.";
+    Liveness finite_duplication("FLL2") as FINITE_DUPLICATION => FiniteDuplication(MessageLedger::new(overlay)),
+        "If a correct process stops sending a message, copies of it stop arriving.";
+    Liveness stubborn_delivery("SL1") as STUBBORN_DELIVERY => StubbornDelivery(MessageLedger::new(overlay)),
+        "If a correct process sends a message once to a correct process, the receiver delivers it infinitely often.";
+    Liveness reliable_delivery("PL1") as RELIABLE_DELIVERY =>
+        ReliableDelivery { senders, ledger: MessageLedger::new(overlay) },
+        "If a correct process sends a message to a correct process, the receiver eventually delivers it.";
+    Safety no_duplication("PL2") as NO_DUPLICATION => no_duplication(overlay.clone()),
+        "No process delivers a message more than once. Repeating a logged delivery at recovery does not count.";
+    Safety no_creation("PL3") as NO_CREATION => no_creation(overlay.clone(), true),
+        "If a process delivers a message with sender p, then p previously sent that message to it.";
+    Safety fifo_delivery("FPL4") as FIFO_DELIVERY => FifoDelivery::new(MessageLedger::new(overlay)),
+        "If a process sends two messages to the same process, the later is not delivered before the earlier.";
+    Safety authenticity("AL3") as AUTHENTICITY => no_creation(overlay.clone(), false),
+        "If a process delivers a message with a correct sender p, then p previously sent that message to it.";
+}
+
 /// Returns the checker of the property `name` for the processes of `overlay`, or `None` if the name is unknown.
 #[must_use]
 pub fn checker<M: Payload, Q: Guarantees>(
     name: &str,
     overlay: &Overlay,
 ) -> Option<Box<dyn Property<Link<M, Q>>>> {
-    let (ledger, deliveries) = (MessageLedger::new(overlay), 0);
-    let property: Box<dyn Property<Port<M>>> = match name {
-        "fair_loss" => Box::new(FairDelivery(ledger)),
-        "finite_duplication" => Box::new(FiniteDuplication(ledger)),
-        "stubborn_delivery" => Box::new(StubbornDelivery(MessageLedger::new(overlay))),
-        "reliable_delivery" => Box::new(ReliableDelivery {
-            senders: Q::SENDERS,
-            ledger: MessageLedger::new(overlay),
-        }),
-        "no_duplication" => Box::new(NoDuplication { ledger, deliveries }),
-        "no_creation" | "authenticity" => Box::new(NoCreation {
-            checks_untrusted_senders: name == "no_creation",
-            ledger,
-            deliveries,
-        }),
-        "fifo_delivery" => Box::new(FifoDelivery::new(ledger)),
-        _ => return None,
-    };
+    let property = port_checker::<M>(name, overlay, Q::SENDERS)?;
     let adapted = Adapted::new(property, |transmit| Some(transmit), |arrival| Some(arrival));
     Some(Box::new(adapted))
 }

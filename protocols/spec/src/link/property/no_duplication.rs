@@ -1,12 +1,14 @@
 //! The no-duplication property of links.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 
+use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::property::{Checker, Observation, always};
 use sim_core::kernel::summary::summary;
 
-use super::ledger::{LinkEvent, MessageLedger, Port};
+use super::ledger::{Port, Transmission};
 
 /// Checker for no duplication (PL2, LPL2, FPL2, AL2): no process delivers a message more than once.
 ///
@@ -15,57 +17,36 @@ use super::ledger::{LinkEvent, MessageLedger, Port};
 /// its recovery is not a duplicate.
 ///
 /// Messages from a Byzantine sender are not checked, because such a sender may send a message any number of times.
-#[derive(Clone, Debug, Hash)]
-pub(super) struct NoDuplication<M> {
-    pub(super) ledger: MessageLedger<M>,
-    pub(super) deliveries: u64,
-}
-
-impl<M: Payload> Property<Port<M>> for NoDuplication<M> {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Port<M>>,
-    ) -> Result<(), Violation> {
-        for (transmission, event) in self.ledger.observe(moment, observation) {
-            let failures = &self.ledger.failures;
-            let entry = self.ledger.entries.entry(transmission.clone()).or_default();
-            if event == LinkEvent::Sent {
-                entry.sent += 1;
-                continue;
+pub(super) fn no_duplication<M: Payload>(overlay: Overlay) -> impl Checker<Port<M>> {
+    // The number of sends and deliveries of each message.
+    let counts = BTreeMap::<Transmission<M>, (u32, u32)>::new();
+    always::<Port<M>, _>("delivery", counts, move |counts, cx, observation| {
+        match *observation {
+            Observation::Requested(from, transmit) => {
+                for transmission in Transmission::sent(from, transmit, &overlay) {
+                    counts.entry(transmission).or_default().0 += 1;
+                }
             }
-            // A delivery at recovery is a replay only if the message was delivered before. Otherwise, it is the first
-            // delivery.
-            let is_replay =
-                entry.delivered > 0 && failures.recovery_at(transmission.to, moment).is_some();
-            // The number of sends by a Byzantine process is unknown.
-            if is_replay || failures.is_untrusted(transmission.from) {
-                continue;
+            Observation::Indicated(to, arrival) if !cx.failures.is_untrusted(arrival.from) => {
+                let transmission = Transmission::delivered(to, arrival);
+                let (sent, times) = counts.entry(transmission).or_default();
+                // A delivery at recovery is a replay only if the message was delivered before.
+                if *times > 0 && cx.is_recovering(to) {
+                    return Ok(());
+                }
+                cx.count();
+                *times += 1;
+                if *times > (*sent).max(1) {
+                    let (from, node, msg) = (arrival.from.0, to.0, summary(&arrival.msg));
+                    let sent = if *sent <= 1 { "once" } else { "less often" };
+                    let message = format!(
+                        "node {node} delivered {msg} from node {from} {times} times, but it was sent {sent}"
+                    );
+                    return cx.violation(&[to], message);
+                }
             }
-            self.deliveries += 1;
-            entry.delivered += 1;
-            if entry.delivered > entry.sent.max(1) {
-                let (from, to, msg) = (
-                    transmission.from.0,
-                    transmission.to.0,
-                    summary(&transmission.msg),
-                );
-                let times = entry.delivered;
-                let sent = if entry.sent <= 1 {
-                    "once"
-                } else {
-                    "less often"
-                };
-                let message = format!(
-                    "node {to} delivered {msg} from node {from} {times} times, but it was sent {sent}"
-                );
-                return Err(Violation::new(moment, &[transmission.to], message));
-            }
+            _ => (),
         }
         Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.deliveries, "delivery")
-    }
+    })
 }

@@ -24,14 +24,14 @@ pub enum Senders {
 ///
 /// Identical messages are separate obligations, each with its own deadline. A delivery discharges the oldest pending
 /// one. Deliveries that a recovering process replays from its log discharge nothing.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ReliableDelivery<M> {
     pub(super) senders: Senders,
     pub(super) ledger: MessageLedger<M, Copies>,
 }
 
 /// The sends and deliveries of identical messages.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Copies {
     /// The sends that have not been delivered, oldest first.
     pending: VecDeque<Moment>,

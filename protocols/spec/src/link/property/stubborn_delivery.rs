@@ -15,11 +15,11 @@ use super::ledger::{LinkEvent, LongestWait, MessageLedger, Port};
 /// The checker uses a finite approximation: the first send and every delivery must be followed by another delivery
 /// within the time limit. A run that goes idle violates the property. The result is pending until the message has been
 /// delivered twice and the deadline of the first send has passed.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct StubbornDelivery<M>(pub(super) MessageLedger<M, Deliveries>);
 
 /// The deliveries of a message since its first send.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Deliveries {
     sent: Moment,
     count: u32,

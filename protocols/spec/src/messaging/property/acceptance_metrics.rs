@@ -1,25 +1,22 @@
 //! Metrics for accepted messages: confirmation latency, throughput and retention time.
 
-use alloc::collections::BTreeMap;
 use alloc::vec;
 
 use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, MeasuredValue, Measurement, Metric, Moment, Observation, Property,
-    RunEnd, Violation,
+    CheckResult, FailurePattern, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Stopwatch, Violation,
 };
-use sim_core::kernel::time::SimTime;
 
 use crate::messaging::MessageId;
 use crate::messaging::port::{MessageEvent, Messaging, RemovalReason};
 
 /// An observer that measures how quickly a broker accepts messages and how long it retains them. It stores the publish
 /// time of each message until the message is rejected or removed.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AcceptanceMetrics {
     failures: FailurePattern,
-    published: BTreeMap<MessageId, SimTime>,
-    latency: Histogram,
+    published: Stopwatch<MessageId>,
     retention_time: Histogram,
     accepted: u64,
 }
@@ -52,20 +49,18 @@ impl Property<Messaging> for AcceptanceMetrics {
         match observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => (),
             Observation::Indicated(_, MessageEvent::Published(id)) => {
-                self.published.insert(*id, moment.at);
+                self.published.restart(*id, moment.at);
             }
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
-                self.published.remove(id);
+                self.published.cancel(id);
             }
             Observation::Indicated(_, MessageEvent::Accepted(id)) => {
                 self.accepted += 1;
-                if let Some(published) = self.published.get(id) {
-                    self.latency.add(*published, moment);
-                }
+                self.published.lap(id, moment);
             }
             Observation::Indicated(_, MessageEvent::Removed { id, reason, .. }) => {
                 if let (Some(published), RemovalReason::Deleted) =
-                    (self.published.remove(id), reason)
+                    (self.published.cancel(id), reason)
                 {
                     self.retention_time.add(published, moment);
                 }
@@ -76,19 +71,12 @@ impl Property<Messaging> for AcceptanceMetrics {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let times = |name, times: &Histogram| Measurement {
-            name,
-            value: MeasuredValue::Durations(times.clone()),
-        };
         let mut measurements = vec![
-            times("accept_latency", &self.latency),
-            times("retention_time", &self.retention_time),
+            Measurement::durations("accept_latency", &self.published.durations),
+            Measurement::durations("retention_time", &self.retention_time),
         ];
-        measurements.extend(Measurement::per_second(
-            "accepted_per_second",
-            self.accepted,
-            end,
-        ));
+        let rate = Measurement::per_second("accepted_per_second", self.accepted, end);
+        measurements.extend(rate);
         CheckResult::Measured(measurements)
     }
 }

@@ -2,17 +2,15 @@
 
 use alloc::format;
 
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Exempt, Observation, leads_to};
 
 use crate::messaging::port::{MessageEvent, Messaging};
 use crate::messaging::{MessageId, ProducerId};
 use crate::seen::SeenSet;
 
 /// One of the two parts of a dual write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum DualWritePart {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DualWritePart {
     /// The processing of the event that announces a state change.
     Event,
     /// The commit of the state change that an event announces.
@@ -24,108 +22,49 @@ pub enum DualWritePart {
 /// * `no_lost_event`: if a producer commits a state change, its event is eventually processed.
 /// * `no_ghost_event`: if an event is processed, its state change is eventually committed.
 ///
+/// The part `required` must occur once the other part has occurred.
 /// Both properties must hold even if the producer crashes. Neither applies to a Byzantine producer.
-#[derive(Clone, Debug, Hash)]
-pub struct DualWrite {
-    required: DualWritePart,
-    failures: FailurePattern,
-    /// The events that announce a state change.
-    announced: SeenSet<ProducerId>,
-    committed: SeenSet<ProducerId>,
-    /// The events that have been processed.
-    processed: SeenSet<ProducerId>,
-    obligations: Obligations<MessageId>,
-    pairs: u64,
-}
-
-impl DualWrite {
-    /// Creates a checker that requires the part `required` to occur once the other part has occurred.
-    #[must_use]
-    pub const fn new(required: DualWritePart) -> Self {
-        DualWrite {
-            required,
-            failures: FailurePattern::new(),
-            announced: SeenSet::new(),
-            committed: SeenSet::new(),
-            processed: SeenSet::new(),
-            obligations: Obligations::new(),
-            pairs: 0,
-        }
-    }
-
-    /// Records one part of a dual write. Discharges the obligation if the other part has already occurred. Otherwise,
-    /// adds an obligation if the other part is the required one.
-    fn on_part(&mut self, part: DualWritePart, id: MessageId, moment: Moment) {
-        let MessageId { producer, seq } = id;
-        let (own, other) = match part {
-            DualWritePart::Change => (&mut self.committed, &self.processed),
-            DualWritePart::Event => (&mut self.processed, &self.committed),
-        };
-        if !own.insert_from(producer, seq) {
-            return;
-        }
-        if other.contains_from(producer, seq) {
-            self.pairs += 1;
-            self.obligations.discharge(&id, moment);
-        } else if part != self.required && !self.failures.is_untrusted(producer.node) {
-            self.obligations.add(id, moment, producer.node, ());
-        }
-    }
-}
-
-impl Property<Messaging> for DualWrite {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Messaging>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
-        match *observation {
-            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
-            Observation::Indicated(_, MessageEvent::Announced(id)) => {
-                self.announced.insert_from(id.producer, id.seq);
-            }
-            Observation::Indicated(_, MessageEvent::Committed(id)) => {
-                self.on_part(DualWritePart::Change, *id, moment);
-            }
-            Observation::Indicated(
-                _,
-                MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. },
-            ) => {
-                if self
-                    .announced
-                    .contains_from(id.in_queue(0).producer, id.seq)
+pub(super) fn dual_write(required: DualWritePart) -> impl Checker<Messaging> {
+    leads_to::<Messaging, MessageId, (), [SeenSet<ProducerId>; 3]>(
+        "change",
+        Exempt::Untrusted,
+        Default::default(),
+        move |pending, [announced, committed, processed], cx, observation| {
+            let Observation::Indicated(_, event) = *observation else {
+                return;
+            };
+            let (part, id, own, other) = match event {
+                MessageEvent::Announced(id) => {
+                    announced.insert_from(id.producer, id.seq);
+                    return;
+                }
+                MessageEvent::Committed(id) => (DualWritePart::Change, *id, committed, processed),
+                MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. }
+                    if announced.contains_from(id.in_queue(0).producer, id.seq) =>
                 {
-                    self.on_part(DualWritePart::Event, id.in_queue(0), moment);
+                    (DualWritePart::Event, id.in_queue(0), processed, committed)
                 }
+                _ => return,
+            };
+            if !own.insert_from(id.producer, id.seq) {
+                return;
             }
-            Observation::Byzantine(node) | Observation::Excluded(node) => {
-                self.obligations.cancel_for_node(node)
+            if other.contains_from(id.producer, id.seq) {
+                cx.count();
+                pending.discharge(&id, cx.moment);
+            } else if part != required && !cx.failures.is_untrusted(id.producer.node) {
+                pending.add(id, cx.moment, id.producer.node, ());
             }
-            Observation::Disrupted(until) => self.obligations.suspend(moment, until),
-            Observation::Requested(..)
-            | Observation::Indicated(..)
-            | Observation::Omitted(_)
-            | Observation::Recovered(_)
-            | Observation::Healed
-            | Observation::Absent(_)
-            | Observation::Crashed(_) => (),
-        }
-        Ok(())
-    }
-
-    fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let held = CheckResult::held(self.pairs, "change");
-        self.obligations
-            .finish(end, "change", held, |id, _, status| match self.required {
-                DualWritePart::Event => {
-                    let status = status.describe("was processed", "was not processed");
-                    format!("the change {id} was committed, and its event {status}")
-                }
-                DualWritePart::Change => {
-                    let status = status.describe("was committed", "was not committed");
-                    format!("{id} was processed, but its state change {status}")
-                }
-            })
-    }
+        },
+        move |id, _, status| match required {
+            DualWritePart::Event => {
+                let status = status.describe("was processed", "was not processed");
+                format!("the change {id} was committed, and its event {status}")
+            }
+            DualWritePart::Change => {
+                let status = status.describe("was committed", "was not committed");
+                format!("{id} was processed, but its state change {status}")
+            }
+        },
+    )
 }

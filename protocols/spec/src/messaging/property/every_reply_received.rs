@@ -3,7 +3,8 @@
 use alloc::format;
 
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Exempt, FailurePattern, Moment, Obligations, Observation, Property, RunEnd,
+    Violation,
 };
 
 use crate::messaging::MessageId;
@@ -13,7 +14,7 @@ use crate::messaging::port::{MessageEvent, Messaging};
 ///
 /// The property applies to producers that are correct at the end of the run, including those that crashed and
 /// recovered. A request that the broker rejects needs no reply.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EveryReplyReceived {
     failures: FailurePattern,
     requested: Obligations<MessageId>,
@@ -27,6 +28,8 @@ impl Property<Messaging> for EveryReplyReceived {
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
+        self.requested
+            .observe(moment, observation, Exempt::UntrustedOrOmitting);
         match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
             Observation::Indicated(node, MessageEvent::Requested(id)) => {
@@ -38,17 +41,7 @@ impl Property<Messaging> for EveryReplyReceived {
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
                 self.requested.discharge(id, moment);
             }
-            Observation::Byzantine(node) | Observation::Excluded(node) => {
-                self.requested.cancel_for_node(node)
-            }
-            Observation::Omitted(node) => self.requested.exempt(node),
-            Observation::Disrupted(until) => self.requested.suspend(moment, until),
-            Observation::Requested(..)
-            | Observation::Indicated(..)
-            | Observation::Recovered(_)
-            | Observation::Healed
-            | Observation::Absent(_)
-            | Observation::Crashed(_) => (),
+            _ => (),
         }
         Ok(())
     }

@@ -5,7 +5,8 @@ use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    CheckResult, Moment, ObligationStatus, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Exempt, Moment, ObligationStatus, Obligations, Observation, Property, RunEnd,
+    Violation,
 };
 use sim_core::kernel::text::Text;
 
@@ -21,7 +22,7 @@ use crate::messaging::{MAX_QUEUES, MessageId};
 /// (`MessageEvent::TookOver`) discards all earlier counts.
 ///
 /// The property is not exercised if no node reports a count.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ExactCounts {
     repeat_tracker: RepeatTracker,
     /// The key of each producer's latest publish request.
@@ -36,7 +37,7 @@ pub struct ExactCounts {
     has_counts: bool,
 }
 
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Counts {
     accepted: u64,
     /// The number of records that were published but not accepted. The log may contain even the rejected ones, because
@@ -91,6 +92,7 @@ impl Property<Messaging> for ExactCounts {
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
         self.repeat_tracker.observe(moment, observation);
+        self.inexact.observe(moment, observation, Exempt::Untrusted);
         match *observation {
             Observation::Requested(
                 node,
@@ -129,16 +131,7 @@ impl Property<Messaging> for ExactCounts {
                 }
                 _ => (),
             },
-            Observation::Disrupted(until) => self.inexact.suspend(moment, until),
-            Observation::Byzantine(node) | Observation::Excluded(node) => {
-                self.inexact.cancel_for_node(node)
-            }
-            Observation::Requested(..)
-            | Observation::Omitted(_)
-            | Observation::Recovered(_)
-            | Observation::Healed
-            | Observation::Absent(_)
-            | Observation::Crashed(_) => (),
+            _ => (),
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+    CheckResult, FailurePattern, Ignored, Moment, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::text::Text;
 
@@ -17,14 +17,14 @@ use crate::seen::SeenSet;
 ///
 /// The order spans all incarnations of a producer, and applies to each queue or consumer group separately. Only the
 /// first processing of a message counts, so a duplicate is never out of order.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct KeyOrder {
     failures: FailurePattern,
     /// The moment at which each message was published.
-    published: BTreeMap<MessageId, Moment>,
+    published: BTreeMap<MessageId, Ignored<Moment>>,
     processed: SeenSet<ProducerId>,
     /// The last processed message for each producer, queue and key. Message IDs increase across incarnations.
-    last: BTreeMap<(NodeId, u8, Text), (MessageId, Moment)>,
+    last: BTreeMap<(NodeId, u8, Text), (MessageId, Ignored<Moment>)>,
     count: u64,
 }
 
@@ -41,7 +41,7 @@ impl Property<Messaging> for KeyOrder {
                 MessageEvent::Processed { id, key, .. } | MessageEvent::Read { id, key, .. },
             ) => (node, id, key),
             Observation::Indicated(_, MessageEvent::Published(id)) => {
-                self.published.insert(*id, moment);
+                self.published.insert(*id, Ignored(moment));
                 return Ok(());
             }
             _ => return Ok(()),
@@ -53,7 +53,7 @@ impl Property<Messaging> for KeyOrder {
         let last = self
             .last
             .entry((id.producer.node, id.producer.queue, key.clone()));
-        let (last, since) = last.or_insert((*id, moment));
+        let (last, since) = last.or_insert((*id, Ignored(moment)));
         if *last > *id {
             let (node, last) = (*node, *last);
             let description = format!(
@@ -61,12 +61,12 @@ impl Property<Messaging> for KeyOrder {
                 node.0
             );
             return Err(Violation {
-                conflicts_with: Some(*since),
-                origin: self.published.get(&id.in_queue(0)).copied(),
+                conflicts_with: Some(since.0),
+                origin: self.published.get(&id.in_queue(0)).map(|at| at.0),
                 ..Violation::new(moment, &[node], description)
             });
         }
-        (*last, *since) = (*id, moment);
+        (*last, *since) = (*id, Ignored(moment));
         Ok(())
     }
 

@@ -1,25 +1,20 @@
 //! Metrics for processed messages: end-to-end latency, throughput, delivery attempts and dead letters.
 
-use alloc::collections::BTreeMap;
 use alloc::vec;
 
-use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
 };
-use sim_core::kernel::time::SimTime;
 
 use super::repeat_tracker::RepeatTracker;
 use crate::messaging::MessageId;
 use crate::messaging::port::{MessageEvent, Messaging, RemovalReason};
 
 /// An observer that measures message processing. It stores the publish time of each message in flight.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MessageMetrics {
     repeat_tracker: RepeatTracker,
-    published: BTreeMap<MessageId, SimTime>,
-    latency: Histogram,
+    published: Stopwatch<MessageId>,
     effects: u64,
     processed: u64,
     dead_letters: u64,
@@ -62,15 +57,16 @@ impl Property<Messaging> for MessageMetrics {
         match observation {
             Observation::Indicated(node, _) if self.repeat_tracker.is_untrusted(*node) => (),
             Observation::Indicated(_, MessageEvent::Published(id)) => {
-                self.published.insert(*id, moment.at);
+                self.published.restart(*id, moment.at);
             }
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
-                self.published.remove(id);
+                self.published.cancel(id);
             }
             Observation::Indicated(_, MessageEvent::Routed { id, queues }) => {
-                if let Some(published) = self.published.remove(id) {
-                    let copies = queues.iter().map(|queue| id.in_queue(*queue));
-                    self.published.extend(copies.map(|copy| (copy, published)));
+                if let Some(published) = self.published.cancel(id) {
+                    for queue in queues {
+                        self.published.restart(id.in_queue(*queue), published);
+                    }
                 }
             }
             Observation::Indicated(
@@ -78,10 +74,9 @@ impl Property<Messaging> for MessageMetrics {
                 event @ (MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. }),
             ) => {
                 let is_new = !self.repeat_tracker.may_repeat(*node, moment);
-                self.effects += u64::from(is_new || self.published.contains_key(id));
+                self.effects += u64::from(is_new || self.published.is_running(id));
                 // Measure only the first processing. Later ones are duplicates or replays.
-                if let Some(published) = self.published.remove(id) {
-                    self.latency.add(published, moment);
+                if self.published.stop(id, moment) {
                     self.processed += 1;
                     self.deliveries += match event {
                         MessageEvent::Processed { attempt, .. } => u64::from(*attempt),
@@ -97,7 +92,7 @@ impl Property<Messaging> for MessageMetrics {
                     failures,
                 },
             ) => {
-                let is_known = self.published.remove(id).is_some();
+                let is_known = self.published.cancel(id).is_some();
                 if is_known && *reason == RemovalReason::DeadLettered {
                     self.dead_letters += 1;
                     self.deliveries += u64::from(*failures);
@@ -109,31 +104,17 @@ impl Property<Messaging> for MessageMetrics {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let ratio = |name, numerator, denominator| Measurement {
-            name,
-            value: MeasuredValue::Ratio {
-                numerator,
-                denominator,
-            },
-        };
-        let mut measurements = vec![Measurement {
-            name: "end_to_end_latency",
-            value: MeasuredValue::Durations(self.latency.clone()),
-        }];
-        measurements.push(Measurement {
-            name: "effects",
-            value: MeasuredValue::Count(self.effects),
-        });
-        measurements.extend(Measurement::per_second(
-            "processed_per_second",
-            self.processed,
-            end,
-        ));
         let attempted = self.processed + self.dead_letters;
-        if attempted > 0 {
-            measurements.push(ratio("deliveries_per_message", self.deliveries, attempted));
-            measurements.push(ratio("dead_letter_ratio", self.dead_letters, attempted));
-        }
+        let mut measurements = vec![
+            Measurement::durations("end_to_end_latency", &self.published.durations),
+            Measurement::count("effects", self.effects),
+        ];
+        let ratios = [
+            Measurement::per_second("processed_per_second", self.processed, end),
+            Measurement::ratio("deliveries_per_message", self.deliveries, attempted),
+            Measurement::ratio("dead_letter_ratio", self.dead_letters, attempted),
+        ];
+        measurements.extend(ratios.into_iter().flatten());
         CheckResult::Measured(measurements)
     }
 }

@@ -4,7 +4,9 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 
 use super::repeat_tracker::RepeatTracker;
 use crate::messaging::port::{MessageEvent, Messaging, MessagingRequest};
@@ -14,11 +16,11 @@ use crate::messaging::{MessageId, Replay};
 ///
 /// After a replay, each message published before it may be processed once more. A node may also report an earlier
 /// result again at the moment it recovers or becomes leader, or at any time after another node replaces it as leader.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoDuplicateEffect {
     repeat_tracker: RepeatTracker,
     /// For each message, the last moment at which it was processed and the number of times that it was processed.
-    processed: BTreeMap<MessageId, (Moment, usize)>,
+    processed: BTreeMap<MessageId, (Ignored<Moment>, usize)>,
     /// The replays that have started.
     replays: Vec<Replay>,
     /// Replays that were requested but not reported as started. The checker treats them as started, because a leader
@@ -67,7 +69,7 @@ impl Property<Messaging> for NoDuplicateEffect {
                     return Ok(());
                 }
                 let times = known.map_or(0, |(_, times)| times) + 1;
-                self.processed.insert(*id, (moment, times));
+                self.processed.insert(*id, (Ignored(moment), times));
                 let before = self.replays_before.get(&id.in_queue(0));
                 let since = self.replays.iter().skip(before.copied().unwrap_or(0));
                 let since = since.chain(&self.requested_replays);
@@ -83,7 +85,7 @@ impl Property<Messaging> for NoDuplicateEffect {
                     node.0
                 );
                 Err(Violation {
-                    conflicts_with: known.map(|(before, _)| before),
+                    conflicts_with: known.map(|(before, _)| before.0),
                     ..Violation::new(moment, &[node], description)
                 })
             }

@@ -2,57 +2,30 @@
 
 use alloc::format;
 
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Observation, always};
 
 use crate::messaging::port::{MessageEvent, Messaging};
 
 /// Checks that no consumer receives a field that it is not authorized to read.
 ///
 /// The property is not exercised if no consumer has restricted access.
-#[derive(Clone, Debug, Default, Hash)]
-pub struct NoLeakedField {
-    failures: FailurePattern,
-    received: u64,
-}
-
-impl Property<Messaging> for NoLeakedField {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Messaging>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
-        let Observation::Indicated(
-            node,
-            MessageEvent::Disclosed {
+pub(super) fn no_leaked_field() -> impl Checker<Messaging> {
+    always::<Messaging, _>("message", (), |(), cx, observation| {
+        if let Observation::Indicated(node, event) = *observation
+            && let MessageEvent::Disclosed {
                 id,
                 forbidden_field,
-            },
-        ) = *observation
-        else {
-            return Ok(());
-        };
-        if self.failures.is_untrusted(node) {
-            return Ok(());
+            } = event
+        {
+            cx.count();
+            if let Some(field) = forbidden_field {
+                let description = format!(
+                    "node {} received the field {field} in {id}, which it is not permitted to see",
+                    node.0
+                );
+                return cx.violation(&[node, id.producer.node], description);
+            }
         }
-        self.received += 1;
-        let Some(field) = forbidden_field else {
-            return Ok(());
-        };
-        let description = format!(
-            "node {} received the field {field} in {id}, which it is not permitted to see",
-            node.0
-        );
-        Err(Violation::new(
-            moment,
-            &[node, id.producer.node],
-            description,
-        ))
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.received, "message")
-    }
+        Ok(())
+    })
 }

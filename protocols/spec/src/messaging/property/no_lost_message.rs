@@ -5,19 +5,19 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Exempt, FailurePattern, Moment, Obligations, Observation, Property, RunEnd,
+    Violation,
 };
 
-use crate::messaging::MessageId;
-use crate::messaging::ProducerId;
 use crate::messaging::port::{MessageEvent, Messaging, RemovalReason};
+use crate::messaging::{MessageId, ProducerId};
 use crate::seen::SeenSet;
 
 /// Checks that every message that a producer reports as accepted is eventually processed, expired, dropped or
 /// dead-lettered, in each queue to which it was routed.
 ///
 /// The obligation survives a crash of the producer. Deleting or compacting a log record does not discharge it.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoLostMessage {
     failures: FailurePattern,
     /// The copies that are published but neither accepted nor completed, by message ID and queue number. A copy is
@@ -65,7 +65,7 @@ impl NoLostMessage {
         for queue in from {
             let id = id.in_queue(queue);
             was_published |= self.published.remove(&copy(id));
-            let since = self.accepted.take(&id).map(|pending| pending.since);
+            let since = self.accepted.take(&id).map(|pending| pending.since.0);
             accepted_since = accepted_since.into_iter().chain(since).min();
         }
         let mut is_pending = false;
@@ -131,6 +131,9 @@ impl Property<Messaging> for NoLostMessage {
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
+        // A crash cancels nothing: after a restart, the producer can publish the messages in its outbox.
+        self.accepted
+            .observe(moment, observation, Exempt::Untrusted);
         match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
             Observation::Indicated(node, event) => match event {
@@ -172,16 +175,8 @@ impl Property<Messaging> for NoLostMessage {
             },
             Observation::Byzantine(node) | Observation::Excluded(node) => {
                 self.published.retain(|(id, _)| id.producer.node != node);
-                self.accepted.cancel_for_node(node);
             }
-            Observation::Disrupted(until) => self.accepted.suspend(moment, until),
-            // A crash cancels nothing: after a restart, the producer can publish the messages in its outbox.
-            Observation::Omitted(_)
-            | Observation::Recovered(_)
-            | Observation::Healed
-            | Observation::Absent(_)
-            | Observation::Crashed(_)
-            | Observation::Requested(..) => (),
+            _ => (),
         }
         Ok(())
     }

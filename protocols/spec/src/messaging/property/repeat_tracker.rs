@@ -9,7 +9,7 @@ use sim_core::kernel::property::{FailurePattern, Moment, Observation};
 use crate::messaging::port::{MessageEvent, Messaging};
 
 /// A record of the recoveries and takeovers in a run.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct RepeatTracker {
     failures: FailurePattern,
     /// The epoch, node and moment of the `TookOver` event with the highest epoch. The node is the current leader, which

@@ -12,7 +12,7 @@ use super::message_table::{DeliveryObligation, MAX_TIMED_DELIVERIES, MessageTabl
 /// The deadline starts at the first delivery that creates an obligation. Each of several identical broadcasts has its
 /// own deadline. Duplicates create no obligation, nor do the deliveries of a process that is Byzantine by the end of
 /// the run. Processes that joined after the broadcast are exempt.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Agreement<P> {
     /// Whether to check uniform agreement, in which a delivery by any non-Byzantine process creates an obligation. In
     /// regular agreement, only deliveries by correct processes create one.

@@ -26,7 +26,7 @@ use crate::multicast::port::{Broadcast, Deliver};
 ///
 /// A process is no longer checked once it crashes or becomes Byzantine. The checker stores only the messages that some
 /// checked process has not delivered yet.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct BroadcastOrder<P> {
     /// Whether to check causal order, which also orders broadcasts from different senders.
     causal: bool,

@@ -16,7 +16,7 @@ use sim_core::kernel::property::{FailurePattern, Moment, Observation};
 use super::common::Port;
 
 /// One queue of unstable broadcasts per sender.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct BroadcastQueues<P> {
     nodes: u32,
     failures: FailurePattern,
@@ -31,7 +31,7 @@ pub(super) struct Dependency {
 }
 
 /// The broadcasts of one sender, in order.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct BroadcastQueue<P> {
     /// The number of broadcasts that all correct processes have delivered. These have been discarded.
     stable: u64,

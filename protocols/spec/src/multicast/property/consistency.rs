@@ -6,9 +6,7 @@ use alloc::vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Moment, Observation, Violation, always};
 use sim_core::kernel::summary::summary;
 
 use super::common::Port;
@@ -32,31 +30,48 @@ use crate::multicast::port::Deliver;
 /// A delivery counts even if the process crashes later, because the same run without that crash would be inconsistent.
 /// When a process becomes Byzantine, its earlier deliveries are discarded. The property is checked on every prefix of
 /// the run, so a later fault does not undo a violation.
-#[derive(Clone, Debug, Hash)]
-pub(super) struct Consistency<P> {
-    nodes: u32,
-    failures: FailurePattern,
-    origins: BTreeMap<NodeId, OriginRecord<P>>,
-    deliveries: u64,
+pub(super) fn consistency<P: Payload>(nodes: u32) -> impl Checker<Port<P>> {
+    let origins = BTreeMap::<NodeId, OriginRecord<P>>::new();
+    always::<Port<P>, _>("delivery", origins, move |origins, cx, observation| {
+        match *observation {
+            Observation::Requested(node, _) => {
+                origins.entry(node).or_default().broadcast_count += 1
+            }
+            Observation::Byzantine(node) => {
+                for record in origins.values_mut() {
+                    record.delivered.retain(|_, counts| {
+                        counts.remove(node);
+                        counts.first().is_some()
+                    });
+                }
+            }
+            Observation::Indicated(node, Deliver { origin, payload })
+                if cx.failures.is_correct(node) =>
+            {
+                cx.count();
+                let record = origins.entry(*origin).or_default();
+                if let Some(counts) = record.delivered.get_mut(payload) {
+                    counts.add(node, nodes);
+                    return Ok(());
+                }
+                if record.delivered.len() >= record.broadcast_count.max(1) {
+                    return Err(record.violation(cx.moment, node, *origin, payload));
+                }
+                let counts = record.delivered.entry(payload.clone()).or_default();
+                counts.add(node, nodes);
+            }
+            _ => (),
+        }
+        Ok(())
+    })
 }
 
 /// The broadcast count and the delivered payloads of one sender.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct OriginRecord<P> {
     broadcast_count: usize,
     /// The processes that delivered each payload, stored as one bit per process.
     delivered: BTreeMap<P, DeliveryCounts>,
-}
-
-impl<P: Payload> Consistency<P> {
-    pub(super) const fn new(nodes: u32) -> Self {
-        Consistency {
-            nodes,
-            failures: FailurePattern::new(),
-            origins: BTreeMap::new(),
-            deliveries: 0,
-        }
-    }
 }
 
 impl<P> Default for OriginRecord<P> {
@@ -65,50 +80,6 @@ impl<P> Default for OriginRecord<P> {
             broadcast_count: 0,
             delivered: BTreeMap::new(),
         }
-    }
-}
-
-impl<P: Payload> Property<Port<P>> for Consistency<P> {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Port<P>>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
-        match *observation {
-            Observation::Requested(node, _) => {
-                self.origins.entry(node).or_default().broadcast_count += 1
-            }
-            Observation::Byzantine(node) => {
-                for record in self.origins.values_mut() {
-                    record.delivered.retain(|_, counts| {
-                        counts.remove(node);
-                        counts.first().is_some()
-                    });
-                }
-            }
-            Observation::Indicated(node, Deliver { origin, payload })
-                if self.failures.is_correct(node) =>
-            {
-                self.deliveries += 1;
-                let record = self.origins.entry(*origin).or_default();
-                if let Some(counts) = record.delivered.get_mut(payload) {
-                    counts.add(node, self.nodes);
-                    return Ok(());
-                }
-                if record.delivered.len() >= record.broadcast_count.max(1) {
-                    return Err(record.violation(moment, node, *origin, payload));
-                }
-                let counts = record.delivered.entry(payload.clone()).or_default();
-                counts.add(node, self.nodes);
-            }
-            _ => (),
-        }
-        Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.deliveries, "delivery")
     }
 }
 

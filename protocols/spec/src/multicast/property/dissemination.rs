@@ -28,7 +28,7 @@ use crate::multicast::port::Multicast;
 ///
 /// If a metric is limited to a time window, a delivery is instead expected at every process that was correct at the
 /// time of the broadcast. Only broadcasts within the window count.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Dissemination<P> {
     table: MessageTable<P>,
     period: Option<SimDuration>,
@@ -83,7 +83,7 @@ impl<P: Payload> Dissemination<P> {
     /// Returns the number of expected deliveries at correct processes, and the number of those that happened.
     fn expected_and_delivered(&self) -> (u64, u64) {
         let records = self.table.records.values();
-        let broadcast = records.filter_map(|record| Some((record, record.last_broadcast?)));
+        let broadcast = records.filter_map(|record| Some((record, record.last_broadcast?.0)));
         let (mut expected, mut delivered) = (0, 0);
         for (record, broadcast) in broadcast {
             for node in self.table.correct_members_since(broadcast) {
@@ -97,10 +97,7 @@ impl<P: Payload> Dissemination<P> {
     fn rounds(&self) -> Option<Measurement> {
         let round = |at: SimTime| Some(at.as_nanos() / self.period?.as_nanos());
         let rounds = round(self.last_delivery?)?.saturating_sub(round(self.first_broadcast?)?);
-        Some(Measurement {
-            name: "rounds",
-            value: MeasuredValue::Count(rounds),
-        })
+        Some(Measurement::count("rounds", rounds))
     }
 }
 
@@ -140,10 +137,7 @@ impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Dissemination<P> {
         let mut measurements = vec![
             ratio("delivery_ratio", delivered, self.delivered),
             ratio("residue", expected - delivered, undelivered),
-            Measurement {
-                name: "atomicity",
-                value: MeasuredValue::Count(u64::from(delivered == expected)),
-            },
+            Measurement::count("atomicity", u64::from(delivered == expected)),
         ];
         measurements.extend(self.rounds());
         measurements.extend(Measurement::per_second("throughput", delivered, end));

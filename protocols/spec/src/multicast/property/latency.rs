@@ -8,8 +8,7 @@ use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::time::SimTime;
 
@@ -23,7 +22,7 @@ use crate::multicast::port::{Broadcast, Deliver, Multicast};
 /// instead. For identical messages, the k-th delivery at a process is matched to the k-th broadcast.
 ///
 /// The observer stores one bit per message and process, and discards a message once every process has delivered it.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DeliveryLatency<P> {
     table: MessageTable<P>,
     /// For identical messages, the times of all broadcasts except the last.
@@ -105,10 +104,10 @@ impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for DeliveryLatency<P> 
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![Measurement {
-            name: "delivery_latency",
-            value: MeasuredValue::Durations(self.latencies.clone()),
-        }])
+        CheckResult::Measured(vec![Measurement::durations(
+            "delivery_latency",
+            &self.latencies,
+        )])
     }
 }
 

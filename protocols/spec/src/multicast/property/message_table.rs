@@ -9,7 +9,8 @@ use alloc::vec::Vec;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, ObligationStatus, ObligationSummary, Observation, RunEnd,
+    CheckResult, FailurePattern, Ignored, Moment, ObligationStatus, ObligationSummary, Observation,
+    RunEnd,
 };
 use sim_core::kernel::summary::{node_list, summary};
 
@@ -20,7 +21,7 @@ use crate::multicast::port::{Broadcast, Deliver, Multicast};
 pub(super) const MAX_TIMED_DELIVERIES: usize = 8;
 
 /// A record for each message that was broadcast or delivered in a group.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct MessageTable<P> {
     pub(super) nodes: u32,
     pub(super) failures: FailurePattern,
@@ -31,11 +32,11 @@ pub(super) struct MessageTable<P> {
 }
 
 /// The broadcasts and deliveries of one message, or of several identical messages.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct MessageRecord {
     /// The number of times that the message was broadcast.
     pub(super) broadcast_count: u32,
-    pub(super) last_broadcast: Option<Moment>,
+    pub(super) last_broadcast: Option<Ignored<Moment>>,
     /// One entry per broadcast, if the table is timed. The k-th delivery at a process belongs to the k-th broadcast.
     timings: Vec<Timing>,
     /// The number of deliveries at all processes, excluding duplicates.
@@ -47,7 +48,7 @@ pub(super) struct MessageRecord {
 }
 
 /// The time of one broadcast and the times of its deliveries. Identical broadcasts have separate timings.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Timing {
     pub(super) broadcast: Option<Moment>,
     /// The first deliveries.
@@ -77,7 +78,7 @@ impl Timing {
 
 /// The number of times that each process has delivered a message. A bit set stores first deliveries, and a map counts
 /// further ones.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct DeliveryCounts {
     once: Vec<u64>,
     more: BTreeMap<NodeId, u32>,
@@ -119,7 +120,7 @@ impl<P: Payload> MessageTable<P> {
                     record.start_timing(moment, &self.failures, self.nodes);
                 }
                 record.broadcast_count += 1;
-                record.last_broadcast = Some(moment);
+                record.last_broadcast = Some(Ignored(moment));
                 None
             }
             Observation::Indicated(node, Deliver { origin, payload })
@@ -288,7 +289,7 @@ impl MessageRecord {
     /// Starts the timing of the next broadcast.
     fn start_timing(&mut self, moment: Moment, failures: &FailurePattern, nodes: u32) {
         self.timing(self.broadcast_count + 1).broadcast = Some(moment);
-        let Some(previous) = self.last_broadcast else {
+        let Some(Ignored(previous)) = self.last_broadcast else {
             return;
         };
         // A process that joined after the previous broadcast skips the earlier identical messages.

@@ -36,20 +36,21 @@ mod validity;
 use alloc::boxed::Box;
 
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{Adapted, Property, PropertyInfo, PropertyKind};
+use sim_core::kernel::property::{Adapted, Property, PropertyInfo};
 
 use super::port::{
     BestEffort, ByzantineReliable, CausalOrder, Consistent, FifoOrder, Multicast, Probabilistic,
     Reliable, TotalOrder, Uniform,
 };
+use crate::property_table::properties;
 use agreement::Agreement;
 use broadcast_order::BroadcastOrder;
 use common::Port;
-use consistency::Consistency;
+use consistency::consistency;
 pub use dissemination::Dissemination;
 pub use latency::DeliveryLatency;
 use message_table::MessageTable;
-use no_creation::NoCreation;
+use no_creation::no_creation;
 use no_duplication::NoDuplication;
 use total_order::TotalOrderChecker;
 use totality::Totality;
@@ -149,108 +150,49 @@ impl Guarantees for ByzantineReliable {
     const VALIDITY: RequiredReceivers = RequiredReceivers::AllCorrect;
 }
 
-const VALIDITY_FOR_ALL: PropertyInfo = PropertyInfo {
-    name: "validity",
-    number: "BEB1",
-    kind: PropertyKind::Liveness,
-    description: "If a correct process broadcasts a message, every correct process eventually delivers it.",
-};
-
-const VALIDITY: PropertyInfo = PropertyInfo {
-    name: "validity",
-    number: "RB1",
-    kind: PropertyKind::Liveness,
-    description: "If a correct process broadcasts a message, it eventually delivers the message itself.",
-};
-
-const NO_DUPLICATION: PropertyInfo = PropertyInfo {
-    name: "no_duplication",
-    number: "RB2",
-    kind: PropertyKind::Safety,
-    description: "No message is delivered more than once. Repeating a logged delivery at recovery does not count.",
-};
-
-const NO_CREATION: PropertyInfo = PropertyInfo {
-    name: "no_creation",
-    number: "RB3",
-    kind: PropertyKind::Safety,
-    description: "If a process delivers a message with sender p, then p previously broadcast it.",
-};
-
-const AGREEMENT: PropertyInfo = PropertyInfo {
-    name: "agreement",
-    number: "RB4",
-    kind: PropertyKind::Liveness,
-    description: "If a correct process delivers a message, every correct process eventually delivers it.",
-};
-
-const UNIFORM_AGREEMENT: PropertyInfo = PropertyInfo {
-    name: "uniform_agreement",
-    number: "URB4",
-    kind: PropertyKind::Liveness,
-    description: "If any process, correct or faulty, delivers a message, every correct process eventually delivers it.",
-};
-
-const CONSISTENCY: PropertyInfo = PropertyInfo {
-    name: "consistency",
-    number: "BCB4",
-    kind: PropertyKind::Safety,
-    description: "No two correct processes deliver different messages for one broadcast, even if its sender is Byzantine.",
-};
-
-const FIFO_ORDER: PropertyInfo = PropertyInfo {
-    name: "fifo_order",
-    number: "FRB5",
-    kind: PropertyKind::Safety,
-    description: "If a process broadcasts one message before another, no correct process delivers the second unless it has delivered the first.",
-};
-
-const CAUSAL_ORDER: PropertyInfo = PropertyInfo {
-    name: "causal_order",
-    number: "CRB5",
-    kind: PropertyKind::Safety,
-    description: "No process delivers a message unless it has delivered every message that potentially caused it.",
-};
-
-const TOTAL_ORDER: PropertyInfo = PropertyInfo {
-    name: "total_order",
-    number: "TOB5",
-    kind: PropertyKind::Safety,
-    description: "If two correct processes deliver the same two messages, they deliver them in the same order.",
-};
-
-const INTEGRITY: PropertyInfo = PropertyInfo {
-    name: "integrity",
-    number: "BCB3",
-    kind: PropertyKind::Safety,
-    description: "If a correct process delivers a message with a correct sender p, then p previously broadcast it.",
-};
-
-const TOTALITY: PropertyInfo = PropertyInfo {
-    name: "totality",
-    number: "BRB5",
-    kind: PropertyKind::Liveness,
-    description: "If some correct process delivers a message, every correct process eventually delivers a message.",
-};
-
 /// Returns the properties that a scenario can assert for a multicast with guarantee `G`. The guaranteed properties come
 /// first.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
-    PropertyInfo::assertable(
-        G::GUARANTEED,
-        &[
-            VALIDITY_FOR_ALL,
-            AGREEMENT,
-            UNIFORM_AGREEMENT,
-            FIFO_ORDER,
-            CAUSAL_ORDER,
-            TOTAL_ORDER,
-            INTEGRITY,
-            CONSISTENCY,
-            TOTALITY,
-        ],
-    )
+    // The first entry, `no_creation`, can be asserted only if it is guaranteed.
+    PropertyInfo::assertable(G::GUARANTEED, &ALL[1..])
 }
+
+properties! {
+    const ALL;
+    fn port_checker<P: Payload>(nodes: u32, receivers: RequiredReceivers) -> Port<P>;
+
+    Safety no_creation("RB3") as NO_CREATION => no_creation(),
+        "If a process delivers a message with sender p, then p previously broadcast it.";
+    Safety no_duplication("RB2") as NO_DUPLICATION => NoDuplication::new(MessageTable::new(nodes)),
+        "No message is delivered more than once. Repeating a logged delivery at recovery does not count.";
+    Liveness validity("BEB1") as VALIDITY_FOR_ALL =>
+        Validity { receivers, table: MessageTable::timed(nodes) },
+        "If a correct process broadcasts a message, every correct process eventually delivers it.";
+    Liveness agreement("RB4") as AGREEMENT =>
+        Agreement { uniform: false, table: MessageTable::timed(nodes) },
+        "If a correct process delivers a message, every correct process eventually delivers it.";
+    Liveness uniform_agreement("URB4") as UNIFORM_AGREEMENT =>
+        Agreement { uniform: true, table: MessageTable::timed(nodes) },
+        "If any process, correct or faulty, delivers a message, every correct process eventually delivers it.";
+    Safety fifo_order("FRB5") as FIFO_ORDER => BroadcastOrder::fifo(nodes),
+        "If a process broadcasts one message before another, no correct process delivers the second unless it has delivered the first.";
+    Safety causal_order("CRB5") as CAUSAL_ORDER => BroadcastOrder::causal(nodes),
+        "No process delivers a message unless it has delivered every message that potentially caused it.";
+    Safety total_order("TOB5") as TOTAL_ORDER => TotalOrderChecker::new(nodes),
+        "If two correct processes deliver the same two messages, they deliver them in the same order.";
+    // This differs from `no_creation` only for Byzantine processes, which the checker ignores.
+    Safety integrity("BCB3") as INTEGRITY => no_creation(),
+        "If a correct process delivers a message with a correct sender p, then p previously broadcast it.";
+    Safety consistency("BCB4") as CONSISTENCY => consistency(nodes),
+        "No two correct processes deliver different messages for one broadcast, even if its sender is Byzantine.";
+    Liveness totality("BRB5") as TOTALITY => Totality::new(nodes),
+        "If some correct process delivers a message, every correct process eventually delivers a message.";
+}
+
+const VALIDITY: PropertyInfo = PropertyInfo {
+    description: "If a correct process broadcasts a message, it eventually delivers the message itself.",
+    ..VALIDITY_FOR_ALL.numbered("RB1")
+};
 
 /// Returns the checker for the property `name` in a group of `nodes` processes, or `None` if the name is unknown.
 #[must_use]
@@ -258,25 +200,7 @@ pub fn checker<P: Payload, G: Guarantees>(
     name: &str,
     nodes: u32,
 ) -> Option<Box<dyn Property<Multicast<P, G>>>> {
-    let property: Box<dyn Property<Port<P>>> = match name {
-        "validity" => Box::new(Validity {
-            receivers: G::VALIDITY,
-            table: MessageTable::timed(nodes),
-        }),
-        "no_duplication" => Box::new(NoDuplication::new(MessageTable::new(nodes))),
-        // The two properties differ only for Byzantine processes, which the checker ignores.
-        "no_creation" | "integrity" => Box::new(NoCreation::new()),
-        "agreement" | "uniform_agreement" => Box::new(Agreement {
-            uniform: name == "uniform_agreement",
-            table: MessageTable::timed(nodes),
-        }),
-        "consistency" => Box::new(Consistency::new(nodes)),
-        "fifo_order" => Box::new(BroadcastOrder::fifo(nodes)),
-        "causal_order" => Box::new(BroadcastOrder::causal(nodes)),
-        "total_order" => Box::new(TotalOrderChecker::new(nodes)),
-        "totality" => Box::new(Totality::new(nodes)),
-        _ => return None,
-    };
+    let property = port_checker::<P>(name, nodes, G::VALIDITY)?;
     let adapted = Adapted::new(property, |request| Some(request), |delivery| Some(delivery));
     Some(Box::new(adapted))
 }

@@ -20,7 +20,7 @@ use crate::multicast::port::Deliver;
 /// if the receiver has delivered more messages from that sender, in total, than the sender was requested to broadcast.
 ///
 /// At the instant of its recovery, a process may repeat each of its earlier deliveries once.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct NoDuplication<P> {
     table: MessageTable<P>,
     deliveries: u64,

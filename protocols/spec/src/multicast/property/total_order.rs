@@ -31,7 +31,7 @@ const MAX_RECENT_DELIVERIES: usize = 64;
 /// matched to the k-th delivery at the other. Other properties check for deliveries beyond the number of broadcasts.
 ///
 /// The checker stores only the messages that some fault-free process has not delivered yet.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct TotalOrderChecker<P> {
     nodes: u32,
     failures: FailurePattern,
@@ -44,7 +44,7 @@ pub(super) struct TotalOrderChecker<P> {
 }
 
 /// A message, or several identical messages, that some process has not delivered yet.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct UnstableMessage {
     broadcast_count: usize,
     /// For each delivered broadcast, its position in each process's delivery order. Positions start at 1, and 0 means
@@ -53,7 +53,7 @@ struct UnstableMessage {
 }
 
 /// The delivery order of one process.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct DeliveryLog<P> {
     /// The number of delivered messages.
     length: u64,

@@ -25,7 +25,7 @@ use crate::multicast::port::Deliver;
 /// not complete: it misses a run in which one process skips one instance and another process skips the next.
 ///
 /// Duplicates and deliveries replayed from a log are not counted. Processes that join during the run are exempt.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Totality<P> {
     /// The table that filters out duplicates and deliveries that are replayed from a log.
     table: MessageTable<P>,

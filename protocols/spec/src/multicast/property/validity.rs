@@ -21,7 +21,7 @@ pub enum RequiredReceivers {
 /// Each of several identical broadcasts has its own deadline, and the k-th delivery at a process belongs to the k-th
 /// broadcast. A delivery that precedes its broadcast violates `no_creation` or `no_duplication`, not validity.
 /// Processes that joined after the broadcast are exempt.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Validity<P> {
     pub(super) receivers: RequiredReceivers,
     pub(super) table: MessageTable<P>,

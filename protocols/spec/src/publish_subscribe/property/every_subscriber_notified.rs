@@ -5,7 +5,8 @@ use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Exempt, FailurePattern, Moment, Obligations, Observation, Property, RunEnd,
+    Violation,
 };
 
 use crate::messaging::MessageId;
@@ -19,7 +20,7 @@ use crate::publish_subscribe::{Topic, TopicFilter};
 /// Notifications that are still in flight at that time need not arrive. An event requires no notification if the broker
 /// rejects it, or if its publisher crashes before the event is accepted. A Byzantine publisher counts as crashed, and a
 /// Byzantine subscriber as unsubscribed.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EverySubscriberNotified {
     /// Whether reporting a missed notification to the publisher also discharges the obligation.
     allows_reported_miss: bool,
@@ -130,6 +131,8 @@ impl Property<PubSub> for EverySubscriberNotified {
         observation: &Observation<'_, PubSub>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
+        self.obligations
+            .observe(moment, observation, Exempt::Untrusted);
         match *observation {
             Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
             Observation::Indicated(node, indication) => {
@@ -141,15 +144,9 @@ impl Property<PubSub> for EverySubscriberNotified {
             Observation::Crashed(node) => self.discard_pending(node),
             Observation::Byzantine(node) | Observation::Excluded(node) => {
                 self.discard_pending(node);
-                self.obligations.cancel_for_node(node);
                 self.subscriptions.remove(&node);
             }
-            Observation::Disrupted(until) => self.obligations.suspend(moment, until),
-            Observation::Requested(..)
-            | Observation::Omitted(_)
-            | Observation::Recovered(_)
-            | Observation::Healed
-            | Observation::Absent(_) => (),
+            _ => (),
         }
         Ok(())
     }

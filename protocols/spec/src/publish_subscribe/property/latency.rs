@@ -1,15 +1,11 @@
 //! Metrics for notifications: their latency and their number.
 
-use alloc::collections::BTreeMap;
 use alloc::vec;
 
-use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
 };
-use sim_core::kernel::time::SimTime;
 
 use crate::messaging::{MessageId, ProducerId};
 use crate::publish_subscribe::port::{Indication, PubSub};
@@ -17,12 +13,11 @@ use crate::seen::SeenSet;
 
 /// An observer that measures the time from publishing an event until each subscriber receives it. Only the first
 /// notification at each client counts. Later ones are duplicates or are replayed from the client's journal.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NotificationLatency {
-    published: BTreeMap<MessageId, SimTime>,
+    published: Stopwatch<MessageId>,
     /// The events that each subscriber has received from each publisher.
     received: SeenSet<(NodeId, ProducerId)>,
-    latencies: Histogram,
     notifications: u64,
 }
 
@@ -48,13 +43,12 @@ impl Property<PubSub> for NotificationLatency {
     ) -> Result<(), Violation> {
         match observation {
             Observation::Indicated(_, Indication::Published { id, .. }) => {
-                self.published.insert(*id, moment.at);
+                self.published.restart(*id, moment.at);
             }
             Observation::Indicated(node, Indication::Notified { id, .. }) => {
-                let is_new = self.received.insert_from((*node, id.producer), id.seq);
-                self.notifications += u64::from(is_new);
-                if let Some(published) = self.published.get(id).filter(|_| is_new) {
-                    self.latencies.add(*published, moment);
+                if self.received.insert_from((*node, id.producer), id.seq) {
+                    self.notifications += 1;
+                    self.published.lap(id, moment);
                 }
             }
             _ => (),
@@ -64,14 +58,8 @@ impl Property<PubSub> for NotificationLatency {
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
         CheckResult::Measured(vec![
-            Measurement {
-                name: "notification_latency",
-                value: MeasuredValue::Durations(self.latencies.clone()),
-            },
-            Measurement {
-                name: "notifications",
-                value: MeasuredValue::Count(self.notifications),
-            },
+            Measurement::durations("notification_latency", &self.published.durations),
+            Measurement::count("notifications", self.notifications),
         ])
     }
 }

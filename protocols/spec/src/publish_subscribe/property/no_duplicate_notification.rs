@@ -14,7 +14,7 @@ use crate::seen::SeenSet;
 /// Checks that no client receives the same event twice.
 ///
 /// A client may repeat notifications from its journal at the instant of its recovery. Byzantine clients are exempt.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoDuplicateNotification {
     failures: FailurePattern,
     /// The events that each subscriber has received from each publisher.

@@ -4,9 +4,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Observation, always};
 
 use crate::publish_subscribe::port::{Indication, PubSub, Request};
 use crate::publish_subscribe::{TopicFilter, Watch};
@@ -15,52 +13,29 @@ use crate::publish_subscribe::{TopicFilter, Watch};
 /// event's topic.
 ///
 /// Canceled subscriptions also count, because their last events may still be in flight.
-#[derive(Clone, Debug, Default, Hash)]
-pub struct NoUnwantedNotification {
-    failures: FailurePattern,
-    requested_filters: BTreeMap<NodeId, BTreeSet<TopicFilter>>,
-    notifications: u64,
-}
-
-impl Property<PubSub> for NoUnwantedNotification {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, PubSub>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
+pub(super) fn no_unwanted_notification() -> impl Checker<PubSub> {
+    let requested = BTreeMap::<NodeId, BTreeSet<TopicFilter>>::new();
+    always::<PubSub, _>("notification", requested, |requested, cx, observation| {
         match *observation {
             Observation::Requested(
                 node,
                 Request::Subscribe(pattern) | Request::Watch(Watch { pattern, .. }),
             ) => {
-                self.requested_filters
-                    .entry(node)
-                    .or_default()
-                    .insert(pattern.clone());
+                requested.entry(node).or_default().insert(pattern.clone());
             }
-            Observation::Indicated(node, Indication::Notified { id, topic })
-                if !self.failures.is_untrusted(node) =>
-            {
-                let requested_filters = self.requested_filters.get(&node).into_iter().flatten();
-                if !requested_filters
-                    .into_iter()
-                    .any(|pattern| pattern.matches(topic))
-                {
+            Observation::Indicated(node, Indication::Notified { id, topic }) => {
+                let mut patterns = requested.get(&node).into_iter().flatten();
+                if !patterns.any(|pattern| pattern.matches(topic)) {
                     let description = format!(
                         "node {} received {id} {topic} without a subscription",
                         node.0
                     );
-                    return Err(Violation::new(moment, &[node], description));
+                    return cx.violation(&[node], description);
                 }
-                self.notifications += 1;
+                cx.count();
             }
             _ => (),
         }
         Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.notifications, "notification")
-    }
+    })
 }

@@ -14,7 +14,7 @@ use crate::register::port::{Register, RegisterOperation, Reply};
 ///
 /// A crash discards the pending operations of the process. Operations of Byzantine or excluded processes never
 /// complete.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct OperationTracker<V> {
     failures: FailurePattern,
     pending: BTreeMap<NodeId, VecDeque<Call<V>>>,
@@ -23,7 +23,7 @@ pub(super) struct OperationTracker<V> {
 }
 
 /// An invoked read or write.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Call<V> {
     /// The operation's position in the invocation order of all processes, starting at 1.
     pub(super) number: u32,

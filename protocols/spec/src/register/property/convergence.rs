@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+    CheckResult, FailurePattern, Ignored, Moment, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::summary::node_list;
 use sim_core::kernel::time::SimTime;
@@ -25,14 +25,14 @@ use crate::register::port::{Register, RegisterOperation, Reply};
 ///
 /// * The contents still differ after all deadlines have passed, or when the system is idle.
 /// * The contents are equal, but a process changed its content after its deadline.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Convergence<V> {
     nodes: u32,
     failures: FailurePattern,
     last_write: Option<Moment>,
     /// The current content of each process and the time of its last change. A process without an entry has empty
     /// content.
-    contents: BTreeMap<NodeId, (Vec<V>, Moment)>,
+    contents: BTreeMap<NodeId, (Vec<V>, Ignored<Moment>)>,
 }
 
 impl<V: Payload> Convergence<V> {
@@ -76,7 +76,7 @@ impl<V: Payload> Convergence<V> {
     /// Returns the latest content change that occurred after the deadline of its node, if any.
     fn late_change(&self, end: &RunEnd, write: Moment) -> Option<(Moment, NodeId)> {
         self.required_nodes()
-            .filter_map(|node| Some((self.contents.get(&node)?.1, node)))
+            .filter_map(|node| Some((*self.contents.get(&node)?.1, node)))
             .filter(|(changed, node)| changed.at > end.deadline(self.deadline_start(*node, write)))
             .max()
     }
@@ -94,7 +94,8 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Convergence<V> {
                 self.last_write = Some(moment)
             }
             Observation::Indicated(node, Reply::Changed(content)) => {
-                self.contents.insert(*node, (content.clone(), moment));
+                self.contents
+                    .insert(*node, (content.clone(), Ignored(moment)));
             }
             Observation::Crashed(node) => {
                 self.contents.remove(node);

@@ -3,11 +3,10 @@
 //! A register is a service with two operations, so this module delegates to the [RPC
 //! checker](crate::rpc::property::Linearizability).
 
-use core::marker::PhantomData;
-
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
+use core::marker::PhantomData;
 
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
@@ -73,7 +72,7 @@ impl<V: Payload> Service for SequentialRegister<V> {
 /// and its response.
 ///
 /// A write that never completes may take effect at any time after its invocation, or not at all.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Linearizability<V: Payload> {
     calls: OperationTracker<V>,
     checker: OfCalls<SequentialRegister<V>>,

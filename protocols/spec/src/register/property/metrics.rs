@@ -1,18 +1,15 @@
 //! Register metrics: the fraction of stale reads.
 
-use alloc::vec::Vec;
-
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
 
 use super::regularity::Regularity;
 use crate::register::port::Register;
 
-/// A collector that counts stale reads. A read is stale if it violates [`Regularity`].
-#[derive(Clone, Debug, Hash)]
+/// A collector that counts stale reads. A read is stale if it violates regularity.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RegisterMetrics<V> {
     regularity: Regularity<V>,
     stale: u64,
@@ -52,14 +49,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for RegisterMetrics<V> {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        let (numerator, denominator) = (self.stale, self.regularity.reads());
-        let ratio = (denominator > 0).then_some(Measurement {
-            name: "stale_ratio",
-            value: MeasuredValue::Ratio {
-                numerator,
-                denominator,
-            },
-        });
-        CheckResult::Measured(ratio.into_iter().collect::<Vec<_>>())
+        let ratio = Measurement::ratio("stale_ratio", self.stale, self.regularity.reads());
+        CheckResult::Measured(ratio.into_iter().collect())
     }
 }

@@ -18,19 +18,18 @@ mod termination;
 #[cfg(test)]
 mod tests;
 
-use alloc::boxed::Box;
-
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
+use sim_core::kernel::property::PropertyInfo;
 
 use super::port::{Atomic, EventuallyConsistent, Register};
+use crate::property_table::properties;
 pub use convergence::Convergence;
 pub use linearizability::{Linearizability, SequentialRegister};
 pub use metrics::RegisterMetrics;
 pub use no_lost_update::{NoLostUpdate, WriteScope};
-pub use read_order::ReadOrder;
-pub use regularity::Regularity;
-pub use termination::Termination;
+use read_order::ReadOrder;
+use regularity::Regularity;
+use termination::termination;
 
 /// A register guarantee, defined by a list of properties.
 pub trait Guarantees: Guarantee {
@@ -46,82 +45,31 @@ impl Guarantees for Atomic {
     const GUARANTEED: &'static [PropertyInfo] = &[TERMINATION.numbered("NNAR1"), LINEARIZABILITY];
 }
 
-const TERMINATION: PropertyInfo = PropertyInfo {
-    name: "termination",
-    number: "ONRR1",
-    kind: PropertyKind::Liveness,
-    description: "Every operation that a correct process invokes eventually completes.",
-};
-
-const REGULARITY: PropertyInfo = PropertyInfo {
-    name: "regularity",
-    number: "ONRR2",
-    kind: PropertyKind::Safety,
-    description: "A read returns the last value written, or the value of a concurrent write.",
-};
-
-const READ_ORDER: PropertyInfo = PropertyInfo {
-    name: "read_order",
-    number: "ONAR3",
-    kind: PropertyKind::Safety,
-    description: "No read returns an older value than a read that completed before it began.",
-};
-
-const LINEARIZABILITY: PropertyInfo = PropertyInfo {
-    name: "linearizability",
-    number: "NNAR2",
-    kind: PropertyKind::Safety,
-    description: "Every operation appears to take effect atomically between its invocation and its response.",
-};
-
 /// Returns all properties that a scenario can assert for a register with the guarantee `G`. The guaranteed properties
 /// come first.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
-    const OTHERS: &[PropertyInfo] = &[TERMINATION, REGULARITY, READ_ORDER, LINEARIZABILITY];
-    let is_known = |name| {
-        let known = G::GUARANTEED.iter().chain(OTHERS);
-        known.into_iter().any(|info| info.name == name)
-    };
-    let converging = ASSERTABLE.iter().filter(move |info| !is_known(info.name));
-    PropertyInfo::assertable(G::GUARANTEED, OTHERS).chain(converging.copied())
+    PropertyInfo::assertable(G::GUARANTEED, ALL)
 }
 
 /// The properties of an eventually consistent register.
-pub const ASSERTABLE: &[PropertyInfo] = &[
-    PropertyInfo {
-        name: "no_lost_update",
-        number: "",
-        kind: PropertyKind::Safety,
-        description: "No write is overridden by a value that its writer had already seen.",
-    },
-    PropertyInfo {
-        name: "own_writes",
-        number: "",
-        kind: PropertyKind::Safety,
-        description: "No write is overridden by an earlier write of the same process.",
-    },
-    PropertyInfo {
-        name: "convergence",
-        number: "",
-        kind: PropertyKind::Liveness,
-        description: "After the last write, all correct processes eventually hold the same value.",
-    },
-];
+pub const ASSERTABLE: &[PropertyInfo] = &[NO_LOST_UPDATE, OWN_WRITES, CONVERGENCE];
 
-/// Returns the checker for the property `name` on `nodes` replicas, or `None` if the name is unknown.
-#[must_use]
-pub fn checker<V: Payload, G: Guarantee>(
-    name: &str,
-    nodes: u32,
-) -> Option<Box<dyn Property<Register<V, G>>>> {
-    Some(match name {
-        "termination" => Box::new(Termination::<V>::new()),
-        "regularity" => Box::new(Regularity::<V>::new()),
-        "read_order" => Box::new(ReadOrder::<V>::new()),
-        "linearizability" => Box::new(Linearizability::<V>::new()),
-        "no_lost_update" => Box::new(NoLostUpdate::new(WriteScope::Any)),
-        "own_writes" => Box::new(NoLostUpdate::new(WriteScope::Own)),
-        "convergence" => Box::new(Convergence::new(nodes)),
-        _ => return None,
-    })
+properties! {
+    const ALL;
+    pub fn checker<V: Payload, G: Guarantee>(nodes: u32) -> Register<V, G>;
+
+    Liveness termination("ONRR1") as TERMINATION => termination(),
+        "Every operation that a correct process invokes eventually completes.";
+    Safety regularity("ONRR2") => Regularity::<V>::new(),
+        "A read returns the last value written, or the value of a concurrent write.";
+    Safety read_order("ONAR3") => ReadOrder::<V>::new(),
+        "No read returns an older value than a read that completed before it began.";
+    Safety linearizability("NNAR2") as LINEARIZABILITY => Linearizability::<V>::new(),
+        "Every operation appears to take effect atomically between its invocation and its response.";
+    Safety no_lost_update as NO_LOST_UPDATE => NoLostUpdate::new(WriteScope::Any),
+        "No write is overridden by a value that its writer had already seen.";
+    Safety own_writes as OWN_WRITES => NoLostUpdate::new(WriteScope::Own),
+        "No write is overridden by an earlier write of the same process.";
+    Liveness convergence as CONVERGENCE => Convergence::new(nodes),
+        "After the last write, all correct processes eventually hold the same value.";
 }

@@ -41,7 +41,7 @@ pub enum WriteScope {
 ///
 /// A crash resets the seen values and the writes of a process, because only a durable register must preserve them.
 /// Byzantine and excluded processes are not checked.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NoLostUpdate<V> {
     scope: WriteScope,
     /// The number of write requests for each value.
@@ -52,7 +52,7 @@ pub struct NoLostUpdate<V> {
 }
 
 /// The state of one process in its current incarnation.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Process<V> {
     content: Vec<V>,
     seen: BTreeMap<V, FirstSeen>,
@@ -65,7 +65,7 @@ struct Process<V> {
 }
 
 /// The first occurrence of a value at a process.
-#[derive(Clone, Copy, Debug, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct FirstSeen {
     /// The index of the first occurrence in the sequence of values that the process has seen.
     index: usize,
@@ -74,7 +74,7 @@ struct FirstSeen {
     written: Option<usize>,
 }
 
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Write<V> {
     value: V,
     /// The number of values that the writer had seen before the request.

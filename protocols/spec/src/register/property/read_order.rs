@@ -5,7 +5,9 @@ use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 
 use super::calls::{OperationEvent, OperationTracker};
 use super::content::format_content;
@@ -20,8 +22,8 @@ const TRACKED_VALUES_MAX: usize = 1 << 16;
 /// Value v is older than value w if the write of v completed before the write of w was invoked. A read that returns
 /// several values is as new as the newest of them. A read is checked only if every value that it returns has been
 /// written exactly once so far.
-#[derive(Clone, Debug, Hash)]
-pub struct ReadOrder<V> {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct ReadOrder<V> {
     calls: OperationTracker<V>,
     /// For each value, the event numbers at which its write was invoked and completed. The entry is `None` if the value
     /// was written more than once.
@@ -33,23 +35,16 @@ pub struct ReadOrder<V> {
     reads: u64,
 }
 
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Newest<V> {
     begun: u64,
     value: V,
-    read: (NodeId, Moment),
-}
-
-impl<V> Default for ReadOrder<V> {
-    fn default() -> Self {
-        ReadOrder::new()
-    }
+    read: Ignored<(NodeId, Moment)>,
 }
 
 impl<V> ReadOrder<V> {
     /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
+    pub(super) const fn new() -> Self {
         ReadOrder {
             calls: OperationTracker::new(),
             written: BTreeMap::new(),
@@ -82,7 +77,7 @@ impl<V: Payload> ReadOrder<V> {
         }
         if let Some(before) = before.filter(|before| ended < before.begun) {
             let (first, then) = (format_content(&[before.value]), format_content(content));
-            let (other, at) = before.read;
+            let (other, at) = *before.read;
             let message = format!(
                 "node {} read {then}, after node {} had read {first}",
                 node.0, other.0
@@ -100,7 +95,7 @@ impl<V: Payload> ReadOrder<V> {
             self.newest = Some(Newest {
                 begun,
                 value: value.clone(),
-                read: (node, moment),
+                read: Ignored((node, moment)),
             });
         }
         Ok(())

@@ -5,7 +5,9 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 
 use super::calls::{Call, OperationEvent, OperationTracker};
 use super::content::format_content;
@@ -18,15 +20,15 @@ use crate::register::port::{Register, RegisterOperation, Reply};
 /// was invoked. A read may return empty content only if no write completed before the read was invoked.
 ///
 /// A read that returns several values violates the property.
-#[derive(Clone, Debug, Hash)]
-pub struct Regularity<V> {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Regularity<V> {
     calls: OperationTracker<V>,
     /// The writes whose values a pending or future read may still return.
     writes: Vec<Write<V>>,
     reads: u64,
 }
 
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Write<V> {
     /// The operation number of the write.
     number: u32,
@@ -35,28 +37,19 @@ struct Write<V> {
     /// The event number of the response, or `u64::MAX` if the write has not completed.
     ended: u64,
     /// The time of the response, if the write has completed.
-    completed_at: Option<Moment>,
-}
-
-impl<V> Default for Regularity<V> {
-    fn default() -> Self {
-        Regularity::new()
-    }
+    completed_at: Ignored<Option<Moment>>,
 }
 
 impl<V> Regularity<V> {
     /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
+    pub(super) const fn new() -> Self {
         Regularity {
             calls: OperationTracker::new(),
             writes: Vec::new(),
             reads: 0,
         }
     }
-}
 
-impl<V> Regularity<V> {
     /// Returns the number of completed reads.
     pub(super) const fn reads(&self) -> u64 {
         self.reads
@@ -87,7 +80,7 @@ impl<V: Payload> Regularity<V> {
         }
         let last = self.writes.iter().filter(|write| write.ended < since);
         let last = last.max_by_key(|write| write.begun);
-        let conflicts_with = last.and_then(|write| write.completed_at);
+        let conflicts_with = last.and_then(|write| *write.completed_at);
         let last = format_content(last.map_or(&[][..], |write| &write.content));
         let content = format_content(content);
         let message = format!("node {} read {content}, after {last} was written", node.0);
@@ -126,7 +119,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
                         content: [value].into(),
                         begun: moment.event,
                         ended: u64::MAX,
-                        completed_at: None,
+                        completed_at: Ignored(None),
                     });
                 }
             }
@@ -139,7 +132,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
                 let mut writes = self.writes.iter_mut();
                 if let Some(write) = writes.find(|write| write.number == call.number) {
                     write.ended = moment.event;
-                    write.completed_at = Some(moment);
+                    *write.completed_at = Some(moment);
                 }
                 self.prune(moment);
             }

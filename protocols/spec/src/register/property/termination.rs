@@ -3,9 +3,7 @@
 use alloc::format;
 
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{
-    CheckResult, Moment, Obligations, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Exempt, Observation, leads_to};
 use sim_core::kernel::summary::summary;
 
 use super::calls::{OperationEvent, OperationTracker};
@@ -15,72 +13,27 @@ use crate::register::port::{Register, RegisterOperation};
 ///
 /// A crash cancels the pending operations of the process. Processes that are Byzantine, are excluded or have omitted a
 /// message are not checked.
-#[derive(Clone, Debug, Hash)]
-pub struct Termination<V> {
-    calls: OperationTracker<V>,
-    pending: Obligations<u32, RegisterOperation<V>>,
-    completed: u64,
-}
-
-impl<V> Default for Termination<V> {
-    fn default() -> Self {
-        Termination::new()
-    }
-}
-
-impl<V> Termination<V> {
-    /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
-        Termination {
-            calls: OperationTracker::new(),
-            pending: Obligations::new(),
-            completed: 0,
-        }
-    }
-}
-
-impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Termination<V> {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Register<V, G>>,
-    ) -> Result<(), Violation> {
-        let event = self.calls.observe(moment, observation);
-        match (observation, event) {
+pub(super) fn termination<V: Payload, G: Guarantee>() -> impl Checker<Register<V, G>> {
+    leads_to::<Register<V, G>, u32, RegisterOperation<V>, _>(
+        "operation",
+        Exempt::Faulty,
+        OperationTracker::<V>::new(),
+        |pending, calls, cx, observation| match (observation, calls.observe(cx.moment, observation))
+        {
             (Observation::Requested(node, _), OperationEvent::Begun(call))
-                if !self.calls.is_untrusted(*node) =>
+                if !calls.is_untrusted(*node) =>
             {
-                self.pending.add(call.number, moment, *node, call.operation);
+                pending.add(call.number, cx.moment, *node, call.operation);
             }
             (_, OperationEvent::Ended(call, _)) => {
-                self.completed += u64::from(self.pending.discharge(&call.number, moment));
+                cx.count_if(pending.discharge(&call.number, cx.moment));
             }
-            (
-                Observation::Crashed(node)
-                | Observation::Byzantine(node)
-                | Observation::Excluded(node),
-                _,
-            ) => {
-                self.pending.cancel_for_node(*node);
-            }
-            (Observation::Omitted(node), _) => self.pending.exempt(*node),
-            (Observation::Disrupted(until), _) => self.pending.suspend(moment, *until),
             _ => (),
-        }
-        Ok(())
-    }
-
-    fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let held = CheckResult::held(self.completed, "operation");
-        self.pending
-            .finish(end, "operation", held, |_, obligation, fate| {
-                let fate = fate.describe("completed", "did not complete");
-                format!(
-                    "node {} invoked {}, which {fate}",
-                    obligation.node.0,
-                    summary(&obligation.data)
-                )
-            })
-    }
+        },
+        |_, call, status| {
+            let status = status.describe("completed", "did not complete");
+            let (node, operation) = (call.node.0, summary(&call.data));
+            format!("node {node} invoked {operation}, which {status}")
+        },
+    )
 }

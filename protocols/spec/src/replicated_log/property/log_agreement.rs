@@ -6,7 +6,7 @@ use alloc::format;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+    Checker, Context, Ignored, Moment, Observation, Violation, always,
 };
 use sim_core::kernel::summary::summary;
 
@@ -20,39 +20,69 @@ pub(super) const MAX_STORED_COMMANDS: usize = 1 << 16;
 ///
 /// Replicas report only the indexes that hold commands. A replica that skips an index therefore claims that the index
 /// holds no command, and disagrees with any replica that reports one there.
-#[derive(Clone, Debug, Hash)]
-pub struct LogAgreement<C> {
-    failures: FailurePattern,
+pub(super) fn log_agreement<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
+    let log = Log::<C> {
+        committed: BTreeMap::new(),
+        applied: BTreeMap::new(),
+        gaps: BTreeMap::new(),
+    };
+    always::<ReplicatedLog<C>, _>("commit", log, |log, cx, observation| {
+        match *observation {
+            Observation::Indicated(node, LogIndication::Committed { index, command }) => {
+                log.on_commit(cx, node, *index, command)?;
+            }
+            Observation::Indicated(node, LogIndication::Restored { index, .. }) => {
+                log.advance(node, *index);
+            }
+            Observation::Crashed(node) => {
+                log.applied.remove(&node);
+            }
+            _ => (),
+        }
+        Ok(())
+    })
+}
+
+/// The log that the reports of all replicas imply.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Log<C> {
     /// The command at each index, with the replica and moment of its first report.
-    committed: BTreeMap<u64, (C, NodeId, Moment)>,
+    committed: BTreeMap<u64, (C, NodeId, Ignored<Moment>)>,
     /// The highest index that each replica has committed or restored in its current incarnation.
     applied: BTreeMap<NodeId, u64>,
     /// The index ranges that a replica skipped. Maps the index before each range to the commit that followed the range.
-    gaps: BTreeMap<u64, (u64, NodeId, Moment)>,
-    count: u64,
+    gaps: BTreeMap<u64, (u64, NodeId, Ignored<Moment>)>,
 }
 
-impl<C> Default for LogAgreement<C> {
-    fn default() -> Self {
-        LogAgreement::new()
-    }
-}
-
-impl<C> LogAgreement<C> {
-    /// Creates a checker for any number of replicas.
-    #[must_use]
-    pub const fn new() -> Self {
-        LogAgreement {
-            failures: FailurePattern::new(),
-            committed: BTreeMap::new(),
-            applied: BTreeMap::new(),
-            gaps: BTreeMap::new(),
-            count: 0,
+impl<C: Payload> Log<C> {
+    fn on_commit(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: NodeId,
+        index: u64,
+        command: &C,
+    ) -> Result<(), Violation> {
+        let new = || (command.clone(), node, Ignored(cx.moment));
+        let (known, other, at) = self.committed.entry(index).or_insert_with(new);
+        if known != command {
+            let (new_command, known_command) = (summary(command), summary(known));
+            let description = format!(
+                "node {} committed {new_command} at index {index}, where node {} committed {known_command}",
+                node.0, other.0
+            );
+            return cx.conflict(at.0, &[node, *other], description);
         }
+        self.check_gaps(cx, node, index, command)?;
+        cx.count();
+        if self.committed.len() > MAX_STORED_COMMANDS {
+            self.committed.pop_first();
+        }
+        if self.gaps.len() > MAX_STORED_COMMANDS {
+            self.gaps.pop_first();
+        }
+        Ok(())
     }
-}
 
-impl<C: Payload> LogAgreement<C> {
     /// Records that `node` has reached `index`, and returns the highest index that it had reached before.
     fn advance(&mut self, node: NodeId, index: u64) -> u64 {
         let applied = self.applied.entry(node).or_insert(0);
@@ -63,7 +93,7 @@ impl<C: Payload> LogAgreement<C> {
     /// `index`.
     fn check_gaps(
         &mut self,
-        moment: Moment,
+        cx: &Context<'_>,
         node: NodeId,
         index: u64,
         command: &C,
@@ -74,76 +104,24 @@ impl<C: Payload> LogAgreement<C> {
                 "node {} skipped index {index}, where node {} committed {command}",
                 skipper.0, other.0
             );
-            Err(Violation {
-                conflicts_with: Some(before),
-                ..Violation::new(moment, &nodes, description)
-            })
+            cx.conflict(before, &nodes, description)
         };
         let previous = self.advance(node, index);
         if previous.saturating_add(1) < index {
             if let Some((index, (command, other, at))) =
                 self.committed.range(previous + 1..index).next()
             {
-                return skipped(node, *index, command, *other, *at);
+                return skipped(node, *index, command, *other, at.0);
             }
-            self.gaps.entry(previous).or_insert((index, node, moment));
+            self.gaps
+                .entry(previous)
+                .or_insert((index, node, Ignored(cx.moment)));
         }
         match self.gaps.range(..index).next_back() {
             Some((_, (end, skipper, at))) if index < *end => {
-                skipped(*skipper, index, command, node, *at)
+                skipped(*skipper, index, command, node, at.0)
             }
             _ => Ok(()),
         }
-    }
-}
-
-impl<C: Payload> Property<ReplicatedLog<C>> for LogAgreement<C> {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, ReplicatedLog<C>>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
-        let (node, index, command) = match observation {
-            Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => return Ok(()),
-            Observation::Indicated(node, LogIndication::Committed { index, command }) => {
-                (node, index, command)
-            }
-            Observation::Indicated(node, LogIndication::Restored { index, .. }) => {
-                self.advance(*node, *index);
-                return Ok(());
-            }
-            Observation::Crashed(node) => {
-                self.applied.remove(node);
-                return Ok(());
-            }
-            _ => return Ok(()),
-        };
-        let new = || (command.clone(), *node, moment);
-        let (known, other, at) = self.committed.entry(*index).or_insert_with(new);
-        if known != command {
-            let (new_command, known_command) = (summary(command), summary(known));
-            let description = format!(
-                "node {} committed {new_command} at index {index}, where node {} committed {known_command}",
-                node.0, other.0
-            );
-            return Err(Violation {
-                conflicts_with: Some(*at),
-                ..Violation::new(moment, &[*node, *other], description)
-            });
-        }
-        self.check_gaps(moment, *node, *index, command)?;
-        self.count += 1;
-        if self.committed.len() > MAX_STORED_COMMANDS {
-            self.committed.pop_first();
-        }
-        if self.gaps.len() > MAX_STORED_COMMANDS {
-            self.gaps.pop_first();
-        }
-        Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.count, "commit")
     }
 }

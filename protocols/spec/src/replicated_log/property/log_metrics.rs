@@ -1,30 +1,27 @@
 //! Metrics for a replicated log: election time, commit latency and the number of terms.
 
-use alloc::collections::BTreeMap;
 use alloc::vec;
-use alloc::vec::Vec;
 
 use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation, Windowing,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
+    Windowing,
 };
 use sim_core::kernel::time::SimTime;
 
 use crate::replicated_log::port::{LogIndication, LogRequest, ReplicatedLog};
 
 /// An observer that measures leader elections and commits.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LogMetrics<C> {
     leader: Option<NodeId>,
     /// The start of the current period without a leader, if any.
     leaderless_since: Option<SimTime>,
     elections: Histogram,
     last_term: u64,
-    submitted: BTreeMap<C, SimTime>,
-    commits: Histogram,
+    commits: Stopwatch<C>,
 }
 
 impl<C> Default for LogMetrics<C> {
@@ -56,8 +53,7 @@ impl<C> LogMetrics<C> {
             leaderless_since: Some(SimTime::ZERO),
             elections: Histogram::default(),
             last_term: 0,
-            submitted: BTreeMap::new(),
-            commits: Histogram::default(),
+            commits: Stopwatch::default(),
         }
     }
 }
@@ -82,12 +78,10 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogMetrics<C> {
                 self.leaderless_since.get_or_insert(moment.at);
             }
             Observation::Requested(_, LogRequest::Append(command)) => {
-                self.submitted.entry(command.clone()).or_insert(moment.at);
+                self.commits.start(command.clone(), moment.at);
             }
             Observation::Indicated(_, LogIndication::Committed { command, .. }) => {
-                if let Some(submitted) = self.submitted.remove(command) {
-                    self.commits.add(submitted, moment);
-                }
+                self.commits.stop(command, moment);
             }
             _ => (),
         }
@@ -95,18 +89,10 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogMetrics<C> {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        let times = |name, times: &Histogram| Measurement {
-            name,
-            value: MeasuredValue::Durations(times.clone()),
-        };
-        let mut measurements: Vec<Measurement> = vec![
-            times("election_time", &self.elections),
-            times("commit_latency", &self.commits),
-        ];
-        measurements.push(Measurement {
-            name: "terms",
-            value: MeasuredValue::Count(self.last_term),
-        });
-        CheckResult::Measured(measurements)
+        CheckResult::Measured(vec![
+            Measurement::durations("election_time", &self.elections),
+            Measurement::durations("commit_latency", &self.commits.durations),
+            Measurement::count("terms", self.last_term),
+        ])
     }
 }

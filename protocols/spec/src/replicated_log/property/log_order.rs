@@ -5,52 +5,32 @@ use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Observation, always};
 
 use crate::replicated_log::port::{LogIndication, ReplicatedLog};
 
 /// Checks that the indexes that a replica commits or restores strictly increase within each incarnation. Each entry is
 /// therefore reported at most once and in log order.
-#[derive(Clone, Debug, Default, Hash)]
-pub struct LogOrder {
-    failures: FailurePattern,
-    /// The last index that each replica reported in its current incarnation.
-    last: BTreeMap<NodeId, u64>,
-    count: u64,
-}
-
-impl<C: Payload> Property<ReplicatedLog<C>> for LogOrder {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, ReplicatedLog<C>>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
-        let (node, index) = match observation {
-            Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => return Ok(()),
+pub(super) fn log_order<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
+    // The last index that each replica reported in its current incarnation.
+    let last = BTreeMap::<NodeId, u64>::new();
+    always::<ReplicatedLog<C>, _>("commit", last, |last, cx, observation| {
+        match *observation {
             Observation::Indicated(
                 node,
                 LogIndication::Committed { index, .. } | LogIndication::Restored { index, .. },
-            ) => (*node, *index),
+            ) => {
+                cx.count();
+                if let Some(last) = last.insert(node, *index).filter(|last| index <= last) {
+                    let message = format!("node {} committed index {index} after {last}", node.0);
+                    return cx.violation(&[node], message);
+                }
+            }
             Observation::Crashed(node) => {
-                self.last.remove(node);
-                return Ok(());
+                last.remove(&node);
             }
-            _ => return Ok(()),
-        };
-        self.count += 1;
-        match self.last.insert(node, index) {
-            Some(last) if index <= last => {
-                let description = format!("node {} committed index {index} after {last}", node.0);
-                Err(Violation::new(moment, &[node], description))
-            }
-            _ => Ok(()),
+            _ => (),
         }
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.count, "commit")
-    }
+        Ok(())
+    })
 }

@@ -3,7 +3,9 @@
 use alloc::collections::VecDeque;
 use alloc::format;
 
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use super::call_set::CallSet;
@@ -16,7 +18,7 @@ use crate::rpc::service::Service;
 ///
 /// Read-only requests and requests that the service rejects have no effect. Replaying a logged effect during recovery
 /// does not count as a second effect. Executions on Byzantine or excluded servers are ignored.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AtMostOnceEffect {
     observer: Observer,
     effects: EffectSet,
@@ -29,24 +31,17 @@ pub struct AtMostOnceEffect {
 ///
 /// A read-only call never takes effect, so it would leave a permanent gap in the sequence numbers. To avoid such gaps
 /// and keep the [`CallSet`] compact, read-only calls are inserted when they start.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct EffectSet {
     applied: CallSet,
     /// The most recent effects and their times, so that a violation can cite the first effect of a duplicated call.
-    recent: VecDeque<(IdempotencyKey, Moment)>,
+    recent: VecDeque<(IdempotencyKey, Ignored<Moment>)>,
 }
 
 /// The maximum number of effects whose times are retained.
 const RECENT_EFFECTS_MAX: usize = 4096;
 
 impl EffectSet {
-    pub(super) const fn new() -> Self {
-        EffectSet {
-            applied: CallSet::new(),
-            recent: VecDeque::new(),
-        }
-    }
-
     /// Records an observation and returns whether it is the first effect of a call.
     ///
     /// # Errors
@@ -75,11 +70,11 @@ impl EffectSet {
                     if self.recent.len() == RECENT_EFFECTS_MAX {
                         self.recent.pop_front();
                     }
-                    self.recent.push_back((key, moment));
+                    self.recent.push_back((key, Ignored(moment)));
                     return Ok(true);
                 }
                 let mut last = self.recent.iter().rev();
-                let conflicts_with = last.find(|(known, _)| *known == key).map(|(_, at)| *at);
+                let conflicts_with = last.find(|(known, _)| *known == key).map(|(_, at)| at.0);
                 let when =
                     conflicts_with.map_or_else(|| "before".into(), |at| format!("at {}ms", at.at));
                 let (node, request) = (server.0, summary(&executed.request));
@@ -98,19 +93,6 @@ impl EffectSet {
     #[cfg(test)]
     pub(super) fn entries(&self) -> usize {
         self.applied.entries()
-    }
-}
-
-impl AtMostOnceEffect {
-    /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
-        AtMostOnceEffect {
-            observer: Observer::new(),
-            effects: EffectSet::new(),
-            count: 0,
-            rejected: 0,
-        }
     }
 }
 
@@ -160,7 +142,7 @@ mod tests {
 
     #[test]
     fn detects_duplicate_on_another_server() {
-        let mut harness = Harness::new(AtMostOnceEffect::new());
+        let mut harness = Harness::new(AtMostOnceEffect::default());
         let call = harness.begin(0, Add(1));
         harness.execute(2, call, Add(1), Value(1), Some(1));
         assert_eq!(
@@ -173,7 +155,7 @@ mod tests {
     /// reported before the crash counts as new.
     #[test]
     fn replay_during_recovery_is_not_a_duplicate() {
-        let mut harness = Harness::new(AtMostOnceEffect::new());
+        let mut harness = Harness::new(AtMostOnceEffect::default());
         let (one, two) = (harness.begin(0, Add(1)), harness.begin(0, Add(1)));
         harness.execute(2, one, Add(1), Value(1), Some(1));
         harness.execute(3, two, Add(1), Value(1), Some(1));
@@ -197,7 +179,7 @@ mod tests {
 
     #[test]
     fn ignores_reads_and_byzantine_servers() {
-        let mut harness = Harness::new(AtMostOnceEffect::new());
+        let mut harness = Harness::new(AtMostOnceEffect::default());
         let (read, add) = (harness.begin(0, Read), harness.begin(0, Add(1)));
         harness.observe(&Observation::Byzantine(NodeId(3))).unwrap();
         for effect in 1..3 {
@@ -214,7 +196,7 @@ mod tests {
 
     #[test]
     fn discards_completed_calls() {
-        let mut harness = Harness::new(AtMostOnceEffect::new());
+        let mut harness = Harness::new(AtMostOnceEffect::default());
         let peak = harness.run_million_calls(|checker| checker.effects.entries());
         assert!(peak <= 12, "{peak}");
     }

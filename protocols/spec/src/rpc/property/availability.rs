@@ -5,8 +5,7 @@ use alloc::vec;
 
 use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation, Windowing,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation, Windowing,
 };
 use sim_core::kernel::time::{SimDuration, SimTime};
 
@@ -21,7 +20,7 @@ const GRACE_PERIOD: SimDuration = SimDuration::from_secs(1);
 /// `success_ratio` covers only the calls that ended, so it stays at 1 during an outage in which
 /// clients keep retrying. A stall starts when a call begins and ends with the next success of any
 /// client, so in a healthy system each stall is at most one call's latency.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Availability {
     observer: Observer,
     pending: BTreeSet<IdempotencyKey>,
@@ -120,29 +119,18 @@ impl<S: Service> Property<Rpc<S>> for Availability {
             at: end.at,
             event: 0,
         });
-        let measure = |name, value| Measurement { name, value };
         let mut measurements = vec![
-            measure("downtime", MeasuredValue::Durations(self.stalls.clone())),
-            measure(
-                "pending_calls",
-                MeasuredValue::Count(self.pending.len() as u64),
-            ),
-            measure("completed_calls", MeasuredValue::Count(self.completed)),
+            Measurement::durations("downtime", &self.stalls),
+            Measurement::count("pending_calls", self.pending.len() as u64),
+            Measurement::count("completed_calls", self.completed),
         ];
         let failures = Availability::FAILURES.into_iter().zip(self.failures);
-        measurements
-            .extend(failures.map(|(name, count)| measure(name, MeasuredValue::Count(count))));
-        let denominator = end.at.as_nanos();
+        measurements.extend(failures.map(|(name, count)| Measurement::count(name, count)));
         // Availability is undefined for a run without calls.
-        if denominator > 0 && self.stalls.count() > 0 {
-            let numerator = denominator.saturating_sub(self.unavailable.as_nanos());
-            measurements.push(measure(
-                "availability",
-                MeasuredValue::Ratio {
-                    numerator,
-                    denominator,
-                },
-            ));
+        if self.stalls.count() > 0 {
+            let total = end.at.as_nanos();
+            let available = total.saturating_sub(self.unavailable.as_nanos());
+            measurements.extend(Measurement::ratio("availability", available, total));
         }
         CheckResult::Measured(measurements)
     }

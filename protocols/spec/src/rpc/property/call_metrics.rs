@@ -1,10 +1,7 @@
 //! Metrics for the cost and the outcomes of remote calls.
 
-use alloc::vec;
-
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
 
 use super::observer::{Observer, Occurrence, RpcObservation};
@@ -15,7 +12,7 @@ use crate::rpc::service::Service;
 ///
 /// [`CallMetrics::METRICS`] defines each metric. Byzantine and excluded clients and servers are not counted, and
 /// neither are effects that a server replays from its log.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CallMetrics {
     observer: Observer,
     begun: u64,
@@ -40,19 +37,6 @@ impl CallMetrics {
         ),
         Metric::number("throughput", "successful calls per second of virtual time"),
     ];
-
-    /// Creates a collector for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
-        CallMetrics {
-            observer: Observer::new(),
-            begun: 0,
-            ended: 0,
-            succeeded: 0,
-            attempts: 0,
-            executions: 0,
-        }
-    }
 }
 
 impl<S: Service> Property<Rpc<S>> for CallMetrics {
@@ -81,32 +65,23 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let ratio = |name, numerator, denominator| Measurement {
-            name,
-            value: MeasuredValue::Ratio {
-                numerator,
-                denominator,
-            },
-        };
-        let mut measurements = vec![Measurement {
-            name: "calls",
-            value: MeasuredValue::Count(self.begun),
-        }];
-        if self.ended > 0 {
-            measurements.push(ratio("attempts", self.attempts, self.ended));
-            measurements.push(ratio("success_ratio", self.succeeded, self.ended));
-        }
-        if self.begun > 0 {
-            measurements.push(ratio("executions", self.executions, self.begun));
-        }
-        measurements.extend(Measurement::per_second("throughput", self.succeeded, end));
-        CheckResult::Measured(measurements)
+        let measurements = [
+            Some(Measurement::count("calls", self.begun)),
+            Measurement::ratio("attempts", self.attempts, self.ended),
+            Measurement::ratio("success_ratio", self.succeeded, self.ended),
+            Measurement::ratio("executions", self.executions, self.begun),
+            Measurement::per_second("throughput", self.succeeded, end),
+        ];
+        CheckResult::Measured(measurements.into_iter().flatten().collect())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use alloc::vec;
+
     use sim_core::kernel::id::NodeId;
+    use sim_core::kernel::property::MeasuredValue;
 
     use super::super::harness::Harness;
     use super::*;
@@ -115,7 +90,7 @@ mod tests {
 
     #[test]
     fn reports_attempts_and_executions_per_call() {
-        let mut harness = Harness::new(CallMetrics::new());
+        let mut harness = Harness::new(CallMetrics::default());
         let calls = |count| Measurement {
             name: "calls",
             value: MeasuredValue::Count(count),

@@ -10,13 +10,13 @@ use crate::rpc::port::IdempotencyKey;
 ///
 /// The bitmap consists of 64-bit blocks. Full blocks at the start of the bitmap are counted instead of stored. A set
 /// without gaps therefore takes a few words per client. A sparse set takes at most one block per 64 sequence numbers.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct CallSet {
     /// One bitmap for each combination of client, incarnation and subcall.
     clients: BTreeMap<(NodeId, u32, u32), ClientBlocks>,
 }
 
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct ClientBlocks {
     /// The number of leading blocks that are full and no longer stored.
     full_blocks: u32,

@@ -16,8 +16,8 @@ use crate::rpc::service::Service;
 /// The client measures the deadline on its monotonic clock, but the checker uses simulated time. The checker therefore
 /// assumes that the client's clock does not drift. A client that is paused past a deadline violates the property. The
 /// deadlines of a client are canceled when it crashes, becomes Byzantine or is excluded.
-#[derive(Clone, Debug, Hash)]
-pub struct DeadlineRespected<S: Service> {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct DeadlineRespected<S: Service> {
     observer: Observer,
     pending: BTreeMap<IdempotencyKey, TimedCall<S::Request>>,
     /// The pending calls, ordered by absolute deadline.
@@ -26,7 +26,7 @@ pub struct DeadlineRespected<S: Service> {
 }
 
 /// A pending call that has a deadline.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct TimedCall<Q> {
     since: Moment,
     request: Q,
@@ -39,16 +39,9 @@ impl<Q> TimedCall<Q> {
     }
 }
 
-impl<S: Service> Default for DeadlineRespected<S> {
-    fn default() -> Self {
-        DeadlineRespected::new()
-    }
-}
-
 impl<S: Service> DeadlineRespected<S> {
     /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
+    pub(super) const fn new() -> Self {
         DeadlineRespected {
             observer: Observer::new(),
             pending: BTreeMap::new(),

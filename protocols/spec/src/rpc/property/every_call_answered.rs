@@ -4,10 +4,9 @@ use alloc::format;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
-    CheckResult, Moment, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::summary::summary;
-use sim_core::kernel::time::SimTime;
 
 use super::observer::{Observer, RpcObservation};
 use crate::rpc::port::{IdempotencyKey, Rpc};
@@ -18,35 +17,30 @@ use crate::rpc::service::Service;
 ///
 /// Any outcome ends a call, including `Unknown`. A crash cancels the pending calls of the client. Clients that are
 /// Byzantine, are excluded or have omitted a message are not checked.
-#[derive(Clone, Debug, Hash)]
-pub struct EveryCallAnswered<S: Service> {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct EveryCallAnswered<S: Service> {
     observer: Observer,
     obligations: Obligations<ExpectedEvent<S::Request>, S::Request>,
+    requests: u64,
     ended: u64,
 }
 
 /// An event that must eventually occur at a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum ExpectedEvent<Q> {
-    /// The start of a requested call. Identical requests are matched in FIFO order.
-    Begin(NodeId, Q, Moment),
+    /// The start of a requested call. Requests are numbered, so that identical ones are matched in FIFO order.
+    Begin(NodeId, Q, u64),
     /// The end of a call.
     End(IdempotencyKey),
 }
 
-impl<S: Service> Default for EveryCallAnswered<S> {
-    fn default() -> Self {
-        EveryCallAnswered::new()
-    }
-}
-
 impl<S: Service> EveryCallAnswered<S> {
     /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
+    pub(super) const fn new() -> Self {
         EveryCallAnswered {
             observer: Observer::new(),
             obligations: Obligations::new(),
+            requests: 0,
             ended: 0,
         }
     }
@@ -54,11 +48,7 @@ impl<S: Service> EveryCallAnswered<S> {
     /// Discharges the obligation of the oldest `Call` request that matches a started call. There may be no match,
     /// because a client starts follow-up calls without a request.
     fn on_begun(&mut self, moment: Moment, client: NodeId, request: &S::Request) {
-        let first = Moment {
-            at: SimTime::ZERO,
-            event: 0,
-        };
-        let requested = ExpectedEvent::Begin(client, request.clone(), first);
+        let requested = ExpectedEvent::Begin(client, request.clone(), 0);
         let oldest = self.obligations.first_key_from(&requested).filter(|oldest| {
             matches!(oldest, ExpectedEvent::Begin(node, requested, _) if *node == client && requested == request)
         });
@@ -74,9 +64,12 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
         moment: Moment,
         observation: &Observation<'_, Rpc<S>>,
     ) -> Result<(), Violation> {
+        self.obligations
+            .observe(moment, observation, Exempt::Faulty);
         match self.observer.observe(moment, observation) {
             Some(RpcObservation::Requested(client, request)) => {
-                let begin = ExpectedEvent::Begin(client, request.clone(), moment);
+                self.requests += 1;
+                let begin = ExpectedEvent::Begin(client, request.clone(), self.requests);
                 self.obligations.add(begin, moment, client, request.clone());
             }
             Some(RpcObservation::Begun {
@@ -93,12 +86,7 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
                 self.ended +=
                     u64::from(self.obligations.discharge(&ExpectedEvent::End(key), moment));
             }
-            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
-                self.obligations.cancel_for_node(node);
-            }
-            Some(RpcObservation::Omitted(node)) => self.obligations.exempt(node),
-            Some(RpcObservation::Disrupted(until)) => self.obligations.suspend(moment, until),
-            Some(RpcObservation::Executed { .. }) | None => (),
+            _ => (),
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use alloc::format;
 
 use sim_core::kernel::property::{
-    CheckResult, Moment, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::summary::summary;
 
@@ -23,8 +23,8 @@ use crate::rpc::service::Service;
 ///
 /// Read-only requests are not checked. If a server fans a call out to several other servers, only the first subcall is
 /// required to take effect, because the checker cannot observe the number of subcalls.
-#[derive(Clone, Debug, Hash)]
-pub struct ExactlyOnceEffect<S: Service> {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct ExactlyOnceEffect<S: Service> {
     observer: Observer,
     effects: EffectSet,
     calls: Obligations<IdempotencyKey, PendingEffect<S::Request>>,
@@ -32,26 +32,19 @@ pub struct ExactlyOnceEffect<S: Service> {
 }
 
 /// A call that has not taken effect yet.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct PendingEffect<Q> {
     request: Q,
     /// Whether the client has received a successful response.
     succeeded: bool,
 }
 
-impl<S: Service> Default for ExactlyOnceEffect<S> {
-    fn default() -> Self {
-        ExactlyOnceEffect::new()
-    }
-}
-
 impl<S: Service> ExactlyOnceEffect<S> {
     /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
+    pub(super) fn new() -> Self {
         ExactlyOnceEffect {
             observer: Observer::new(),
-            effects: EffectSet::new(),
+            effects: EffectSet::default(),
             calls: Obligations::new(),
             applied: 0,
         }
@@ -119,12 +112,7 @@ impl<S: Service> ExactlyOnceEffect<S> {
             RpcObservation::Crashed(node) => self
                 .calls
                 .retain(|_, call| call.node != *node || call.data.succeeded),
-            RpcObservation::Untrusted(node) => self.calls.cancel_for_node(*node),
-            RpcObservation::Disrupted(until) => self.calls.suspend(moment, *until),
-            RpcObservation::Omitted(_)
-            | RpcObservation::Requested(..)
-            | RpcObservation::Begun { .. }
-            | RpcObservation::Ended { .. } => {}
+            _ => (),
         }
         Ok(())
     }
@@ -132,6 +120,7 @@ impl<S: Service> ExactlyOnceEffect<S> {
 
 impl<S: Service> Property<Rpc<S>> for ExactlyOnceEffect<S> {
     fn observe(&mut self, moment: Moment, fact: &Observation<'_, Rpc<S>>) -> Result<(), Violation> {
+        self.calls.observe(moment, fact, Exempt::Untrusted);
         let Some(observation) = self.observer.observe(moment, fact) else {
             return Ok(());
         };

@@ -24,8 +24,8 @@ use crate::rpc::service::Service;
 /// If a Byzantine or excluded server executes a call, the client may report `Success`, `Rejected` or `Failed`. A
 /// `Success` must still carry the reply that the server returned, so a reply that was altered or forged in transit is a
 /// violation.
-#[derive(Clone, Debug, Hash)]
-pub struct HonestOutcome<S: Service> {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct HonestOutcome<S: Service> {
     observer: Observer,
     /// The calls that have started and not ended.
     pending: BTreeMap<IdempotencyKey, CallExecutions<S>>,
@@ -35,7 +35,7 @@ pub struct HonestOutcome<S: Service> {
 }
 
 /// The executions of a pending call.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct CallExecutions<S: Service> {
     request: S::Request,
     /// The distinct replies, each with the first server that returned it.
@@ -44,16 +44,9 @@ struct CallExecutions<S: Service> {
     executed_by: Option<NodeId>,
 }
 
-impl<S: Service> Default for HonestOutcome<S> {
-    fn default() -> Self {
-        HonestOutcome::new()
-    }
-}
-
 impl<S: Service> HonestOutcome<S> {
     /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
+    pub(super) const fn new() -> Self {
         HonestOutcome {
             observer: Observer::new(),
             pending: BTreeMap::new(),
@@ -169,12 +162,7 @@ impl<S: Service> Property<Rpc<S>> for HonestOutcome<S> {
             Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
                 self.pending.retain(|key, _| key.client != node);
             }
-            Some(
-                RpcObservation::Requested(..)
-                | RpcObservation::Omitted(_)
-                | RpcObservation::Disrupted(_),
-            )
-            | None => (),
+            _ => (),
         }
         Ok(())
     }

@@ -1,15 +1,10 @@
 //! The latency metric of remote calls.
 
-use alloc::collections::BTreeMap;
 use alloc::vec;
-use core::marker::PhantomData;
 
-use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
 };
-use sim_core::kernel::time::SimTime;
 
 use super::observer::{Observer, RpcObservation};
 use crate::rpc::port::{CallOutcome, IdempotencyKey, Rpc};
@@ -21,57 +16,37 @@ use crate::rpc::service::Service;
 /// count those calls. A crash discards the pending calls of the client, and Byzantine or excluded clients are ignored.
 ///
 /// The collector keeps per-call state only for pending calls.
-#[derive(Clone, Debug, Hash)]
-pub struct Latency<S> {
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Latency {
     observer: Observer,
-    /// The start time of each pending call.
-    begun: BTreeMap<IdempotencyKey, SimTime>,
-    latencies: Histogram,
-    service: PhantomData<fn() -> S>,
+    calls: Stopwatch<IdempotencyKey>,
 }
 
-impl<S> Latency<S> {
+impl Latency {
     /// The metrics that this collector reports.
     pub const METRICS: &'static [Metric] = &[Metric::durations(
         "call_latency",
         "time from the start of a call until it succeeds, including retries",
     )];
-
-    /// Creates a collector with no samples.
-    #[must_use]
-    pub const fn new() -> Self {
-        Latency {
-            observer: Observer::new(),
-            begun: BTreeMap::new(),
-            latencies: Histogram::new(),
-            service: PhantomData,
-        }
-    }
 }
 
-impl<S> Default for Latency<S> {
-    fn default() -> Self {
-        Latency::new()
-    }
-}
-
-impl<S: Service> Property<Rpc<S>> for Latency<S> {
+impl<S: Service> Property<Rpc<S>> for Latency {
     fn observe(
         &mut self,
         moment: Moment,
         observation: &Observation<'_, Rpc<S>>,
     ) -> Result<(), Violation> {
         match self.observer.observe(moment, observation) {
-            Some(RpcObservation::Begun { key, .. }) => {
-                self.begun.entry(key).or_insert(moment.at);
-            }
+            Some(RpcObservation::Begun { key, .. }) => self.calls.start(key, moment.at),
             Some(RpcObservation::Ended { key, outcome, .. }) => {
-                if let (Some(begun), CallOutcome::Success(_)) = (self.begun.remove(&key), outcome) {
-                    self.latencies.add(begun, moment);
+                if let CallOutcome::Success(_) = outcome {
+                    self.calls.stop(&key, moment);
+                } else {
+                    self.calls.cancel(&key);
                 }
             }
             Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
-                self.begun.retain(|key, _| key.client != node);
+                self.calls.retain(|key| key.client != node);
             }
             _ => (),
         }
@@ -79,10 +54,10 @@ impl<S: Service> Property<Rpc<S>> for Latency<S> {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![Measurement {
-            name: "call_latency",
-            value: MeasuredValue::Durations(self.latencies.clone()),
-        }])
+        CheckResult::Measured(vec![Measurement::durations(
+            "call_latency",
+            &self.calls.durations,
+        )])
     }
 }
 
@@ -91,12 +66,13 @@ mod tests {
     use sim_core::kernel::either::Either;
     use sim_core::kernel::id::NodeId;
     use sim_core::kernel::time::SimDuration;
+    use sim_core::kernel::time::SimTime;
 
     use super::*;
     use crate::rpc::{CallEvent, Counter, CounterReply, CounterRequest};
 
     /// A test harness that feeds observations to the collector.
-    struct Harness(Latency<Counter>);
+    struct Harness(Latency);
 
     const N0: NodeId = NodeId(0);
     const N1: NodeId = NodeId(1);
@@ -137,7 +113,7 @@ mod tests {
 
         /// Returns the number of samples, and the minimum and maximum latency in milliseconds.
         fn measured(&self) -> (u64, u64, u64) {
-            let latencies = &self.0.latencies;
+            let latencies = &self.0.calls.durations;
             let ms = |time: Option<SimDuration>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
             (latencies.count(), ms(latencies.min()), ms(latencies.max()))
         }
@@ -158,7 +134,7 @@ mod tests {
 
     #[test]
     fn measures_successful_calls_by_key() {
-        let mut harness = Harness(Latency::new());
+        let mut harness = Harness(Latency::default());
         harness.begins(10, N0, 1);
         harness.begins(11, N0, 2);
         harness.begins(12, N1, 1);
@@ -174,7 +150,7 @@ mod tests {
 
     #[test]
     fn ignores_unsuccessful_calls() {
-        let mut harness = Harness(Latency::new());
+        let mut harness = Harness(Latency::default());
         for (number, outcome) in [
             (1, CallOutcome::Unknown),
             (2, CallOutcome::Rejected),
@@ -191,7 +167,7 @@ mod tests {
         harness.observe(9, &Observation::Byzantine(N1));
         harness.ends(10, N1, 1, success());
         assert_eq!(harness.measured().0, 0);
-        assert!(harness.0.begun.is_empty());
+        assert!(harness.0.calls.is_idle());
         harness.begins(20, N0, 5);
         harness.ends(24, N0, 5, success());
         assert_eq!(harness.measured(), (1, 4, 4));

@@ -3,7 +3,7 @@
 use alloc::format;
 
 use sim_core::kernel::property::{
-    CheckResult, Moment, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::summary::summary;
 
@@ -19,23 +19,16 @@ use crate::rpc::service::Service;
 ///
 /// A crash cancels the pending calls of the client. Clients that are Byzantine, are excluded or have omitted a message
 /// are not checked.
-#[derive(Clone, Debug, Hash)]
-pub struct NoLostCall<S: Service> {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct NoLostCall<S: Service> {
     observer: Observer,
     calls: Obligations<IdempotencyKey, S::Request>,
     executions: u64,
 }
 
-impl<S: Service> Default for NoLostCall<S> {
-    fn default() -> Self {
-        NoLostCall::new()
-    }
-}
-
 impl<S: Service> NoLostCall<S> {
     /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
+    pub(super) const fn new() -> Self {
         NoLostCall {
             observer: Observer::new(),
             calls: Obligations::new(),
@@ -50,6 +43,7 @@ impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
         moment: Moment,
         observation: &Observation<'_, Rpc<S>>,
     ) -> Result<(), Violation> {
+        self.calls.observe(moment, observation, Exempt::Faulty);
         match self.observer.observe(moment, observation) {
             Some(RpcObservation::Begun {
                 client,
@@ -62,12 +56,7 @@ impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
             Some(RpcObservation::Executed { executed, .. }) => {
                 self.executions += u64::from(self.calls.discharge(&executed.key, moment));
             }
-            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
-                self.calls.cancel_for_node(node);
-            }
-            Some(RpcObservation::Omitted(node)) => self.calls.exempt(node),
-            Some(RpcObservation::Disrupted(until)) => self.calls.suspend(moment, until),
-            Some(RpcObservation::Requested(..) | RpcObservation::Ended { .. }) | None => (),
+            _ => (),
         }
         Ok(())
     }

@@ -15,13 +15,13 @@ use alloc::collections::{BTreeMap, VecDeque};
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{FailurePattern, Moment, Observation};
-use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::kernel::time::SimDuration;
 
 use crate::rpc::port::{Call, CallEvent, CallOutcome, EffectNumber, Executed, IdempotencyKey, Rpc};
 use crate::rpc::service::Service;
 
 /// A translator from [`Observation`] to [`RpcObservation`] that tracks failures and effect numbers.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Observer {
     pub(super) failures: FailurePattern,
     /// The number of the last effect that each server reported.
@@ -30,7 +30,7 @@ pub(super) struct Observer {
 }
 
 /// The most recent effects on replicated state, sorted by effect number.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct SharedEffects(VecDeque<(u64, IdempotencyKey)>);
 
 /// The maximum number of shared effects to retain. Older effects are not needed, because a new leader repeats only the
@@ -67,10 +67,6 @@ pub(super) enum RpcObservation<'a, S: Service> {
     Crashed(NodeId),
     /// A process became Byzantine or was excluded.
     Untrusted(NodeId),
-    /// A node omitted a message.
-    Omitted(NodeId),
-    /// A temporary fault fired. Holds the time at which the fault ends.
-    Disrupted(SimTime),
 }
 
 /// The classification of a reported effect relative to earlier reports.
@@ -119,11 +115,11 @@ impl Observer {
             Observation::Byzantine(node) | Observation::Excluded(node) => {
                 RpcObservation::Untrusted(node)
             }
-            Observation::Omitted(node) => RpcObservation::Omitted(node),
-            Observation::Disrupted(until) => RpcObservation::Disrupted(until),
-            Observation::Absent(_) | Observation::Recovered(_) | Observation::Healed => {
-                return None;
-            }
+            Observation::Omitted(_)
+            | Observation::Disrupted(_)
+            | Observation::Absent(_)
+            | Observation::Recovered(_)
+            | Observation::Healed => return None,
         })
     }
 

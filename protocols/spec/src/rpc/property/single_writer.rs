@@ -4,7 +4,9 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::summary;
 
 use super::observer::{Observer, Occurrence, RpcObservation};
@@ -17,24 +19,12 @@ use crate::rpc::service::{FencingToken, Service};
 /// Each write carries the number of its lease as a fencing token. For each server and object, the tokens of the writes
 /// that take effect must never decrease. Writes that the service rejects, replayed effects, and executions on Byzantine
 /// or excluded servers are ignored.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SingleWriter {
     observer: Observer,
     /// The fencing token, key and time of the latest write, by server and object ID.
-    latest: BTreeMap<(NodeId, u64), (FencingToken, IdempotencyKey, Moment)>,
+    latest: BTreeMap<(NodeId, u64), (FencingToken, IdempotencyKey, Ignored<Moment>)>,
     writes: u64,
-}
-
-impl SingleWriter {
-    /// Creates a checker for any number of processes.
-    #[must_use]
-    pub const fn new() -> Self {
-        SingleWriter {
-            observer: Observer::new(),
-            latest: BTreeMap::new(),
-            writes: 0,
-        }
-    }
 }
 
 impl<S: Service> Property<Rpc<S>> for SingleWriter {
@@ -59,7 +49,7 @@ impl<S: Service> Property<Rpc<S>> for SingleWriter {
         };
         self.writes += 1;
         let object = (server, S::object_id(&executed.request));
-        let this = (token, executed.key, moment);
+        let this = (token, executed.key, Ignored(moment));
         let (latest, latest_key, at) = self.latest.insert(object, this).unwrap_or(this);
         if latest <= token {
             return Ok(());
@@ -69,7 +59,7 @@ impl<S: Service> Property<Rpc<S>> for SingleWriter {
             "node {node} executed {key} {request} after {latest_key} had written under {latest}"
         );
         Err(Violation {
-            conflicts_with: Some(at),
+            conflicts_with: Some(at.0),
             ..Violation::new(moment, &[key.client, server], message)
         })
     }

@@ -5,9 +5,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Context, Observation, Violation, always};
 
 use crate::atomic_commit::TransactionOutcome;
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
@@ -18,28 +16,52 @@ use crate::seen::SeenSet;
 ///
 /// A saga has one outcome: a coordinator that repeats the outcome after a recovery must not change it. The checker
 /// stores the steps of each saga until the saga ends.
-#[derive(Clone, Debug, Default, Hash)]
-pub struct AllOrNothing {
-    failures: FailurePattern,
+pub(super) fn all_or_nothing() -> impl Checker<Sagas> {
+    always::<Sagas, _>("saga", State::default(), |state, cx, observation| {
+        let Observation::Indicated(node, event) = *observation else {
+            return Ok(());
+        };
+        match *event {
+            SagaEvent::Started { saga, steps } => {
+                state.active.entry(saga).or_default().step_count = steps
+            }
+            SagaEvent::Executed(saga) => {
+                if let Some(steps) = state.active.get_mut(&saga) {
+                    steps.executed.insert(node);
+                }
+            }
+            SagaEvent::Compensated(saga) => {
+                if let Some(steps) = state.active.get_mut(&saga) {
+                    steps.executed.remove(&node);
+                }
+            }
+            SagaEvent::Rejected(_) => (),
+            SagaEvent::Finished(saga, outcome) => return state.on_end(cx, saga, outcome),
+        }
+        Ok(())
+    })
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct State {
     active: BTreeMap<SagaId, SagaProgress>,
     /// The sagas that have ended, by outcome, coordinator and incarnation.
     outcomes: SeenSet<(TransactionOutcome, NodeId, u32)>,
-    ended: u64,
 }
 
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct SagaProgress {
     step_count: u32,
     /// The services whose steps are executed and not compensated.
     executed: BTreeSet<NodeId>,
 }
 
-impl AllOrNothing {
+impl State {
     fn on_end(
         &mut self,
+        cx: &mut Context<'_>,
         saga: SagaId,
         outcome: TransactionOutcome,
-        moment: Moment,
     ) -> Result<(), Violation> {
         let (opposite, description) = match outcome {
             TransactionOutcome::Commit => {
@@ -51,11 +73,7 @@ impl AllOrNothing {
         };
         let origin = |outcome| (outcome, saga.coordinator, saga.incarnation);
         if self.outcomes.contains_from(origin(opposite), saga.seq) {
-            return Err(Violation::new(
-                moment,
-                &[saga.coordinator],
-                format!("saga {saga} {description}"),
-            ));
+            return cx.violation(&[saga.coordinator], format!("saga {saga} {description}"));
         }
         self.outcomes.insert_from(origin(outcome), saga.seq);
         // The saga is no longer in `active` if a recovering coordinator is repeating the outcome.
@@ -66,7 +84,7 @@ impl AllOrNothing {
         else {
             return Ok(());
         };
-        self.ended += 1;
+        cx.count();
         let count = executed.len();
         let description = match outcome {
             TransactionOutcome::Commit if count < step_count as usize => {
@@ -80,44 +98,6 @@ impl AllOrNothing {
             TransactionOutcome::Commit | TransactionOutcome::Abort => return Ok(()),
         };
         let nodes: Vec<NodeId> = executed.into_iter().chain([saga.coordinator]).collect();
-        Err(Violation::new(moment, &nodes, description))
-    }
-}
-
-impl Property<Sagas> for AllOrNothing {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Sagas>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
-        let Observation::Indicated(node, event) = *observation else {
-            return Ok(());
-        };
-        if self.failures.is_untrusted(node) {
-            return Ok(());
-        }
-        match *event {
-            SagaEvent::Started { saga, steps } => {
-                self.active.entry(saga).or_default().step_count = steps
-            }
-            SagaEvent::Executed(saga) => {
-                if let Some(steps) = self.active.get_mut(&saga) {
-                    steps.executed.insert(node);
-                }
-            }
-            SagaEvent::Compensated(saga) => {
-                if let Some(steps) = self.active.get_mut(&saga) {
-                    steps.executed.remove(&node);
-                }
-            }
-            SagaEvent::Rejected(_) => (),
-            SagaEvent::Finished(saga, outcome) => return self.on_end(saga, outcome, moment),
-        }
-        Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.ended, "saga")
+        cx.violation(&nodes, description)
     }
 }

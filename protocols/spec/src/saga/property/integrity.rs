@@ -4,9 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Ignored, Moment, Observation, Violation, always};
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
@@ -15,34 +13,25 @@ use crate::saga::port::{SagaEvent, SagaId, Sagas};
 ///
 /// A service may repeat the current state of a step at the instant of its recovery. The checker stores every step for
 /// the entire run.
-#[derive(Clone, Debug, Default, Hash)]
-pub struct Integrity {
-    failures: FailurePattern,
-    /// The moment of each step's last state change, and whether the step is compensated.
-    steps: BTreeMap<(NodeId, SagaId), (Moment, bool)>,
-}
-
-impl Property<Sagas> for Integrity {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Sagas>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
+pub(super) fn integrity() -> impl Checker<Sagas> {
+    // The moment of each step's last state change, and whether the step is compensated.
+    let steps = BTreeMap::<(NodeId, SagaId), (Ignored<Moment>, bool)>::new();
+    always::<Sagas, _>("step", steps, |steps, cx, observation| {
         let (node, saga, compensates) = match *observation {
             Observation::Indicated(node, SagaEvent::Executed(saga)) => (node, *saga, false),
             Observation::Indicated(node, SagaEvent::Compensated(saga)) => (node, *saga, true),
             _ => return Ok(()),
         };
-        let known = self.steps.get(&(node, saga)).copied();
-        let is_repeated = known.is_some_and(|(_, was_compensated)| was_compensated == compensates)
-            && self.failures.recovery_at(node, moment).is_some();
-        if self.failures.is_untrusted(node) || is_repeated {
-            return Ok(());
-        }
+        let known = steps.get(&(node, saga)).copied();
         let description = match (known, compensates) {
+            (Some((_, was_compensated)), _)
+                if was_compensated == compensates && cx.is_recovering(node) =>
+            {
+                return Ok(());
+            }
             (None, false) | (Some((_, false)), true) => {
-                self.steps.insert((node, saga), (moment, compensates));
+                cx.count_if(known.is_none());
+                steps.insert((node, saga), (Ignored(cx.moment), compensates));
                 return Ok(());
             }
             (None, true) => {
@@ -52,12 +41,8 @@ impl Property<Sagas> for Integrity {
             (Some(_), false) => format!("executed its step of saga {saga} again"),
         };
         Err(Violation {
-            conflicts_with: known.map(|(since, _)| since),
-            ..Violation::new(moment, &[node], format!("node {} {description}", node.0))
+            conflicts_with: known.map(|(since, _)| since.0),
+            ..Violation::new(cx.moment, &[node], format!("node {} {description}", node.0))
         })
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.steps.len() as u64, "step")
-    }
+    })
 }

@@ -4,9 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Ignored, Moment, Observation, always};
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
@@ -15,40 +13,26 @@ use crate::saga::port::{SagaEvent, SagaId, Sagas};
 /// A rejection caused by a step that is later compensated is an aborted read (G1a in Adya 1999). Sagas do not guarantee
 /// this property (Garcia-Molina and Salem 1987). A service rejects a step when other steps use all of its capacity, so
 /// a rejection depends on every uncompensated step at that service.
-#[derive(Clone, Debug, Default, Hash)]
-pub struct Isolation {
-    failures: FailurePattern,
-    /// The steps that use capacity at each service. Each step maps to the first saga that was rejected because of that
-    /// step, if any.
-    executed: BTreeMap<NodeId, BTreeMap<SagaId, Option<(SagaId, Moment)>>>,
-    steps: u64,
-}
-
-impl Property<Sagas> for Isolation {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Sagas>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
+pub(super) fn isolation() -> impl Checker<Sagas> {
+    // The steps that use capacity at each service. Each step maps to the first saga that was
+    // rejected because of that step, if any.
+    let services = BTreeMap::<NodeId, BTreeMap<SagaId, Option<(SagaId, Ignored<Moment>)>>>::new();
+    always::<Sagas, _>("step", services, |services, cx, observation| {
         let Observation::Indicated(node, event) = *observation else {
             return Ok(());
         };
-        if self.failures.is_untrusted(node) {
-            return Ok(());
-        }
-        let executed = self.executed.entry(node).or_default();
+        let executed = services.entry(node).or_default();
         match *event {
             SagaEvent::Executed(saga) => {
-                self.steps += u64::from(!executed.contains_key(&saga));
+                cx.count_if(!executed.contains_key(&saga));
                 executed.entry(saga).or_default();
             }
             // Ignore a rejection that a recovering service repeats. The sagas that hold the capacity now may not be
             // the ones that caused it.
-            SagaEvent::Rejected(_) if self.failures.recovery_at(node, moment).is_some() => (),
+            SagaEvent::Rejected(_) if cx.is_recovering(node) => (),
             SagaEvent::Rejected(saga) => {
                 for (_, rejected) in executed.iter_mut().filter(|(other, _)| **other != saga) {
-                    rejected.get_or_insert((saga, moment));
+                    rejected.get_or_insert((saga, Ignored(cx.moment)));
                 }
             }
             SagaEvent::Compensated(saga) => {
@@ -57,18 +41,11 @@ impl Property<Sagas> for Isolation {
                         "node {} rejected saga {rejected} because of saga {saga}, whose step it later compensated",
                         node.0
                     );
-                    return Err(Violation {
-                        conflicts_with: Some(since),
-                        ..Violation::new(moment, &[node], description)
-                    });
+                    return cx.conflict(since.0, &[node], description);
                 }
             }
             SagaEvent::Started { .. } | SagaEvent::Finished(..) => (),
         }
         Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.steps, "step")
-    }
+    })
 }

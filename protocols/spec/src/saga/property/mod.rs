@@ -11,49 +11,25 @@ mod termination;
 #[cfg(test)]
 mod tests;
 
-use alloc::boxed::Box;
-
-use sim_core::kernel::property::{Property, PropertyInfo, PropertyKind};
-
 use super::port::Sagas;
-pub use all_or_nothing::AllOrNothing;
-pub use integrity::Integrity;
-pub use isolation::Isolation;
+use crate::property_table::properties;
+use all_or_nothing::all_or_nothing;
+use integrity::integrity;
+use isolation::isolation;
 pub use saga_metrics::SagaMetrics;
-pub use termination::Termination;
+use termination::termination;
 
-/// The properties that a scenario can assert for sagas.
-pub const ASSERTABLE: &[PropertyInfo] = &[
-    PropertyInfo::new(
-        "termination",
-        PropertyKind::Liveness,
-        "Every saga that has begun eventually commits or aborts.",
-    ),
-    PropertyInfo::new(
-        "all_or_nothing",
-        PropertyKind::Safety,
-        "When a saga commits, all of its steps have been executed. When it aborts, all executed steps have been compensated.",
-    ),
-    PropertyInfo::new(
-        "integrity",
-        PropertyKind::Safety,
-        "No service executes a step twice, or compensates a step that is not executed or already compensated.",
-    ),
-    PropertyInfo::new(
-        "isolation",
-        PropertyKind::Safety,
-        "No step is rejected because of a step of another saga that is later compensated.",
-    ),
-];
+properties! {
+    /// The properties that a scenario can assert for sagas.
+    pub const ASSERTABLE;
+    pub fn checker() -> Sagas;
 
-/// Returns the checker for the property `name`, or `None` if the name is unknown.
-#[must_use]
-pub fn checker(name: &str) -> Option<Box<dyn Property<Sagas>>> {
-    Some(match name {
-        "termination" => Box::new(Termination::default()),
-        "all_or_nothing" => Box::new(AllOrNothing::default()),
-        "integrity" => Box::new(Integrity::default()),
-        "isolation" => Box::new(Isolation::default()),
-        _ => return None,
-    })
+    Liveness termination => termination(),
+        "Every saga that has begun eventually commits or aborts.";
+    Safety all_or_nothing => all_or_nothing(),
+        "When a saga commits, all of its steps have been executed. When it aborts, all executed steps have been compensated.";
+    Safety integrity => integrity(),
+        "No service executes a step twice, or compensates a step that is not executed or already compensated.";
+    Safety isolation => isolation(),
+        "No step is rejected because of a step of another saga that is later compensated.";
 }

@@ -5,15 +5,14 @@ use alloc::vec;
 
 use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::property::{
-    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::time::SimTime;
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
 /// An observer that measures how long the intermediate state of each saga is visible, from its first step to its end.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SagaMetrics {
     /// The sagas that have begun and not ended, each with the time of its first executed step.
     active: BTreeMap<SagaId, Option<SimTime>>,
@@ -55,9 +54,9 @@ impl Property<Sagas> for SagaMetrics {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![Measurement {
-            name: "saga_duration",
-            value: MeasuredValue::Durations(self.durations.clone()),
-        }])
+        CheckResult::Measured(vec![Measurement::durations(
+            "saga_duration",
+            &self.durations,
+        )])
     }
 }

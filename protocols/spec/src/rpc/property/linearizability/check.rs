@@ -70,7 +70,7 @@ pub fn check_within<S: Service>(
 }
 
 /// The initial conditions of a history, which summarize all earlier operations on the object.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct InitialConditions<S: Service> {
     /// The possible states of the object.
     pub(super) possible: Vec<PossibleState<S>>,

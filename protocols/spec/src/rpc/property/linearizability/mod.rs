@@ -54,7 +54,7 @@ const LISTED_REPLIES_MAX: usize = 4;
 ///
 /// Replies must depend only on the preceding requests, so [time-dependent](Service::is_time_dependent) calls are not
 /// checked.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Linearizability<S: Service> {
     observer: Observer,
     objects: BTreeMap<u64, Object<S>>,
@@ -70,7 +70,7 @@ pub struct Linearizability<S: Service> {
 }
 
 /// An object and its history since the last compaction.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Object<S: Service> {
     start: InitialConditions<S>,
     history: Vec<Operation<S>>,
@@ -81,7 +81,7 @@ struct Object<S: Service> {
     compaction_threshold: usize,
 }
 
-#[derive(Clone, Copy, Debug, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Call {
     key: IdempotencyKey,
     in_flight: bool,

@@ -46,7 +46,7 @@ const CONFIGURATION_BYTES: u64 = 384;
 
 /// A possible state of an object. For each group of pending operations, `used` counts the operations that were applied
 /// to reach the state.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct PossibleState<S: Service> {
     pub(super) state: S::State,
     pub(super) used: Vec<u32>,
