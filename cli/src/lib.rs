@@ -68,9 +68,10 @@ pub mod property {
     pub use sim_core::kernel::histogram::Histogram;
     pub use sim_core::kernel::invariant::{Invariant, NodeView};
     pub use sim_core::kernel::property::{
-        Adapted, CheckResult, Checker, Disruptions, Exempt, FailurePattern, Ignored, MeasuredValue,
-        Measurement, Metric, Moment, Obligation, ObligationStatus, ObligationSummary, Obligations,
-        Observation, Property, PropertyKind, RunEnd, Stopwatch, Violation, always, leads_to,
+        Adapted, CheckResult, Checker, Context, Disruptions, Exempt, FailurePattern, Ignored,
+        MeasuredValue, Measurement, Metric, Moment, Obligation, ObligationStatus,
+        ObligationSummary, Obligations, Observation, Property, PropertyKind, RunEnd, Stopwatch,
+        Violation, always, leads_to,
     };
     pub use sim_core::kernel::time::SimTime;
 }

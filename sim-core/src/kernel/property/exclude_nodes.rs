@@ -8,7 +8,7 @@ use crate::kernel::port::Port;
 
 /// A wrapper that excludes some nodes from a property. The property requires nothing of those nodes and ignores their
 /// indications.
-#[derive(Hash)]
+#[derive(Clone, Hash)]
 pub struct ExcludeNodes<P: Port> {
     property: Box<dyn Property<P>>,
     /// The nodes to exclude. Before the first observation, each one is removed from this list and reported to
@@ -21,12 +21,6 @@ impl<P: Port> ExcludeNodes<P> {
     #[must_use]
     pub const fn new(property: Box<dyn Property<P>>, excluded: Vec<NodeId>) -> Self {
         ExcludeNodes { property, excluded }
-    }
-}
-
-impl<P: Port> Clone for ExcludeNodes<P> {
-    fn clone(&self) -> Self {
-        ExcludeNodes::new(self.property.fork(), self.excluded.clone())
     }
 }
 

@@ -9,7 +9,7 @@ use crate::kernel::port::Port;
 /// A property about *correct* processes requires nothing of a node that has omitted a message. At the first omission,
 /// this wrapper starts a second copy of the checker, which treats such nodes as correct. At the end of the run, the
 /// wrapper compares the two results.
-#[derive(Hash)]
+#[derive(Clone, Hash)]
 pub struct ReportExemptions<P: Port> {
     property: Box<dyn Property<P>>,
     omitting_nodes: Vec<NodeId>,
@@ -26,16 +26,6 @@ impl<P: Port> ReportExemptions<P> {
             property,
             omitting_nodes: Vec::new(),
             strict_checker: None,
-        }
-    }
-}
-
-impl<P: Port> Clone for ReportExemptions<P> {
-    fn clone(&self) -> Self {
-        ReportExemptions {
-            property: self.property.clone(),
-            omitting_nodes: self.omitting_nodes.clone(),
-            strict_checker: self.strict_checker.clone(),
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::kernel::summary::node_list;
 
 /// A wrapper that allows a limited number of nodes to violate a property. After a violation, the nodes that it names
 /// are excluded from the property. The violation is reported if that would exclude more than `max_excluded` nodes.
-#[derive(Hash)]
+#[derive(Clone, Hash)]
 pub struct MostNodes<P: Port> {
     property: Box<dyn Property<P>>,
     /// The maximum number of nodes that may be excluded.
@@ -42,16 +42,6 @@ impl<P: Port> MostNodes<P> {
                 .observe(moment, &Observation::Excluded(node))?;
         }
         Ok(())
-    }
-}
-
-impl<P: Port> Clone for MostNodes<P> {
-    fn clone(&self) -> Self {
-        MostNodes {
-            property: self.property.fork(),
-            max_excluded: self.max_excluded,
-            excluded: self.excluded.clone(),
-        }
     }
 }
 

@@ -26,8 +26,8 @@ use crate::property_table::properties;
 pub use convergence::Convergence;
 pub use linearizability::{Linearizability, SequentialRegister};
 pub use metrics::RegisterMetrics;
-pub use no_lost_update::{NoLostUpdate, WriteScope};
-use read_order::ReadOrder;
+use no_lost_update::{WriteScope, no_lost_update};
+use read_order::read_order;
 use regularity::Regularity;
 use termination::termination;
 
@@ -62,13 +62,13 @@ properties! {
         "Every operation that a correct process invokes eventually completes.";
     Safety regularity("ONRR2") => Regularity::<V>::new(),
         "A read returns the last value written, or the value of a concurrent write.";
-    Safety read_order("ONAR3") => ReadOrder::<V>::new(),
+    Safety read_order("ONAR3") => read_order(),
         "No read returns an older value than a read that completed before it began.";
     Safety linearizability("NNAR2") as LINEARIZABILITY => Linearizability::<V>::new(),
         "Every operation appears to take effect atomically between its invocation and its response.";
-    Safety no_lost_update as NO_LOST_UPDATE => NoLostUpdate::new(WriteScope::Any),
+    Safety no_lost_update as NO_LOST_UPDATE => no_lost_update(WriteScope::Any),
         "No write is overridden by a value that its writer had already seen.";
-    Safety own_writes as OWN_WRITES => NoLostUpdate::new(WriteScope::Own),
+    Safety own_writes as OWN_WRITES => no_lost_update(WriteScope::Own),
         "No write is overridden by an earlier write of the same process.";
     Liveness convergence as CONVERGENCE => Convergence::new(nodes),
         "After the last write, all correct processes eventually hold the same value.";

@@ -2,13 +2,12 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
-};
+use sim_core::kernel::property::{Checker, Context, Moment, Observation, Violation, always};
 use sim_core::kernel::summary::summary;
 
 use super::content::format_content;
@@ -16,7 +15,7 @@ use crate::register::port::{Register, RegisterOperation, Reply};
 
 /// The set of earlier values that must not override a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum WriteScope {
+pub(super) enum WriteScope {
     /// All values that the writer had seen. This scope checks `no_lost_update`.
     Any,
     /// The values that the writer had written itself. This scope checks `own_writes`.
@@ -41,14 +40,38 @@ pub enum WriteScope {
 ///
 /// A crash resets the seen values and the writes of a process, because only a durable register must preserve them.
 /// Byzantine and excluded processes are not checked.
+pub(super) fn no_lost_update<V: Payload, G: Guarantee>(
+    scope: WriteScope,
+) -> impl Checker<Register<V, G>> {
+    let state = State::<V> {
+        scope,
+        writes: BTreeMap::new(),
+        processes: BTreeMap::new(),
+    };
+    always::<Register<V, G>, _>("write", state, |state, cx, observation| {
+        match *observation {
+            Observation::Requested(node, RegisterOperation::Write(value)) => {
+                state.on_write(node, value)
+            }
+            Observation::Indicated(node, Reply::Wrote(value)) => state.on_wrote(cx, node, value)?,
+            Observation::Indicated(node, Reply::Value(content) | Reply::Changed(content)) => {
+                state.on_content(cx.moment, node, content)?;
+            }
+            Observation::Crashed(node) => {
+                state.processes.remove(&node);
+            }
+            _ => (),
+        }
+        Ok(())
+    })
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct NoLostUpdate<V> {
+struct State<V> {
     scope: WriteScope,
     /// The number of write requests for each value.
     writes: BTreeMap<V, u32>,
-    failures: FailurePattern,
     processes: BTreeMap<NodeId, Process<V>>,
-    checked: u64,
 }
 
 /// The state of one process in its current incarnation.
@@ -83,19 +106,7 @@ struct Write<V> {
     was_visible: bool,
 }
 
-impl<V: Payload> NoLostUpdate<V> {
-    /// Creates a checker for any number of replicas.
-    #[must_use]
-    pub const fn new(scope: WriteScope) -> Self {
-        NoLostUpdate {
-            scope,
-            writes: BTreeMap::new(),
-            failures: FailurePattern::new(),
-            processes: BTreeMap::new(),
-            checked: 0,
-        }
-    }
-
+impl<V: Payload> State<V> {
     fn process(&mut self, node: NodeId) -> &mut Process<V> {
         self.processes.entry(node).or_insert_with(|| Process {
             content: Vec::new(),
@@ -118,7 +129,7 @@ impl<V: Payload> NoLostUpdate<V> {
     }
 
     /// Handles the completion of a write and checks case 1 of the definition.
-    fn on_wrote(&mut self, moment: Moment, node: NodeId, value: &V) -> Result<(), Violation> {
+    fn on_wrote(&mut self, cx: &mut Context<'_>, node: NodeId, value: &V) -> Result<(), Violation> {
         let process = self.process(node);
         let is_match = |write: &Write<V>| write.value == *value;
         let Some(write) = process
@@ -136,7 +147,7 @@ impl<V: Payload> NoLostUpdate<V> {
         if write.seen_before >= latest {
             process.last_completed = Some(write.clone());
         }
-        self.checked += 1;
+        cx.count();
         let content = &self.process(node).content.clone();
         let stale = |reported: &V| self.is_stale(node, &write, reported);
         let nothing_new = match self.scope {
@@ -152,7 +163,7 @@ impl<V: Payload> NoLostUpdate<V> {
             summary(value),
             format_content(content)
         );
-        Err(self.violation(moment, node, message))
+        Err(self.violation(cx.moment, node, message))
     }
 
     /// Handles content that a process reports and checks case 2 of the definition.
@@ -196,12 +207,7 @@ impl<V: Payload> NoLostUpdate<V> {
         *reported != write.value && !is_ambiguous && first_seen.is_some_and(known)
     }
 
-    fn violation(
-        &self,
-        moment: Moment,
-        node: NodeId,
-        mut message: alloc::string::String,
-    ) -> Violation {
+    fn violation(&self, moment: Moment, node: NodeId, mut message: String) -> Violation {
         message.push_str(match self.scope {
             WriteScope::Any => ", which it had already seen",
             WriteScope::Own => ", one of its earlier writes",
@@ -219,36 +225,5 @@ impl<V: Payload> Process<V> {
             .entry(value.clone())
             .or_insert(FirstSeen { index, written });
         first_seen.written = first_seen.written.or(own.then_some(index));
-    }
-}
-
-impl<V: Payload, G: Guarantee> Property<Register<V, G>> for NoLostUpdate<V> {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Register<V, G>>,
-    ) -> Result<(), Violation> {
-        self.failures.observe(moment, observation);
-        match observation {
-            Observation::Requested(node, RegisterOperation::Write(value)) => {
-                self.on_write(*node, value)
-            }
-            Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => (),
-            Observation::Indicated(node, Reply::Wrote(value)) => {
-                return self.on_wrote(moment, *node, value);
-            }
-            Observation::Indicated(node, Reply::Value(content) | Reply::Changed(content)) => {
-                return self.on_content(moment, *node, content);
-            }
-            Observation::Crashed(node) => {
-                self.processes.remove(node);
-            }
-            _ => (),
-        }
-        Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.checked, "write")
     }
 }

@@ -6,7 +6,7 @@ use alloc::format;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{
-    CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
+    Checker, Context, Ignored, Moment, Observation, Violation, always,
 };
 
 use super::calls::{OperationEvent, OperationTracker};
@@ -22,8 +22,48 @@ const TRACKED_VALUES_MAX: usize = 1 << 16;
 /// Value v is older than value w if the write of v completed before the write of w was invoked. A read that returns
 /// several values is as new as the newest of them. A read is checked only if every value that it returns has been
 /// written exactly once so far.
+pub(super) fn read_order<V: Payload, G: Guarantee>() -> impl Checker<Register<V, G>> {
+    let state = State::<V> {
+        calls: OperationTracker::new(),
+        written: BTreeMap::new(),
+        newest: None,
+        newest_at_invocation: BTreeMap::new(),
+    };
+    always::<Register<V, G>, _>("read", state, |state, cx, observation| {
+        match state.calls.observe(cx.moment, observation) {
+            OperationEvent::Begun(call) => match call.operation {
+                RegisterOperation::Write(value) => {
+                    let new = Some((cx.moment.event, u64::MAX));
+                    let entry = state.written.entry(value);
+                    entry.and_modify(|interval| *interval = None).or_insert(new);
+                    if state.written.len() > TRACKED_VALUES_MAX {
+                        state.written.pop_first();
+                    }
+                }
+                RegisterOperation::Read => {
+                    let newest = state.newest.clone().map(|newest| (call.number, newest));
+                    state.newest_at_invocation.extend(newest);
+                }
+            },
+            OperationEvent::Ended(call, Reply::Value(content)) => {
+                let before = state.newest_at_invocation.remove(&call.number);
+                if let Observation::Indicated(node, _) = observation {
+                    return state.on_read(cx, *node, before, content);
+                }
+            }
+            OperationEvent::Ended(_, Reply::Wrote(value)) => {
+                if let Some(Some((_, ended))) = state.written.get_mut(value) {
+                    *ended = cx.moment.event;
+                }
+            }
+            OperationEvent::Ended(..) | OperationEvent::Other => (),
+        }
+        Ok(())
+    })
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct ReadOrder<V> {
+struct State<V> {
     calls: OperationTracker<V>,
     /// For each value, the event numbers at which its write was invoked and completed. The entry is `None` if the value
     /// was written more than once.
@@ -32,7 +72,6 @@ pub(super) struct ReadOrder<V> {
     newest: Option<Newest<V>>,
     /// The value of `newest` when each pending read was invoked, by operation number.
     newest_at_invocation: BTreeMap<u32, Newest<V>>,
-    reads: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -42,28 +81,15 @@ struct Newest<V> {
     read: Ignored<(NodeId, Moment)>,
 }
 
-impl<V> ReadOrder<V> {
-    /// Creates a checker for any number of processes.
-    pub(super) const fn new() -> Self {
-        ReadOrder {
-            calls: OperationTracker::new(),
-            written: BTreeMap::new(),
-            newest: None,
-            newest_at_invocation: BTreeMap::new(),
-            reads: 0,
-        }
-    }
-}
-
-impl<V: Payload> ReadOrder<V> {
+impl<V: Payload> State<V> {
     fn on_read(
         &mut self,
-        moment: Moment,
+        cx: &mut Context<'_>,
         node: NodeId,
         before: Option<Newest<V>>,
         content: &[V],
     ) -> Result<(), Violation> {
-        self.reads += 1;
+        cx.count();
         // Empty content is the initial state, which precedes every write.
         let (mut value, mut begun, mut ended) = (None, 0, 0);
         for candidate in content {
@@ -82,10 +108,7 @@ impl<V: Payload> ReadOrder<V> {
                 "node {} read {then}, after node {} had read {first}",
                 node.0, other.0
             );
-            return Err(Violation {
-                conflicts_with: Some(at),
-                ..Violation::new(moment, &[node, other], message)
-            });
+            return cx.conflict(at, &[node, other], message);
         }
         let is_newer = self
             .newest
@@ -95,52 +118,9 @@ impl<V: Payload> ReadOrder<V> {
             self.newest = Some(Newest {
                 begun,
                 value: value.clone(),
-                read: Ignored((node, moment)),
+                read: Ignored((node, cx.moment)),
             });
         }
         Ok(())
-    }
-}
-
-impl<V: Payload, G: Guarantee> Property<Register<V, G>> for ReadOrder<V> {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, Register<V, G>>,
-    ) -> Result<(), Violation> {
-        match self.calls.observe(moment, observation) {
-            OperationEvent::Begun(call) => match call.operation {
-                RegisterOperation::Write(value) => {
-                    let new = Some((moment.event, u64::MAX));
-                    let entry = self.written.entry(value);
-                    entry.and_modify(|interval| *interval = None).or_insert(new);
-                    if self.written.len() > TRACKED_VALUES_MAX {
-                        self.written.pop_first();
-                    }
-                }
-                RegisterOperation::Read => {
-                    let newest = self.newest.clone();
-                    self.newest_at_invocation
-                        .extend(newest.map(|newest| (call.number, newest)));
-                }
-            },
-            OperationEvent::Ended(call, Reply::Value(content)) => {
-                let before = self.newest_at_invocation.remove(&call.number);
-                if let Observation::Indicated(node, _) = observation {
-                    return self.on_read(moment, *node, before, content);
-                }
-            }
-            OperationEvent::Ended(_, Reply::Wrote(value)) => {
-                if let Some(Some((_, ended))) = self.written.get_mut(value) {
-                    *ended = moment.event;
-                }
-            }
-            OperationEvent::Ended(..) | OperationEvent::Other => (),
-        }
-        Ok(())
-    }
-
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::held(self.reads, "read")
     }
 }
