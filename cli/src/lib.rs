@@ -40,13 +40,17 @@ pub use {protocols, scenarios, serde, sim_core};
 
 #[cfg(feature = "builtin")]
 pub use builtin::builtin_registry;
-pub use macros::payload;
+#[doc(hidden)]
+pub use derive_more;
+pub use macros::stormglass_payload as payload;
 pub use scenarios::registry::Registry;
 pub use scenarios::testing;
 
 /// Imports for a module that implements a protocol and its specification.
 pub mod prelude {
     pub use crate::payload;
+    #[doc(hidden)] // The code that `#[display(..)]` generates needs this name in scope.
+    pub use derive_more;
     pub use scenarios::format::{
         FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo,
     };

@@ -1,0 +1,96 @@
+//! The expansion of `#[payload]`.
+
+use proc_macro2::TokenStream;
+use quote::quote;
+use syn::parse::Parser;
+use syn::{Data, DeriveInput, parse_quote};
+
+/// The way in which the annotated crate reaches `serde` and `derive_more`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dependencies {
+    /// The crate depends on both directly.
+    Direct,
+    /// The crate depends on `stormglass`, which re-exports both and provides the RON formatter.
+    Stormglass,
+}
+
+/// Returns `item` with its derives and its `Display` implementation, or with a compile error.
+pub(crate) fn expand(
+    args: TokenStream,
+    item: TokenStream,
+    dependencies: Dependencies,
+) -> TokenStream {
+    try_expand(args, &item, dependencies).unwrap_or_else(|error| {
+        let error = error.into_compile_error();
+        quote!(#error #item)
+    })
+}
+
+fn try_expand(
+    args: TokenStream,
+    item: &TokenStream,
+    dependencies: Dependencies,
+) -> syn::Result<TokenStream> {
+    let (mut has_display, mut copy) = (false, None);
+    let options = syn::meta::parser(|option| {
+        if option.path.is_ident("Display") {
+            has_display = true;
+        } else if option.path.is_ident("Copy") {
+            copy = Some(quote!(Copy,));
+        } else {
+            return Err(option.error("unknown `payload` option: expected `Copy` or `Display`"));
+        }
+        Ok(())
+    });
+    options.parse2(args)?;
+    let input: DeriveInput = syn::parse2(item.clone()).map_err(|error| {
+        let message = "`#[payload]` can only be applied to a struct or an enum";
+        syn::Error::new(error.span(), message)
+    })?;
+
+    let (root, serde_path) = match dependencies {
+        Dependencies::Direct => (None, None),
+        Dependencies::Stormglass => (
+            Some(quote!(::stormglass)),
+            Some(quote!(#[serde(crate = "::stormglass::serde")])),
+        ),
+    };
+    let (mut derived_display, mut ron_display) = (None, None);
+    if !has_display && has_display_attribute(&input) {
+        derived_display = Some(quote!(#root::derive_more::Display));
+    } else if !has_display && dependencies == Dependencies::Stormglass {
+        ron_display = Some(display_as_ron(input));
+    }
+    Ok(quote! {
+        #[derive(
+            #copy Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash,
+            #root::serde::Serialize, #root::serde::Deserialize, #derived_display
+        )]
+        #serde_path
+        #item
+        #ron_display
+    })
+}
+
+/// Returns whether the type or one of its variants has a `#[display(..)]` attribute.
+fn has_display_attribute(input: &DeriveInput) -> bool {
+    let mut attributes: Vec<_> = input.attrs.iter().collect();
+    if let Data::Enum(data) = &input.data {
+        attributes.extend(data.variants.iter().flat_map(|variant| &variant.attrs));
+    }
+    attributes.iter().any(|it| it.path().is_ident("display"))
+}
+
+fn display_as_ron(mut input: DeriveInput) -> TokenStream {
+    let bounds = &mut input.generics.make_where_clause().predicates;
+    bounds.push(parse_quote!(Self: ::stormglass::serde::Serialize));
+    let (impl_generics, type_generics, where_clause) = input.generics.split_for_impl();
+    let name = &input.ident;
+    quote! {
+        impl #impl_generics ::core::fmt::Display for #name #type_generics #where_clause {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                ::stormglass::in_ron(self, f)
+            }
+        }
+    }
+}
