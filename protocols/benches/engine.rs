@@ -9,13 +9,11 @@
 //! The bare loop uses the same event queue, keyed draws and fingerprint as the engine. It has no protocol, network
 //! model or counters.
 
-use std::fmt;
-
 use divan::counter::ItemsCount;
 use divan::{Bencher, black_box};
+use macros::payload;
 use protocols::broadcast::{Basic, Broadcast, Eager, Originator, Relaying};
 use protocols::link::AssumedLink;
-use serde::{Deserialize, Serialize};
 use sim_core::kernel::canonical::StableHasher;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::{Delay, DrawKey, Draws, Purpose, Sampler};
@@ -42,14 +40,9 @@ fn uniform_latency() -> Sampler {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct RandomForwarder;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{_0} hops left")]
 struct HopsLeft(u32);
-
-impl fmt::Display for HopsLeft {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} hops left", self.0)
-    }
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct StartPort;

@@ -4,16 +4,16 @@
 //! a retransmitted command by equality. Without IDs, the log would also merge two requests that happen to be equal, and
 //! commit only one. Cost: no messages, and three integers per command.
 
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
 /// A command with the ID of the request that submitted it. `Display` prints only the command.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("{command}")]
 pub struct CommandWithId<C> {
     /// The command from the layer above.
     pub command: C,
@@ -23,12 +23,6 @@ pub struct CommandWithId<C> {
     pub incarnation: u32,
     /// Sequence number of the request within the incarnation, starting at 0.
     pub sequence: u32,
-}
-
-impl<C: fmt::Display> fmt::Display for CommandWithId<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.command.fmt(f)
-    }
 }
 
 /// A layer that adds an ID to each appended command, and removes the ID when the command commits.

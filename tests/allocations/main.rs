@@ -2,12 +2,11 @@
 //! disk uses constant memory. This is a separate binary because it counts allocations.
 
 use std::alloc::System;
-use std::fmt;
 use std::io::{self, Read, Seek, Write};
 use std::sync::Mutex;
 
+use macros::payload;
 use scenarios::storage::trace::{TraceHeader, TraceReader, TraceWriter};
-use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimTime;
@@ -26,14 +25,9 @@ static MEASUREMENT_LOCK: Mutex<()> = Mutex::new(());
 struct PingPong;
 
 /// Number of remaining rounds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("Rounds{{{_0}}}")]
 struct Rounds(u32);
-
-impl fmt::Display for Rounds {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Rounds{{{}}}", self.0)
-    }
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct PingPongPort;

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::{Delay, Sampler};
@@ -23,10 +24,11 @@ impl Port for ScriptPort {
 }
 
 /// The actions that a scripted process performs, in order.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("{} steps", _0.len())]
 struct Script(Vec<Step>);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 enum Step {
     Indicate(u8),
     Send(u8, Group),
@@ -35,14 +37,8 @@ enum Step {
     Write(u8),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 struct Output(u8);
-
-impl fmt::Display for Script {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} steps", self.0.len())
-    }
-}
 
 impl fmt::Display for Output {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

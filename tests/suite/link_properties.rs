@@ -3,11 +3,11 @@
 use std::fmt;
 use std::marker::PhantomData;
 
+use macros::payload;
 use protocols::link::property::{Guarantees, MIN_SENDS, assertable, checker};
 use protocols::link::{
     AssumedLink, AuthenticFairLoss, Retransmit, RetransmitUntil, StubbornConfig, StubbornLink,
 };
-use serde::{Deserialize, Serialize};
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{
@@ -242,7 +242,7 @@ struct AckAndDropLink {
     last: u32,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 enum Packet {
     Msg { number: u32, msg: u8 },
     Ack(u32),

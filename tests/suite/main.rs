@@ -28,6 +28,7 @@ mod metamorphic;
 mod mutants;
 mod obligations;
 mod order;
+mod payload;
 mod playback;
 mod published;
 mod rediscovery;

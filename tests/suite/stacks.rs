@@ -1,8 +1,7 @@
 //! Layer composition: requests are passed down immediately, indications are queued, timers and disk writes are routed
 //! to their layer, and roles are isolated.
 
-use std::fmt;
-
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::disk::DiskPair;
 use sim_core::kernel::port::Ind;
@@ -23,14 +22,9 @@ impl<const HEIGHT: u8> Port for NumberPort<HEIGHT> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct LoggingLayer<const ABOVE: u8, const BELOW: u8>(Vec<String>);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("timer {_0}")]
 struct LayerTimer(u8);
-
-impl fmt::Display for LayerTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "timer {}", self.0)
-    }
-}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct WriteLog(Vec<u32>);
@@ -143,19 +137,12 @@ struct Server {
     sum: u32,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 enum Call {
+    #[display("Add {_0}")]
     Add(u32),
+    #[display("Sum {_0}")]
     Sum(u32),
-}
-
-impl fmt::Display for Call {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Call::Add(n) => write!(f, "Add {n}"),
-            Call::Sum(n) => write!(f, "Sum {n}"),
-        }
-    }
 }
 
 impl Protocol for Client {

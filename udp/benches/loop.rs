@@ -13,14 +13,13 @@
 //! accuracy: how long after its deadline an idle event loop wakes up.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Barrier};
 use std::time::{Duration, Instant};
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimTime;
@@ -47,7 +46,8 @@ const PING: NodeId = NodeId(0);
 const PONG: NodeId = NodeId(1);
 
 /// The benchmark message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("probe")]
 struct Probe {
     /// Whether more messages of the same burst follow.
     has_more: bool,
@@ -63,24 +63,13 @@ impl Probe {
     }
 }
 
-impl fmt::Display for Probe {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("probe")
-    }
-}
-
 /// A port whose only request starts the exchange.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct PingPong;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("start")]
 struct Start;
-
-impl fmt::Display for Start {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("start")
-    }
-}
 
 impl Port for PingPong {
     type Request = Start;

@@ -18,7 +18,8 @@ use core::hash::{Hash, Hasher};
 
 use ed25519_dalek::{Signer as _, SigningKey, VerifyingKey};
 use hmac::{Hmac, Mac};
-use serde::{Deserialize, Serialize};
+use macros::payload;
+use serde::Serialize;
 use sha2::Sha256;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::wire::encode;
@@ -33,7 +34,7 @@ pub enum SignatureScheme {
 }
 
 /// A signature in its wire format.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Signature {
     /// An HMAC under the signer's key, truncated to 128 bits.
     Symbolic([u8; 16]),

@@ -11,29 +11,23 @@
 //! Limitations: agreement is not uniform. A process may deliver a message and crash before it relays the message, which
 //! violates URB4.
 
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 
 use crate::seen::SeenSet;
 
 /// A payload with its message ID: the `DATA` message of the broadcast algorithms.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 #[serde(rename = "Data")]
+#[display("Data{{{id} {payload}}}")]
 pub struct DataMessage<P> {
     /// The original sender and its sequence number for this message.
     pub id: MsgId,
     /// The application payload.
     pub payload: P,
-}
-
-impl<P: fmt::Display> fmt::Display for DataMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Data{{{} {}}}", self.id, self.payload)
-    }
 }
 
 impl<P: Clone> DataMessage<P> {

@@ -18,7 +18,7 @@ use core::marker::PhantomData;
 
 use alloc::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::consensus::{Bit, Consensus, Decide, Propose, Randomized};
 
@@ -48,7 +48,7 @@ pub enum Bug {
 }
 
 /// A message of Ben-Or's algorithm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Message {
     /// Phase 1: the sender's current estimate. The paper writes it as (1, r, v).
     Report {

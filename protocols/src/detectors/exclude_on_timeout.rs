@@ -17,15 +17,16 @@
 //! later is monitored once its first message arrives.
 
 use alloc::collections::BTreeSet;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::detector::{Accurate, Detector, DetectorEvent};
 
 /// A wire message of the request-reply failure detectors.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[derive(Display)]
 pub enum HeartbeatMessage {
     /// A request for a heartbeat.
     HeartbeatRequest,
@@ -33,24 +34,10 @@ pub enum HeartbeatMessage {
     HeartbeatReply,
 }
 
-impl fmt::Display for HeartbeatMessage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            HeartbeatMessage::HeartbeatRequest => "HeartbeatRequest",
-            HeartbeatMessage::HeartbeatReply => "HeartbeatReply",
-        })
-    }
-}
-
 /// The timer that fires at the end of each period.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("end of period")]
 pub struct Period;
-
-impl fmt::Display for Period {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("end of period")
-    }
-}
 
 /// The perfect failure detector of one process. Records the mark `process_detected` for each detected crash.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -19,7 +19,7 @@ use core::hash::Hash;
 
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::detector::{Detector, DetectorEvent, EventuallyAccurate};
 
@@ -27,7 +27,7 @@ use spec::detector::{Detector, DetectorEvent, EventuallyAccurate};
 ///
 /// The incarnation and sequence number let receivers discard stale and duplicate heartbeats. The sequence number
 /// `u32::MAX` announces that the sender is leaving, so receivers stop monitoring it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct Heartbeat {
     /// Number of times that the sender has restarted.
     pub incarnation: u32,
@@ -70,21 +70,14 @@ impl TimeoutPolicy for FixedTimeout {
 }
 
 /// Timers of the heartbeat failure detector.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Timer {
     /// The timer for sending the next heartbeat.
+    #[display("heartbeat")]
     Heartbeat,
     /// The heartbeat timeout for this peer.
+    #[display("timeout for {_0}")]
     Timeout(NodeId),
-}
-
-impl fmt::Display for Timer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Timer::Heartbeat => f.write_str("heartbeat"),
-            Timer::Timeout(node) => write!(f, "timeout for {node}"),
-        }
-    }
 }
 
 /// The heartbeat failure detector of one process, with a separate timeout policy per peer.

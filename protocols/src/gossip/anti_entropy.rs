@@ -22,9 +22,8 @@
 //! update would be resurrected.
 
 use alloc::vec::Vec;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
@@ -53,25 +52,17 @@ pub struct AntiEntropySettings {
 }
 
 /// A wire message of anti-entropy.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum AntiEntropyMessage<P> {
     /// An update.
     Data(Data<P>),
     /// The sorted IDs of the sender's updates. With full-state exchange, the list is empty and requests the whole
     /// database.
+    #[display("Digest{{{}}}", _0.len())]
     Digest(Vec<MsgId>),
     /// A request for the updates with these IDs.
+    #[display("Request{{{}}}", _0.len())]
     Request(Vec<MsgId>),
-}
-
-impl<P: fmt::Display> fmt::Display for AntiEntropyMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AntiEntropyMessage::Data(data) => data.fmt(f),
-            AntiEntropyMessage::Digest(ids) => write!(f, "Digest{{{}}}", ids.len()),
-            AntiEntropyMessage::Request(ids) => write!(f, "Request{{{}}}", ids.len()),
-        }
-    }
 }
 
 /// An update and the round in which it was received.

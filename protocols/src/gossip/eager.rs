@@ -15,7 +15,7 @@
 use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
@@ -24,20 +24,15 @@ use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 use crate::seen::SeenSet;
 
 /// A gossip message with its remaining number of rounds.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 #[serde(rename = "Data")]
+#[display("Data{{{} {} rounds {rounds}}}", data.id, data.payload)]
+#[display(bound(P: fmt::Display))]
 pub struct EagerGossipMessage<P> {
     /// The update being disseminated.
     pub data: Data<P>,
     /// Number of remaining rounds, including the current one. At least 1.
     pub rounds: u32,
-}
-
-impl<P: fmt::Display> fmt::Display for EagerGossipMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Data { id, payload }, rounds) = (&self.data, self.rounds);
-        write!(f, "Data{{{id} {payload} rounds {rounds}}}")
-    }
 }
 
 /// The eager probabilistic broadcast layer of one process.

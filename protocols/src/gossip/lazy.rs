@@ -16,9 +16,8 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
@@ -45,11 +44,12 @@ pub struct LazySettings {
 }
 
 /// A wire message of lazy probabilistic broadcast.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum LazyMessage<P> {
     /// A broadcast message or its retransmission.
     Data(Data<P>),
     /// A retransmission request.
+    #[display("Request{{{id} by {requester} rounds {rounds}}}")]
     Request {
         /// The process that is missing the message.
         requester: NodeId,
@@ -60,30 +60,10 @@ pub enum LazyMessage<P> {
     },
 }
 
-impl<P: fmt::Display> fmt::Display for LazyMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            LazyMessage::Data(data) => data.fmt(f),
-            LazyMessage::Request {
-                requester,
-                id,
-                rounds,
-            } => {
-                write!(f, "Request{{{id} by {requester} rounds {rounds}}}")
-            }
-        }
-    }
-}
-
 /// The timeout for the gap that precedes the message with this ID.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("gap below {_0}")]
 pub struct GapTimer(pub MsgId);
-
-impl fmt::Display for GapTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "gap below {}", self.0)
-    }
-}
 
 /// Delivery state for one sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -15,9 +15,8 @@
 use alloc::collections::VecDeque;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
@@ -32,35 +31,22 @@ const MAX_REQUESTS: usize = 64;
 const MAX_ANNOUNCERS: usize = 8;
 
 /// A wire message of lazy push gossip.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum LazyPushMessage<P> {
     /// An announcement that the sender has this update.
+    #[display("IHave{{{_0}}}")]
     IHave(MsgId),
     /// A request for an announced update.
+    #[display("IWant{{{_0}}}")]
     IWant(MsgId),
     /// The requested update.
     Data(Data<P>),
 }
 
-impl<P: fmt::Display> fmt::Display for LazyPushMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            LazyPushMessage::IHave(id) => write!(f, "IHave{{{id}}}"),
-            LazyPushMessage::IWant(id) => write!(f, "IWant{{{id}}}"),
-            LazyPushMessage::Data(data) => data.fmt(f),
-        }
-    }
-}
-
 /// The timeout for an outstanding `IWant` request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("request timeout {_0}")]
 pub struct RequestTimer(pub MsgId);
-
-impl fmt::Display for RequestTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "request timeout {}", self.0)
-    }
-}
 
 /// An update that has been requested but not yet received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -13,9 +13,7 @@
 //! was idle resumes with the same statistics as one that stayed active. In this model, a round is the interval between
 //! two contacts of a process.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 
@@ -54,21 +52,14 @@ impl ContactMode {
 }
 
 /// Timers of a round-based gossip protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum RoundTimer {
     /// The start of a round.
+    #[display("round")]
     Round,
     /// The time of this round's contact.
+    #[display("contact")]
     Contact,
-}
-
-impl fmt::Display for RoundTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            RoundTimer::Round => "round",
-            RoundTimer::Contact => "contact",
-        })
-    }
 }
 
 /// The round scheduler of one process.

@@ -24,9 +24,8 @@
 //! removed after k such rounds, and a useful contact optionally resets the counter.
 
 use alloc::vec::Vec;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::data::Data;
@@ -69,11 +68,12 @@ pub struct RumorSettings {
 }
 
 /// A wire message of rumor mongering.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum RumorMessage<P> {
     /// A rumor.
     Data(Data<P>),
     /// The recipient's response to a rumor.
+    #[display("Feedback{{{id} {}}}", if *already_known { "known" } else { "new" })]
     Feedback {
         /// ID of the rumor.
         id: MsgId,
@@ -82,23 +82,6 @@ pub enum RumorMessage<P> {
     },
     /// A request for the peer's hot rumors, sent in pull mode.
     Request,
-}
-
-impl<P: fmt::Display> fmt::Display for RumorMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RumorMessage::Data(data) => data.fmt(f),
-            RumorMessage::Feedback {
-                id,
-                already_known: true,
-            } => write!(f, "Feedback{{{id} known}}"),
-            RumorMessage::Feedback {
-                id,
-                already_known: false,
-            } => write!(f, "Feedback{{{id} new}}"),
-            RumorMessage::Request => f.write_str("Request"),
-        }
-    }
 }
 
 /// A rumor that this process is still spreading.

@@ -3,13 +3,13 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use spec::messaging::{MessageBody, MessageId, Publish, Replay};
 
 use super::transaction::TransactionMessage;
 
 /// A message to or from a producer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum ProducerMessage {
     /// Producer to broker: publishes one message.
     Publish {
@@ -67,7 +67,7 @@ pub enum ProducerMessage {
 }
 
 /// The result that the broker reports in a publisher confirm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum ConfirmStatus {
     /// The broker has taken responsibility for the message (`basic.ack`).
     Accepted,

@@ -5,8 +5,8 @@
 //! inconsistent. The outbox pattern avoids this by persisting the event atomically with the state change.
 
 use alloc::collections::BTreeMap;
-use core::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
@@ -46,9 +46,10 @@ pub struct Outbox {
 }
 
 /// A disk write of a producer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum OutboxWrite {
     /// The producer changed its state.
+    #[display("change {id}{}", if event.is_some() { " with its event" } else { "" })]
     Changed {
         /// ID of the event that describes the change.
         id: MessageId,
@@ -56,8 +57,10 @@ pub enum OutboxWrite {
         event: Option<Publish>,
     },
     /// The broker accepted this event, or its transaction finished.
+    #[display("{_0} sent")]
     Sent(MessageId),
     /// The producer sent a request that expects a reply.
+    #[display("request {id}")]
     Requested {
         /// ID of the request, which the reply shares.
         id: MessageId,
@@ -65,8 +68,10 @@ pub enum OutboxWrite {
         request: Publish,
     },
     /// The producer received the reply to this request, or the broker rejected the request.
+    #[display("{_0} reply received")]
     Replied(MessageId),
     /// The producer started a transaction.
+    #[display("transaction {id}")]
     Started {
         /// Event ID.
         id: MessageId,
@@ -74,8 +79,10 @@ pub enum OutboxWrite {
         event: Publish,
     },
     /// The producer, as coordinator, decided a transaction.
+    #[display("transaction {_0}: {_1}")]
     Decided(MessageId, TransactionOutcome),
     /// The database voted to commit a transaction.
+    #[display("{id} locks {key}")]
     Prepared {
         /// Event ID of the transaction.
         id: MessageId,
@@ -83,23 +90,8 @@ pub enum OutboxWrite {
         key: Text,
     },
     /// The database learned the decision of a transaction.
+    #[display("{_0} finished: {_1}")]
     Finished(MessageId, TransactionOutcome),
-}
-
-impl fmt::Display for OutboxWrite {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            OutboxWrite::Changed { id, event: None } => write!(f, "change {id}"),
-            OutboxWrite::Changed { id, .. } => write!(f, "change {id} with its event"),
-            OutboxWrite::Sent(id) => write!(f, "{id} sent"),
-            OutboxWrite::Requested { id, .. } => write!(f, "request {id}"),
-            OutboxWrite::Replied(id) => write!(f, "{id} reply received"),
-            OutboxWrite::Started { id, .. } => write!(f, "transaction {id}"),
-            OutboxWrite::Decided(id, outcome) => write!(f, "transaction {id}: {outcome}"),
-            OutboxWrite::Prepared { id, key } => write!(f, "{id} locks {key}"),
-            OutboxWrite::Finished(id, outcome) => write!(f, "{id} finished: {outcome}"),
-        }
-    }
 }
 
 impl Disk for Outbox {

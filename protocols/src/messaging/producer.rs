@@ -13,10 +13,9 @@
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 use spec::messaging::{
@@ -62,14 +61,9 @@ impl ProducerSettings {
 }
 
 /// The send timer of a message. It fires when the linger time or the retransmission timeout has elapsed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("send timeout {_0}")]
 pub struct SendTimer(pub MessageId);
-
-impl fmt::Display for SendTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "send timeout {}", self.0)
-    }
-}
 
 /// A producer, over links with the guarantee `Q`. `M` is the type of the other messages that the links carry.
 ///

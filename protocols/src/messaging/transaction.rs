@@ -14,6 +14,7 @@
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use core::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
@@ -26,7 +27,7 @@ use crate::coordination::atomic_commit::TransactionOutcome;
 use crate::seen::SeenSet;
 
 /// A two-phase commit message between the coordinator and a participant.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum TransactionMessage {
     /// Coordinator to participant: requests a vote on the change that the enclosed event describes.
     Prepare(Publish),

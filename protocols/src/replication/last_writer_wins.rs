@@ -18,10 +18,9 @@
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::register::{Register, RegisterOperation, Reply};
 
@@ -29,18 +28,13 @@ use super::timestamp::{Timestamp, TimestampKind};
 use crate::clock::{Clock, HybridClock, HybridTime, VersionVector};
 
 /// The message that replicates a write to another replica.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("Update{{{value} {timestamp}}}")]
 pub struct Update<V> {
     /// The timestamp of the write.
     pub timestamp: Timestamp,
     /// The written value.
     pub value: V,
-}
-
-impl<V: fmt::Display> fmt::Display for Update<V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Update{{{} {}}}", self.value, self.timestamp)
-    }
 }
 
 /// A replica of a last-writer-wins register.

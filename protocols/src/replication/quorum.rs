@@ -21,6 +21,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec;
 use alloc::vec::Vec;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use spec::register::{Atomic, Register, RegisterOperation, Reply};
@@ -28,7 +29,8 @@ use spec::register::{Atomic, Register, RegisterOperation, Reply};
 use crate::gossip::send_to_random_peers;
 
 /// The logical timestamp of a write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{counter}/{writer}")]
 pub struct Version {
     /// A counter that exceeds the counter of every previously completed write.
     pub counter: u64,
@@ -36,14 +38,9 @@ pub struct Version {
     pub writer: NodeId,
 }
 
-impl fmt::Display for Version {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.counter, self.writer)
-    }
-}
-
 /// A value and its version.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("{value} {version}")]
 pub struct Versioned<V> {
     /// The logical timestamp of the write.
     pub version: Version,
@@ -51,14 +48,8 @@ pub struct Versioned<V> {
     pub value: V,
 }
 
-impl<V: fmt::Display> fmt::Display for Versioned<V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.value, self.version)
-    }
-}
-
 /// A message between replicas. The `u64` is the phase ID, which matches responses to requests.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum QuorumMessage<V> {
     /// Requests the replica's current value and version.
     Query(u64),

@@ -3,7 +3,7 @@
 use core::cmp::Ordering;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::clock::{HybridTime, Millis, VersionVector};
@@ -23,7 +23,7 @@ pub enum TimestampKind {
 }
 
 /// The timestamp of a write.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Timestamp {
     /// A wall-clock timestamp. The higher process ID wins ties.
     Wall {

@@ -2,13 +2,13 @@
 
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::rpc::IdempotencyKey;
 
 /// The ID of a call between one caller and its servers. All attempts of a call share the ID, and the caller uses it to
 /// match replies to calls.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct CallId {
     /// The caller's incarnation. Sequence numbers start over after a restart.
     pub incarnation: u32,
@@ -17,7 +17,7 @@ pub struct CallId {
 }
 
 /// The result that a server returns for one attempt.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum CallResult<R> {
     /// The server executed the call, either for this attempt or for an earlier one.
     Success(R),
@@ -69,7 +69,7 @@ impl Waiter {
 }
 
 /// A message between a caller and a server.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Message<Q, R> {
     /// Caller to server: a request to execute an operation.
     Request {
@@ -129,28 +129,21 @@ impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
 }
 
 /// A timer of a caller or a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Timer {
     /// Caller: an attempt of the given call timed out, the call's deadline passed, or its backoff ended.
+    #[display("call {_0}")]
     Attempt(u32),
     /// Caller: the hedging delay of the given call elapsed.
+    #[display("hedge call {_0}")]
     Hedge(u32),
     /// Client: the backoff after a conflict ended.
+    #[display("conflict backoff {_0}")]
     ConflictBackoff(u32),
     /// Server: the given job finished its CPU phase.
+    #[display("cpu, job {_0}")]
     Cpu(u32),
     /// Server: the given job's I/O completed.
+    #[display("io, job {_0}")]
     Io(u32),
-}
-
-impl fmt::Display for Timer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Timer::Attempt(call) => write!(f, "call {call}"),
-            Timer::Hedge(call) => write!(f, "hedge call {call}"),
-            Timer::ConflictBackoff(backoff_id) => write!(f, "conflict backoff {backoff_id}"),
-            Timer::Cpu(job) => write!(f, "cpu, job {job}"),
-            Timer::Io(job) => write!(f, "io, job {job}"),
-        }
-    }
 }

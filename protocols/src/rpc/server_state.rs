@@ -11,8 +11,8 @@
 //! call again.
 
 use alloc::collections::BTreeMap;
-use core::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use spec::rpc::{EffectNumber, Executed, IdempotencyKey, Service};
@@ -39,7 +39,8 @@ pub enum LateRetry {
 }
 
 /// One state change, which is applied identically in memory and on disk.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("Commit{{{key} {request}{}}}", if *store_reply { " with reply" } else { "" })]
 pub struct CommitRecord<Q> {
     /// Idempotency key of the call.
     pub key: IdempotencyKey,
@@ -56,7 +57,7 @@ pub struct CommitRecord<Q> {
 }
 
 /// The cutoff time for completion records, and how to handle retries of calls whose records are older.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct ExpiryCutoff {
     /// Execution time of the oldest records to keep. Earlier records are discarded.
     pub keep_since: LocalTime,
@@ -74,13 +75,6 @@ impl DedupRetention {
             keep_since: LocalTime::from_nanos(now.as_nanos().saturating_sub(ttl)),
             report_expired: self.late_retry == LateRetry::Expired,
         }
-    }
-}
-
-impl<Q: fmt::Display> fmt::Display for CommitRecord<Q> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let suffix = if self.store_reply { " with reply" } else { "" };
-        write!(f, "Commit{{{} {}{suffix}}}", self.key, self.request)
     }
 }
 

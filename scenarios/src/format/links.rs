@@ -2,20 +2,23 @@
 
 use std::fmt;
 
+use derive_more::Display;
 use sim_core::kernel::time::SimDuration;
 use spec::link::BatchConfig;
 
 use super::entry::LinkGuarantee;
 use crate::syntax::units::format_size;
 
-/// The link layer between the protocol and the network.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The link layer between the protocol and the network. It is displayed in scenario syntax.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display)]
 pub enum LinkSpec {
     /// A simulated link layer that meets the protocol's requirements. Its messages are counted.
     Simulated(LinkLayerSpec),
     /// No link layer. The network is assumed to provide the guarantee, so message counts match the textbook.
+    #[display("Assumed({_0:?})")]
     Assumed(AssumedGuarantee),
     /// A simulated link layer that is deliberately weaker than the protocol requires.
+    #[display("Weaker({_0})")]
     Weaker(LinkLayerSpec),
 }
 
@@ -95,17 +98,6 @@ impl LinkLayerSpec {
             LinkLayerSpec::Logged(_) => LinkGuarantee::Logged,
             LinkLayerSpec::Fifo(_) => LinkGuarantee::Fifo,
             LinkLayerSpec::Authenticated(_) => LinkGuarantee::Authenticated,
-        }
-    }
-}
-
-/// Formats the links in scenario syntax.
-impl fmt::Display for LinkSpec {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            LinkSpec::Simulated(layer) => layer.fmt(f),
-            LinkSpec::Assumed(guarantee) => write!(f, "Assumed({guarantee:?})"),
-            LinkSpec::Weaker(layer) => write!(f, "Weaker({layer})"),
         }
     }
 }

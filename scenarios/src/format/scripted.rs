@@ -1,5 +1,6 @@
 //! References to individual messages and timers, for scenarios that script deliveries, delays and timeouts.
 
+use derive_more::Display;
 use sim_core::kernel::time::SimDuration;
 use std::fmt;
 use std::str::FromStr;
@@ -113,18 +114,13 @@ impl FromStr for ScriptedDelivery {
 }
 
 /// A message with an extra delay, such as `0->2 Vote #1 by 200ms`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Display)]
+#[display("{message} by {extra_delay}")]
 pub struct DelayedMessage {
     /// The message to delay.
     pub message: MessageSelector,
     /// The extra delay.
     pub extra_delay: SimDuration,
-}
-
-impl fmt::Display for DelayedMessage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} by {}", self.message, self.extra_delay)
-    }
 }
 
 impl FromStr for DelayedMessage {

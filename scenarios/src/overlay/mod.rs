@@ -29,8 +29,7 @@ mod stats;
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
-
+use derive_more::Display;
 use petgraph::graph::{NodeIndex, UnGraph};
 use sim_core::kernel::id::NodeId;
 pub use sim_core::kernel::overlay::Overlay;
@@ -47,41 +46,51 @@ pub use stats::{Distances, GraphStats, components, measure};
 pub const LINKS_MAX: u64 = 20_000_000;
 
 /// A graph family. Together with a node count and, for random families, a seed, it determines one graph.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Display)]
 pub enum TopologySpec {
     /// A full mesh: every pair of nodes is linked.
+    #[display("full mesh")]
     Complete,
     /// A star: every other node is linked only to the center.
+    #[display("star around {center}")]
     Star {
         /// The center node.
         center: NodeId,
     },
     /// The cycle `0-1-…-(N-1)-0`. Requires at least 3 nodes.
+    #[display("ring")]
     Ring,
     /// The path `0-1-…-(N-1)`.
+    #[display("line")]
     Line,
     /// A tree with root 0, filled level by level. The parent of `i` is `(i-1) / arity`.
+    #[display("tree of arity {arity}")]
     Tree {
         /// Maximum number of children per node. At least 1.
         arity: u32,
     },
     /// A rectangular grid with ⌈√N⌉ columns, filled row by row. The last row may be partial. The grid is square if N is
     /// a perfect square.
+    #[display("grid")]
     Grid,
     /// A hypercube: the IDs of neighbors differ in one bit. N must be a power of two.
+    #[display("hypercube")]
     Hypercube,
     /// A shared medium. Its graph is complete, and the network model delivers each frame to all nodes.
+    #[display("bus")]
     Bus,
     /// A random graph in which every node has `degree` neighbors (Steger and Wormald 1999). If the degree is at least
     /// 3, the graph is always connected, and the distribution is asymptotically uniform over the connected graphs. For
     /// lower degrees, it is asymptotically uniform over all regular graphs of that degree. Degree 1 produces pairs, and
     /// degree 2 produces one or more rings.
+    #[display("random {degree}-regular graph")]
     RandomRegular {
         /// Number of neighbors per node. Must be at least 1, and `degree × N` must be even.
         degree: u32,
     },
     /// An Erdős–Rényi graph G(n,p): each pair is linked independently with probability `p` (Gilbert 1959). The graph
     /// may be disconnected, and almost surely is if `p` is below `ln N / N`.
+    #[display("Erdős–Rényi graph with p = {p}")]
     ErdosRenyi {
         /// Probability that a pair is linked.
         p: Probability,
@@ -89,6 +98,7 @@ pub enum TopologySpec {
     /// A ring lattice that links each node to its `k` nearest neighbors, with each link rewired with probability `p`
     /// (Watts and Strogatz 1998). The graph has `kN/2` links. It may be disconnected, but that is very unlikely if `k`
     /// is well above `ln N`.
+    #[display("small world with k = {k}, p = {p}")]
     SmallWorld {
         /// Node degree before rewiring. Must be even, from 2 to N-1.
         k: u32,
@@ -98,6 +108,7 @@ pub enum TopologySpec {
     /// A preferential attachment graph (Barabási and Albert 1999). Each new node links to `m` earlier nodes, chosen
     /// with probability proportional to their degree. As in other libraries, the first `m+1` nodes form a star. The
     /// graph has `m(N-m)` links and is always connected.
+    #[display("scale-free graph with m = {m}")]
     ScaleFree {
         /// Number of links added with each new node, from 1 to N-1.
         m: u32,
@@ -107,6 +118,7 @@ pub enum TopologySpec {
     ///
     /// If all names are integers, or all are `n` plus an integer, nodes are numbered in numeric order. Otherwise they
     /// are numbered in order of appearance. Duplicate edges and self-loops are ignored.
+    #[display("graph from a file")]
     File {
         /// The file contents.
         text: String,
@@ -126,26 +138,6 @@ impl TopologySpec {
                 | TopologySpec::SmallWorld { .. }
                 | TopologySpec::ScaleFree { .. }
         )
-    }
-}
-
-impl fmt::Display for TopologySpec {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TopologySpec::Complete => f.write_str("full mesh"),
-            TopologySpec::Star { center } => write!(f, "star around {center}"),
-            TopologySpec::Ring => f.write_str("ring"),
-            TopologySpec::Line => f.write_str("line"),
-            TopologySpec::Tree { arity } => write!(f, "tree of arity {arity}"),
-            TopologySpec::Grid => f.write_str("grid"),
-            TopologySpec::Hypercube => f.write_str("hypercube"),
-            TopologySpec::Bus => f.write_str("bus"),
-            TopologySpec::RandomRegular { degree } => write!(f, "random {degree}-regular graph"),
-            TopologySpec::ErdosRenyi { p } => write!(f, "Erdős–Rényi graph with p = {p}"),
-            TopologySpec::SmallWorld { k, p } => write!(f, "small world with k = {k}, p = {p}"),
-            TopologySpec::ScaleFree { m } => write!(f, "scale-free graph with m = {m}"),
-            TopologySpec::File { .. } => f.write_str("graph from a file"),
-        }
     }
 }
 

@@ -1,10 +1,12 @@
 //! Sweep sharding, and shard detection from the environment variables of batch schedulers.
 
-use std::fmt;
 use std::str::FromStr;
 
+use derive_more::Display;
+
 /// Shard `index` of `count`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display)]
+#[display("{index}/{count}")]
 pub struct Shard {
     /// One-based shard index.
     pub index: u32,
@@ -16,12 +18,6 @@ pub struct Shard {
 impl Default for Shard {
     fn default() -> Shard {
         Shard { index: 1, count: 1 }
-    }
-}
-
-impl fmt::Display for Shard {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.index, self.count)
     }
 }
 

@@ -7,6 +7,7 @@ mod processes;
 
 use std::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::sim::{Action, Fault, FaultDuration, NodeBitSet, Setup, Sim, SimOutcome, Trigger};
@@ -26,7 +27,7 @@ impl Port for ScriptPort {
     type Indication = Output;
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 enum Command {
     /// Reports the wall clock and the monotonic clock, in milliseconds.
     ReadClocks,
@@ -40,7 +41,7 @@ enum Command {
     Count,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 struct Output(String);
 
 impl fmt::Display for Command {
@@ -56,14 +57,9 @@ impl fmt::Display for Output {
 }
 
 /// The message that scripted nodes exchange.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("Data{{{_0}}}")]
 struct Data(u8);
-
-impl fmt::Display for Data {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Data{{{}}}", self.0)
-    }
-}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct TestDisk(Vec<u8>);

@@ -1,28 +1,19 @@
 //! The atomic commit port (Cachin, Guerraoui and Rodrigues, module 6.6, non-blocking atomic commit).
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::consensus::{Decide, Propose};
 
 /// A vote on a transaction, or the final decision.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[derive(Display)]
 pub enum TransactionOutcome {
     /// No process applies the transaction.
     Abort,
     /// Every process applies the transaction.
     Commit,
-}
-
-impl fmt::Display for TransactionOutcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            TransactionOutcome::Abort => "Abort",
-            TransactionOutcome::Commit => "Commit",
-        })
-    }
 }
 
 /// The port for a single transaction. Each process proposes its vote, and all processes decide on the same outcome.

@@ -2,9 +2,9 @@
 //! once.
 
 use core::cmp::Ordering;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::hybrid::{HybridClock, HybridTime};
@@ -26,7 +26,8 @@ macro_rules! any {
         pub enum AnyClock { $($(#[$doc])* $kind($clock)),+ }
 
         /// A timestamp from an [`AnyClock`].
-        #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[payload]
+        #[derive(Display)]
         pub enum AnyTime { $($(#[$doc])* $kind($time)),+ }
 
         impl AnyClock {
@@ -73,12 +74,6 @@ macro_rules! any {
                     $((AnyTime::$kind(one), AnyTime::$kind(two)) => one.causal_cmp(two),)+
                     _ => None,
                 }
-            }
-        }
-
-        impl fmt::Display for AnyTime {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                match self { $(AnyTime::$kind(time) => time.fmt(f)),+ }
             }
         }
     };

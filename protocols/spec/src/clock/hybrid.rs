@@ -9,9 +9,8 @@
 //!   advances the clocks of all processes.
 
 use core::cmp::Ordering;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::wall::Millis;
@@ -27,7 +26,8 @@ pub struct HybridClock {
 }
 
 /// A hybrid logical clock timestamp. [`Ord`] compares the physical time, then the counter, then the node ID.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{}+{count}/{node}", Millis(*time_ns))]
 pub struct HybridTime {
     /// The highest physical time seen, in nanoseconds.
     pub time_ns: i64,
@@ -107,12 +107,6 @@ impl Timestamp for HybridTime {
             Ordering::Equal if self.node != other.node => None,
             ordering => Some(ordering),
         }
-    }
-}
-
-impl fmt::Display for HybridTime {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}+{}/{}", Millis(self.time_ns), self.count, self.node)
     }
 }
 

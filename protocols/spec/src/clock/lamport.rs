@@ -9,9 +9,8 @@
 //!   usually have different timestamps too.
 
 use core::cmp::Ordering;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::{Clock, Timestamp};
@@ -21,7 +20,8 @@ use super::{Clock, Timestamp};
 pub struct LamportClock(u64);
 
 /// A Lamport timestamp. [`Ord`] is Lamport's total order: by counter, then by node ID.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{count}/{node}")]
 pub struct LamportTime {
     /// The value of the counter.
     pub count: u64,
@@ -70,12 +70,6 @@ impl Timestamp for LamportTime {
             Ordering::Equal if self.node != other.node => None,
             ordering => Some(ordering),
         }
-    }
-}
-
-impl fmt::Display for LamportTime {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.count, self.node)
     }
 }
 

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::vector::VectorTime;
@@ -27,7 +27,7 @@ pub struct MatrixClock(Rows);
 type Rows = Vec<(NodeId, VectorTime)>;
 
 /// A matrix clock timestamp.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct MatrixTime {
     /// The process that created the timestamp.
     pub node: NodeId,

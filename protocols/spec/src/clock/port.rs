@@ -3,14 +3,15 @@
 use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::Timestamp;
 use crate::multicast::{Broadcast, Deliver};
 
 /// The wire message: a payload and the timestamp of its broadcast.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("Timed{{{payload} {at}}}")]
 pub struct Timed<P, T> {
     /// The timestamp of the broadcast event.
     pub at: T,
@@ -18,14 +19,8 @@ pub struct Timed<P, T> {
     pub payload: P,
 }
 
-impl<P: fmt::Display, T: fmt::Display> fmt::Display for Timed<P, T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Timed{{{} {}}}", self.payload, self.at)
-    }
-}
-
 /// An indication that reports a broadcast or a delivery together with its timestamp.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Indication<P, T> {
     /// This process broadcast a payload with this timestamp.
     Broadcast(Timed<P, T>),

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::{Clock, Timestamp};
@@ -54,7 +54,8 @@ impl Clock for VectorClock {
 /// A sparse vector timestamp: one counter per process, sorted by node ID, with zero entries omitted.
 ///
 /// Use [`VectorTime::compare`] for the causal order. [`Ord`] only compares the entries lexicographically.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[derive(Default)]
 pub struct VectorTime(Vec<(NodeId, u32)>);
 
 impl VectorTime {

@@ -9,15 +9,16 @@
 //! * Limitations: concurrent writes by two clients through the same process appear to be sequential.
 
 use core::cmp::Ordering;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::vector::VectorTime;
 
 /// The number of known writes per process.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[derive(Default, Display)]
 pub struct VersionVector(VectorTime);
 
 impl VersionVector {
@@ -49,12 +50,6 @@ impl VersionVector {
     #[must_use]
     pub fn is_well_formed(&self) -> bool {
         self.0.is_well_formed()
-    }
-}
-
-impl fmt::Display for VersionVector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
     }
 }
 

@@ -9,7 +9,7 @@
 use core::cmp::Ordering;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::{Clock, Timestamp};
@@ -24,7 +24,8 @@ pub struct WallClock {
 }
 
 /// A wall-clock timestamp. [`Ord`] compares the time, then the node ID.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{}/{node}", Millis(*time_ns))]
 pub struct WallTime {
     /// The clock reading, in nanoseconds.
     pub time_ns: i64,
@@ -65,12 +66,6 @@ impl Timestamp for WallTime {
             Ordering::Equal if self.node != other.node => None,
             ordering => Some(ordering),
         }
-    }
-}
-
-impl fmt::Display for WallTime {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", Millis(self.time_ns), self.node)
     }
 }
 

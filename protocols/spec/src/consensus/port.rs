@@ -1,48 +1,30 @@
 //! The consensus port (Cachin, Guerraoui and Rodrigues, chapter 5).
 
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// A request to propose a value: `<c, Propose | v>`. Only the first proposal of a process counts.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("Propose {_0}")]
 pub struct Propose<V>(pub V);
-
-impl<V: fmt::Display> fmt::Display for Propose<V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Propose {}", self.0)
-    }
-}
 
 /// An indication of the decided value: `<c, Decide | v>`. A process that decided before a crash repeats this indication
 /// immediately after it restarts.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("Decide {_0}")]
 pub struct Decide<V>(pub V);
 
-impl<V: fmt::Display> fmt::Display for Decide<V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Decide {}", self.0)
-    }
-}
-
 /// A value in binary consensus.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Bit {
     /// The value 0.
+    #[display("0")]
     Zero,
     /// The value 1.
+    #[display("1")]
     One,
-}
-
-impl fmt::Display for Bit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Bit::Zero => "0",
-            Bit::One => "1",
-        })
-    }
 }
 
 /// The port of a single consensus instance with value type `V` and guarantee `G`.

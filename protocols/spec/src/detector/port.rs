@@ -1,28 +1,20 @@
 //! The failure detector port (Cachin, Guerraoui and Rodrigues, §2.6). It has no requests, only indications.
 
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// An indication that the detector started or stopped suspecting a process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum DetectorEvent {
     /// The detector suspects that the process has crashed. For a perfect detector, this is `<P, Crash | p>` and is
     /// final. For an eventually perfect detector, it is `<◇P, Suspect | p>` and can be revoked.
+    #[display("Suspect {_0}")]
     Suspect(NodeId),
     /// The detector no longer suspects the process: `<◇P, Restore | p>`.
+    #[display("Restore {_0}")]
     Restore(NodeId),
-}
-
-impl fmt::Display for DetectorEvent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DetectorEvent::Suspect(node) => write!(f, "Suspect {node}"),
-            DetectorEvent::Restore(node) => write!(f, "Restore {node}"),
-        }
-    }
 }
 
 /// The port of a failure detector with guarantee `G`.

@@ -1,12 +1,12 @@
 //! The mutual exclusion port: entering and leaving the critical section.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// A request to enter or leave the critical section (`enter()` and `exit()` in Coulouris et al. 2011, §15.2).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[derive(Display)]
 pub enum ExclusionRequest {
     /// Requests entry to the critical section. [`ExclusionIndication::Entered`] follows eventually. Ignored if the
     /// process is already waiting or in the critical section.
@@ -16,31 +16,14 @@ pub enum ExclusionRequest {
     Exit,
 }
 
-impl fmt::Display for ExclusionRequest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            ExclusionRequest::Enter => "Enter",
-            ExclusionRequest::Exit => "Exit",
-        })
-    }
-}
-
 /// An indication that the process entered or left the critical section.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[derive(Display)]
 pub enum ExclusionIndication {
     /// The process is now in the critical section. It remains there until the next `Exited`.
     Entered,
     /// The process has left the critical section.
     Exited,
-}
-
-impl fmt::Display for ExclusionIndication {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            ExclusionIndication::Entered => "Entered",
-            ExclusionIndication::Exited => "Exited",
-        })
-    }
 }
 
 /// The port of a mutual exclusion protocol.

@@ -1,12 +1,12 @@
 //! The lease port: requests to acquire and release a lease, and indications of its state.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// A request to acquire or release the lease.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[derive(Display)]
 pub enum Request {
     /// Requests the lease. [`Indication::Acquired`] follows eventually, unless the request is canceled first. Ignored
     /// if the process already holds the lease or is waiting for it.
@@ -16,18 +16,10 @@ pub enum Request {
     Release,
 }
 
-impl fmt::Display for Request {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Request::Acquire => "Acquire",
-            Request::Release => "Release",
-        })
-    }
-}
-
 /// A change in the state of the lease. A process holds the lease from `Acquired` until the next `Expired` or
 /// `Released`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[derive(Display)]
 pub enum Indication {
     /// The process now holds the lease.
     Acquired,
@@ -35,16 +27,6 @@ pub enum Indication {
     Expired,
     /// The process released the lease or canceled its request.
     Released,
-}
-
-impl fmt::Display for Indication {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Indication::Acquired => "Acquired",
-            Indication::Expired => "Expired",
-            Indication::Released => "Released",
-        })
-    }
 }
 
 /// The port of a lease protocol.

@@ -9,9 +9,9 @@
 //! layers that provide it.
 
 use alloc::boxed::Box;
-use core::fmt;
 use core::marker::PhantomData;
 
+use derive_more::Display;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sim_core::kernel::canonical::serialize_framed;
 use sim_core::kernel::disk::DiskPair;
@@ -136,22 +136,12 @@ fn to_typed_effect<M: Payload, Q: Guarantee>(effect: Effect<Layers>) -> Effect<A
 }
 
 /// A message of type `M` on the network, with or without link-layer framing.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Display)]
 pub enum WireMessage<M> {
     /// A message without framing.
     Bare(M),
     /// A link-layer frame, which may contain a message.
     Framed(Box<Hop<AnyFrame<AnyMessage>>>),
-}
-
-/// Formats the inner message or frame.
-impl<M: fmt::Display> fmt::Display for WireMessage<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            WireMessage::Bare(msg) => msg.fmt(f),
-            WireMessage::Framed(frame) => frame.fmt(f),
-        }
-    }
 }
 
 /// Serializes a bare message inside pass-through framing, so that the receiver can distinguish it from a frame. The

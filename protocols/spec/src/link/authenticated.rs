@@ -25,7 +25,7 @@ use core::hash::{Hash, Hasher};
 use core::marker::PhantomData;
 
 use hmac::{Hmac, Mac};
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sha2::Sha256;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::{DrawKey, Purpose};
@@ -46,7 +46,8 @@ impl Upgradable for AuthenticFairLoss {
 }
 
 /// A message with a MAC that authenticates its sender and receiver.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("Sealed{{{msg}}}")]
 pub struct Sealed<M> {
     /// The message, which is not encrypted.
     pub msg: M,
@@ -62,12 +63,6 @@ impl<M> Sealed<M> {
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Sealed<N> {
         let (msg, tag) = (convert(self.msg), self.tag);
         Sealed { msg, tag }
-    }
-}
-
-impl<M: fmt::Display> fmt::Display for Sealed<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Sealed{{{}}}", self.msg)
     }
 }
 

@@ -11,7 +11,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
 
@@ -29,7 +29,7 @@ pub struct BatchConfig {
 }
 
 /// The messages of a batch, in the order in which they were sent.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct Batch<M>(pub Vec<M>);
 
 impl<M: fmt::Display> fmt::Display for Batch<M> {

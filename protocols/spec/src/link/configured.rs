@@ -2,9 +2,9 @@
 //! once.
 
 use core::convert::identity;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::any_message::AnyMessage;
@@ -39,7 +39,8 @@ pub enum LinkConfig {
 }
 
 /// A frame of any link type.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[derive(Display)]
 #[serde(rename = "Either")] // If a type's serde name is `Either`, the message kind is taken from the inner value.
 pub enum AnyFrame<M> {
     /// A message without framing.
@@ -65,19 +66,6 @@ impl<M> AnyFrame<M> {
             AnyFrame::Batch(batch) => {
                 AnyFrame::Batch(Batch(batch.0.into_iter().map(convert).collect()))
             }
-        }
-    }
-}
-
-/// Formats the inner frame.
-impl<M: fmt::Display> fmt::Display for AnyFrame<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AnyFrame::Passing(msg) => msg.fmt(f),
-            AnyFrame::Plain(frame) => frame.fmt(f),
-            AnyFrame::Fifo(frame) => frame.fmt(f),
-            AnyFrame::Sealed(sealed) => sealed.fmt(f),
-            AnyFrame::Batch(batch) => batch.fmt(f),
         }
     }
 }

@@ -13,10 +13,9 @@
 //!   again, which violates PL2.
 
 use alloc::collections::BTreeMap;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::seen::SeenSet;
@@ -25,7 +24,8 @@ use crate::seen::SeenSet;
 const MAX_OUT_OF_ORDER: usize = 1_024;
 
 /// A message with a sequence number, as passed to the stubborn link.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("Numbered{{{seq} {msg}}}")]
 pub struct Numbered<M> {
     /// The sender's incarnation. Sequence numbers restart at 0 in each incarnation.
     pub incarnation: u32,
@@ -33,12 +33,6 @@ pub struct Numbered<M> {
     pub seq: u32,
     /// The payload.
     pub msg: M,
-}
-
-impl<M: fmt::Display> fmt::Display for Numbered<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Numbered{{{} {}}}", self.seq, self.msg)
-    }
 }
 
 /// One endpoint of a perfect link that is built on a stubborn link.

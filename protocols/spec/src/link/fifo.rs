@@ -20,16 +20,16 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// A frame of a FIFO link.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum FifoFrame<M> {
     /// A message with a sequence number.
+    #[display("Seq{{{seq} {msg}}}")]
     Seq {
         /// The stream that the message belongs to.
         stream: StreamId,
@@ -39,13 +39,15 @@ pub enum FifoFrame<M> {
         msg: M,
     },
     /// Announces that the sender restarted with this incarnation, and requests the receiver's incarnation.
+    #[display("Restarted{{{_0}}}")]
     Restarted(u32),
     /// The response to `Restarted`. Contains the responder's incarnation.
+    #[display("Running{{{_0}}}")]
     Running(u32),
 }
 
 /// The ID of the message stream from one incarnation of a sender to one incarnation of a receiver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct StreamId {
     /// The sender's incarnation.
     pub sender_incarnation: u32,
@@ -63,16 +65,6 @@ impl<M> FifoFrame<M> {
             }
             FifoFrame::Restarted(peer_incarnation) => FifoFrame::Restarted(peer_incarnation),
             FifoFrame::Running(peer_incarnation) => FifoFrame::Running(peer_incarnation),
-        }
-    }
-}
-
-impl<M: fmt::Display> fmt::Display for FifoFrame<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            FifoFrame::Seq { seq, msg, .. } => write!(f, "Seq{{{seq} {msg}}}"),
-            FifoFrame::Restarted(peer_incarnation) => write!(f, "Restarted{{{peer_incarnation}}}"),
-            FifoFrame::Running(peer_incarnation) => write!(f, "Running{{{peer_incarnation}}}"),
         }
     }
 }

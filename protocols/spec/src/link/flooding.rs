@@ -33,7 +33,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::seen::SeenSet;
@@ -53,7 +53,7 @@ const FORWARDED_AGAIN: &str = "flood_higher_ttl";
 const ZERO_TTL: &str = "flood_ttl_expired";
 
 /// The time to live (TTL) of a message: the number of hops that it may still travel.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Ttl {
     /// At most this many hops.
     Hops(u32),
@@ -73,7 +73,7 @@ impl Ttl {
 }
 
 /// The wire message of the flooding layer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct Flooded<M> {
     /// The origin and its sequence number. Messages addressed only to neighbors use a separate sequence.
     pub id: MsgId,

@@ -2,9 +2,9 @@
 //! floods messages through the overlay.
 
 use core::convert::identity;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::any_message::AnyMessage;
@@ -15,7 +15,8 @@ use super::flooding::{Flooded, Flooding, Ttl};
 const WRONG_ROUTING_MODE: &str = "routing_mode_mismatch";
 
 /// A message between two neighbors.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[derive(Display)]
 #[serde(rename = "Either")] // If a type's serde name is `Either`, the message kind is taken from the inner value.
 pub enum Hop<M> {
     /// A message addressed to the neighbor itself.
@@ -30,15 +31,6 @@ impl<M> Hop<M> {
         match self {
             Hop::Direct(msg) => Hop::Direct(convert(msg)),
             Hop::Flooded(flooded) => Hop::Flooded(flooded.map(convert)),
-        }
-    }
-}
-
-impl<M: fmt::Display> fmt::Display for Hop<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Hop::Direct(msg) => msg.fmt(f),
-            Hop::Flooded(flooded) => flooded.fmt(f),
         }
     }
 }

@@ -2,11 +2,11 @@
 
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::id::NodeId;
 
 /// The unique ID of a message. It stays the same across retries and redeliveries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct MessageId {
     /// The producer incarnation that created the message.
     pub producer: ProducerId,
@@ -15,7 +15,7 @@ pub struct MessageId {
 }
 
 /// One incarnation of a producer. Sequence numbers restart at 0 in each incarnation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 #[serde(from = "(NodeId, u64)", into = "(NodeId, u64)")]
 pub struct ProducerId {
     /// The producer's node.

@@ -4,7 +4,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
@@ -14,18 +14,21 @@ use super::position::PartitionOffset;
 use super::properties::MessageProperties;
 
 /// A request to a producer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum MessagingRequest {
     /// Publishes a message for a consumer to process.
+    #[display("Publish{_0}")]
     Publish(Publish),
     /// Changes the producer's local state and publishes a message that announces the change.
+    #[display("Change{_0}")]
     Change(Publish),
     /// Asks the broker to redeliver stored messages.
+    #[display("Replay {_0}")]
     Replay(Replay),
 }
 
 /// A selection of stored messages to redeliver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct Replay {
     /// The offset at which the replay starts. It refers to the dead-letter queue, or to each partition of a log.
     pub start_offset: u64,
@@ -56,16 +59,6 @@ impl fmt::Display for Replay {
         match self.group {
             0 => Ok(()),
             group => write!(f, " for group {group}"),
-        }
-    }
-}
-
-impl fmt::Display for MessagingRequest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            MessagingRequest::Publish(publish) => write!(f, "Publish{publish}"),
-            MessagingRequest::Change(publish) => write!(f, "Change{publish}"),
-            MessagingRequest::Replay(replay) => write!(f, "Replay {replay}"),
         }
     }
 }
@@ -131,7 +124,7 @@ impl fmt::Display for Publish {
 }
 
 /// An event in the lifecycle of a message, indicated by a producer, the broker or a consumer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum MessageEvent {
     /// A producer assigned an ID to a message and is sending it.
     Published(MessageId),
@@ -220,7 +213,7 @@ pub enum MessageEvent {
 }
 
 /// The reason why a broker removed a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum RemovalReason {
     /// The message's time to live (TTL) expired.
     Expired,

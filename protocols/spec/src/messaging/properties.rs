@@ -7,6 +7,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
+use macros::payload;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -17,7 +18,7 @@ use super::body::MessageBody;
 use super::port::Publish;
 
 /// The optional properties of a message. Most messages have none.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct MessageProperties {
     /// The exchange that routes the message. An empty name selects the default exchange.
     pub exchange: Text,

@@ -1,34 +1,23 @@
 //! The multicast port and its delivery guarantees.
 
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// A request to broadcast a payload to all processes, including the sender: `<beb, Broadcast | m>`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("Multicast {_0}")]
 pub struct Broadcast<P>(pub P);
 
-impl<P: fmt::Display> fmt::Display for Broadcast<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Multicast {}", self.0)
-    }
-}
-
 /// An indication that delivers a broadcast message: `<beb, Deliver | p, m>`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("{payload} from {origin}")]
 pub struct Deliver<P> {
     /// The process that broadcast the message.
     pub origin: NodeId,
     /// The content of the message.
     pub payload: P,
-}
-
-impl<P: fmt::Display> fmt::Display for Deliver<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} from {}", self.payload, self.origin)
-    }
 }
 
 /// The port of a multicast with payload type `P` and guarantee `G`.

@@ -1,9 +1,8 @@
 //! The publish/subscribe port.
 
 use alloc::boxed::Box;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{Adapted, Property};
 
@@ -12,9 +11,10 @@ use super::watch::Watch;
 use crate::messaging::MessageId;
 
 /// A request to a publish/subscribe client.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Request {
     /// Publishes an event to all subscribers of its topic.
+    #[display("Publish {topic}")]
     Publish {
         /// The topic of the event.
         topic: Topic,
@@ -23,28 +23,21 @@ pub enum Request {
         retain: bool,
     },
     /// Subscribes to the topics that match the filter.
+    #[display("Subscribe {_0}")]
     Subscribe(TopicFilter),
     /// Cancels the subscription with this filter.
+    #[display("Unsubscribe {_0}")]
     Unsubscribe(TopicFilter),
     /// Requests a notification when enough matching events occur within a time window.
+    #[display("Watch {_0}")]
     Watch(Watch),
 }
 
-impl fmt::Display for Request {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Request::Publish { topic, .. } => write!(f, "Publish {topic}"),
-            Request::Subscribe(filter) => write!(f, "Subscribe {filter}"),
-            Request::Unsubscribe(filter) => write!(f, "Unsubscribe {filter}"),
-            Request::Watch(watch) => write!(f, "Watch {watch}"),
-        }
-    }
-}
-
 /// An indication from a publish/subscribe client.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Indication {
     /// The client published an event.
+    #[display("{id} {topic} published")]
     Published {
         /// The ID of the event.
         id: MessageId,
@@ -52,12 +45,16 @@ pub enum Indication {
         topic: Topic,
     },
     /// The broker accepted the event and is responsible for delivering it.
+    #[display("{_0} accepted")]
     Accepted(MessageId),
     /// The subscription is now active.
+    #[display("subscribed to {_0}")]
     Subscribed(TopicFilter),
     /// The subscription is no longer active.
+    #[display("unsubscribed from {_0}")]
     Unsubscribed(TopicFilter),
     /// The client received an event.
+    #[display("{id} {topic}")]
     Notified {
         /// The ID of the event.
         id: MessageId,
@@ -65,8 +62,10 @@ pub enum Indication {
         topic: Topic,
     },
     /// The watch is now active.
+    #[display("watching {_0}")]
     Watching(Watch),
     /// A subscriber has not yet received an event that this client published.
+    #[display("node {} missed {id}", node.0)]
     Missed {
         /// The ID of the event.
         id: MessageId,
@@ -74,22 +73,8 @@ pub enum Indication {
         node: NodeId,
     },
     /// The broker rejected the event because a subscriber's backlog is full.
+    #[display("{_0} rejected")]
     Rejected(MessageId),
-}
-
-impl fmt::Display for Indication {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Indication::Published { id, topic } => write!(f, "{id} {topic} published"),
-            Indication::Accepted(id) => write!(f, "{id} accepted"),
-            Indication::Subscribed(filter) => write!(f, "subscribed to {filter}"),
-            Indication::Unsubscribed(filter) => write!(f, "unsubscribed from {filter}"),
-            Indication::Notified { id, topic } => write!(f, "{id} {topic}"),
-            Indication::Watching(watch) => write!(f, "watching {watch}"),
-            Indication::Rejected(id) => write!(f, "{id} rejected"),
-            Indication::Missed { id, node } => write!(f, "node {} missed {id}", node.0),
-        }
-    }
 }
 
 /// The port of a publish/subscribe client.

@@ -3,13 +3,14 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::text::Text;
 
 use crate::messaging::HeaderCondition;
 
 /// The topic of an event, together with the event's headers.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 #[serde(from = "Text", into = "Text")]
 pub struct Topic {
     /// The hierarchical name, such as `house/kitchen/heat`.
@@ -62,14 +63,9 @@ impl fmt::Display for Topic {
 ///
 /// In the name, `+` matches exactly one level and `#` matches zero or more levels. Each header is a
 /// [condition](HeaderCondition) on the event's headers, such as `degrees>=30`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[derive(Display)]
 pub struct TopicFilter(pub Topic);
-
-impl fmt::Display for TopicFilter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
 
 impl TopicFilter {
     /// Returns whether `topic` matches the filter's name and satisfies all of its conditions.

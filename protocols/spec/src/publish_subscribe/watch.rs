@@ -3,9 +3,8 @@
 //! This is the simplest form of complex event processing (Luckham 2002, *The Power of Events*).
 
 use alloc::collections::{BTreeMap, VecDeque};
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::{LocalTime, SimDuration};
@@ -13,7 +12,8 @@ use sim_core::kernel::time::{LocalTime, SimDuration};
 use super::topic::TopicFilter;
 
 /// A subscription that fires only for repeated events, such as three failures of the same door within a minute.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("{pattern} {threshold} times within {window}")]
 pub struct Watch {
     /// The topics to watch. Each matching topic is counted separately.
     pub pattern: TopicFilter,
@@ -21,16 +21,6 @@ pub struct Watch {
     pub threshold: u32,
     /// The length of the sliding window, measured on the broker's wall clock.
     pub window: SimDuration,
-}
-
-impl fmt::Display for Watch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} {} times within {}",
-            self.pattern, self.threshold, self.window
-        )
-    }
 }
 
 /// The arrival times of recent events, per subscriber, watch and topic.

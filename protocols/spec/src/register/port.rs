@@ -4,25 +4,17 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// A request to write or read the register: `<r, Write | v>` or `<r, Read>`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum RegisterOperation<V> {
     /// Writes a value. Completes with [`Reply::Wrote`].
+    #[display("Write {_0}")]
     Write(V),
     /// Reads the register. Completes with [`Reply::Value`].
     Read,
-}
-
-impl<V: fmt::Display> fmt::Display for RegisterOperation<V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RegisterOperation::Write(value) => write!(f, "Write {value}"),
-            RegisterOperation::Read => f.write_str("Read"),
-        }
-    }
 }
 
 /// An indication from a register.
@@ -32,7 +24,7 @@ impl<V: fmt::Display> fmt::Display for RegisterOperation<V> {
 ///
 /// [`Reply::Changed`] reports every change of the content, including those from local writes. A read normally returns
 /// the local content. In a register that queries other processes before it responds, a read can return newer content.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Reply<V> {
     /// The write of the given value completed. If the local content does not contain the value, the write had no local
     /// effect.

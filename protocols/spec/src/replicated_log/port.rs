@@ -5,17 +5,19 @@ use core::marker::PhantomData;
 
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// A request to a replicated log of commands `C`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum LogRequest<C> {
     /// Appends a command. As long as the process is up, it retries until the command is committed. Because of these
     /// retries, the command can be committed more than once. To execute a command only once, include a unique ID and
     /// deduplicate.
+    #[display("Append {_0}")]
     Append(C),
     /// Compacts the log by replacing a prefix with a snapshot.
+    #[display("Compact")]
     Compact {
         /// The index of the last command in the snapshot. `u64::MAX` means all committed commands.
         last_index: u64,
@@ -25,27 +27,18 @@ pub enum LogRequest<C> {
     /// Starts a linearizable read with the given ID. The log first delivers every command that any process knew to be
     /// committed at the time of the request. It then responds with [`LogIndication::Readable`]. Only the leader
     /// responds.
+    #[display("Read {_0}")]
     Read(u32),
     /// Adds the given process to the cluster.
+    #[display("Add {_0}")]
     Add(NodeId),
     /// Removes the given process from the cluster.
+    #[display("Remove {_0}")]
     Remove(NodeId),
 }
 
-impl<C: fmt::Display> fmt::Display for LogRequest<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            LogRequest::Append(command) => write!(f, "Append {command}"),
-            LogRequest::Compact { .. } => f.write_str("Compact"),
-            LogRequest::Read(read_id) => write!(f, "Read {read_id}"),
-            LogRequest::Add(node) => write!(f, "Add {node}"),
-            LogRequest::Remove(node) => write!(f, "Remove {node}"),
-        }
-    }
-}
-
 /// An indication from a replicated log of commands `C`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum LogIndication<C> {
     /// The leader of a term, as far as the local process knows.
     Leader {

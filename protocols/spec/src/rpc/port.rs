@@ -3,7 +3,7 @@
 use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::service::Service;
@@ -12,7 +12,7 @@ use super::service::Service;
 ///
 /// If a server calls other servers on behalf of a client, those calls carry the client's key, so they count as one
 /// operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct IdempotencyKey {
     /// The client that makes the call.
     pub client: NodeId,
@@ -38,7 +38,7 @@ impl fmt::Display for IdempotencyKey {
 }
 
 /// The outcome of a call, from the client's point of view.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum CallOutcome<R> {
     /// The server executed the call and returned this reply.
     Success(R),
@@ -54,7 +54,7 @@ pub enum CallOutcome<R> {
 }
 
 /// The reason why a client did not send a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum FailureCause {
     /// The circuit breaker is open.
     BreakerOpen,
@@ -90,19 +90,15 @@ impl<R: fmt::Display> fmt::Display for CallOutcome<R> {
 }
 
 /// A request to a client to make a call, such as `Call(Add(1))`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("Call {_0}")]
 pub struct Call<Q>(pub Q);
 
-impl<Q: fmt::Display> fmt::Display for Call<Q> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Call {}", self.0)
-    }
-}
-
 /// An indication from a client that a call started or finished.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum CallEvent<Q, R> {
     /// A call started. It was either requested directly or is a [follow-up](Service::follow_up) to another call.
+    #[display("{key} {request} started")]
     Started {
         /// The idempotency key of the call.
         key: IdempotencyKey,
@@ -112,6 +108,7 @@ pub enum CallEvent<Q, R> {
         deadline: Option<SimDuration>,
     },
     /// A call finished.
+    #[display("{key} {outcome}, {attempts} attempt{}", if *attempts == 1 { "" } else { "s" })]
     Finished {
         /// The idempotency key of the call.
         key: IdempotencyKey,
@@ -122,30 +119,10 @@ pub enum CallEvent<Q, R> {
     },
 }
 
-impl<Q: fmt::Display, R: fmt::Display> fmt::Display for CallEvent<Q, R> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            CallEvent::Started { key, request, .. } => write!(f, "{key} {request} started"),
-            CallEvent::Finished {
-                key,
-                outcome,
-                attempts,
-            } => {
-                let noun = if *attempts == 1 {
-                    "attempt"
-                } else {
-                    "attempts"
-                };
-                write!(f, "{key} {outcome}, {attempts} {noun}")
-            }
-        }
-    }
-}
-
 /// An indication from a server that it executed a call.
 ///
 /// After a restart, the server repeats the indication for the last call that it persisted.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct Executed<Q, R> {
     /// The idempotency key of the call.
     pub key: IdempotencyKey,
@@ -158,7 +135,7 @@ pub struct Executed<Q, R> {
 }
 
 /// The sequence number of a change to a service's state, starting at 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 #[serde(from = "u64", into = "u64")]
 pub enum EffectNumber {
     /// A change to the state of a single, unreplicated server.

@@ -3,7 +3,8 @@
 use alloc::boxed::Box;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{Adapted, Property};
 
@@ -11,17 +12,12 @@ use crate::atomic_commit::TransactionOutcome;
 use crate::messaging::IndicationOnly;
 
 /// A request to a coordinator to start a saga.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[derive(Display)]
 pub struct Begin;
 
-impl fmt::Display for Begin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Begin")
-    }
-}
-
 /// The unique ID of a saga.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct SagaId {
     /// The coordinator that runs the saga.
     pub coordinator: NodeId,
@@ -43,7 +39,7 @@ impl fmt::Display for SagaId {
 
 /// An indication from a coordinator or a service about a saga. After a restart, a node repeats the last event that it
 /// persisted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum SagaEvent {
     /// A coordinator started the saga and is responsible for finishing it.
     Started {

@@ -18,9 +18,7 @@
 //! Memory: a delivered message takes a few bits. State for an instance that never completes is kept forever, and
 //! Byzantine processes can start any number of instances.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::multicast::{Broadcast, ByzantineReliable, Deliver, Multicast};
 
@@ -29,9 +27,10 @@ use super::send_phase::SendPhase;
 use super::votes::Votes;
 
 /// A wire message of double-echo broadcast.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum DoubleEchoMessage<P> {
     /// The sender's initial message.
+    #[display("Send{{{id} {payload}}}")]
     Send {
         /// ID of the broadcast.
         id: MsgId,
@@ -39,6 +38,7 @@ pub enum DoubleEchoMessage<P> {
         payload: P,
     },
     /// An echo of the sender's `Send` message.
+    #[display("Echo{{{id} {payload}}}")]
     Echo {
         /// ID of the broadcast.
         id: MsgId,
@@ -46,22 +46,13 @@ pub enum DoubleEchoMessage<P> {
         payload: P,
     },
     /// An announcement that no other payload can reach a quorum.
+    #[display("Ready{{{id} {payload}}}")]
     Ready {
         /// ID of the broadcast.
         id: MsgId,
         /// The only payload that can be delivered.
         payload: P,
     },
-}
-
-impl<P: fmt::Display> fmt::Display for DoubleEchoMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DoubleEchoMessage::Send { id, payload } => write!(f, "Send{{{id} {payload}}}"),
-            DoubleEchoMessage::Echo { id, payload } => write!(f, "Echo{{{id} {payload}}}"),
-            DoubleEchoMessage::Ready { id, payload } => write!(f, "Ready{{{id} {payload}}}"),
-        }
-    }
 }
 
 /// Controls the amplification step, in which a process sends `Ready` after it receives more than f `Ready` messages.

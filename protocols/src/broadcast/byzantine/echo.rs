@@ -15,9 +15,7 @@
 //! Memory: a delivered message takes a few bits. State for an instance that never reaches a quorum is kept forever. The
 //! algorithm does not limit how many instances Byzantine processes can start.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::multicast::{Broadcast, Consistent, Deliver, Multicast};
 
@@ -26,9 +24,10 @@ use super::send_phase::SendPhase;
 use super::votes::Votes;
 
 /// A wire message of authenticated echo broadcast.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum EchoMessage<P> {
     /// The sender's initial message.
+    #[display("Send{{{id} {payload}}}")]
     Send {
         /// ID of the broadcast.
         id: MsgId,
@@ -36,21 +35,13 @@ pub enum EchoMessage<P> {
         payload: P,
     },
     /// An echo of the sender's `Send` message.
+    #[display("Echo{{{id} {payload}}}")]
     Echo {
         /// ID of the broadcast.
         id: MsgId,
         /// The payload that the echoing process received from the sender.
         payload: P,
     },
-}
-
-impl<P: fmt::Display> fmt::Display for EchoMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            EchoMessage::Send { id, payload } => write!(f, "Send{{{id} {payload}}}"),
-            EchoMessage::Echo { id, payload } => write!(f, "Echo{{{id} {payload}}}"),
-        }
-    }
 }
 
 /// The authenticated echo broadcast layer of one process.

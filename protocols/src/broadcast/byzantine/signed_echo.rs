@@ -19,9 +19,8 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::multicast::{Broadcast, Consistent, Deliver, Multicast};
 
@@ -34,9 +33,10 @@ use crate::signature::{Signature, SignatureKeys};
 const ECHO_DOMAIN: &str = "signed echo";
 
 /// A wire message of signed echo broadcast.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum SignedEchoMessage<P> {
     /// The sender's initial message.
+    #[display("Send{{{id} {payload}}}")]
     Send {
         /// ID of the broadcast.
         id: MsgId,
@@ -44,6 +44,7 @@ pub enum SignedEchoMessage<P> {
         payload: P,
     },
     /// A signed echo of the `Send` message, returned to the sender.
+    #[display("Echo{{{id}}}")]
     Echo {
         /// ID of the broadcast.
         id: MsgId,
@@ -51,6 +52,7 @@ pub enum SignedEchoMessage<P> {
         signature: Signature,
     },
     /// The sender's proof that a quorum has signed the payload.
+    #[display("Final{{{id} {payload} signed by {}}}", certificate.len())]
     Final {
         /// ID of the broadcast.
         id: MsgId,
@@ -62,29 +64,12 @@ pub enum SignedEchoMessage<P> {
 }
 
 /// An echo signature and its signer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct EchoSignature {
     /// The process that signed.
     pub signer: NodeId,
     /// Signature over the message ID and the payload.
     pub signature: Signature,
-}
-
-impl<P: fmt::Display> fmt::Display for SignedEchoMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SignedEchoMessage::Send { id, payload } => write!(f, "Send{{{id} {payload}}}"),
-            SignedEchoMessage::Echo { id, .. } => write!(f, "Echo{{{id}}}"),
-            SignedEchoMessage::Final {
-                id,
-                payload,
-                certificate,
-            } => {
-                let count = certificate.len();
-                write!(f, "Final{{{id} {payload} signed by {count}}}")
-            }
-        }
-    }
 }
 
 /// The signed echo broadcast layer of one process.

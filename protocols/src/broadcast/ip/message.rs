@@ -3,11 +3,11 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// A wire message of reliable IP multicast. Each sender numbers its messages from 0.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum IpMulticastMessage<P> {
     /// A multicast message or a retransmission by its sender.
     Data {
@@ -55,18 +55,13 @@ pub enum IpMulticastMessage<P> {
 }
 
 /// A lower bound on a sender's message count, based on the messages that the reporting process has buffered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{origin} {count}")]
 pub struct SenderCount {
     /// The original sender.
     pub origin: NodeId,
     /// The highest buffered sequence number plus one.
     pub count: u32,
-}
-
-impl fmt::Display for SenderCount {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.origin, self.count)
-    }
 }
 
 impl<P: fmt::Display> fmt::Display for IpMulticastMessage<P> {

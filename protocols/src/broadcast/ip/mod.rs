@@ -53,10 +53,9 @@ mod receive_window;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast};
@@ -104,27 +103,20 @@ pub struct Settings {
 }
 
 /// Timers of reliable IP multicast.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Timer {
     /// The sender retransmits unacknowledged messages.
+    #[display("retransmit")]
     Retransmit,
     /// The sender sends a session message.
+    #[display("session")]
     Session,
     /// The receiver requests missing messages.
+    #[display("request")]
     Request,
     /// The receiver reports the message counts of silent senders (peer repair only).
+    #[display("report")]
     Report,
-}
-
-impl fmt::Display for Timer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Timer::Retransmit => "retransmit",
-            Timer::Session => "session",
-            Timer::Request => "request",
-            Timer::Report => "report",
-        })
-    }
 }
 
 /// The reliable IP multicast layer of one process, which acts as both sender and receiver.

@@ -13,27 +13,22 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::broadcast::{Broadcast, CausalOrder, DataMessage, Deliver, Multicast, Reliable};
 use crate::seen::SeenSet;
 
 /// The wire message of no-waiting causal broadcast: a message with its causal past.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 #[serde(rename = "Data")]
+#[display("Data{{{} {} past {}}}", message.id, message.payload, past.len())]
+#[display(bound(P: fmt::Display))]
 pub struct CausalPastMessage<P> {
     /// The messages that the sender had previously broadcast or delivered, in order.
     pub past: Vec<DataMessage<P>>,
     /// The new message.
     pub message: DataMessage<P>,
-}
-
-impl<P: fmt::Display> fmt::Display for CausalPastMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let DataMessage { id, payload } = &self.message;
-        write!(f, "Data{{{id} {payload} past {}}}", self.past.len())
-    }
 }
 
 /// The no-waiting causal broadcast layer of one process, over a broadcast with guarantee `G`.

@@ -16,13 +16,13 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::broadcast::{Broadcast, CausalOrder, Deliver, Multicast, Reliable};
 
 /// The wire message of waiting causal broadcast: a payload with a vector clock.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 #[serde(rename = "Data")]
 pub struct VectorClockMessage<P> {
     /// Number of messages that the sender had delivered from each process. The sender's own entry counts its earlier

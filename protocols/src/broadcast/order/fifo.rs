@@ -14,28 +14,22 @@
 //! numbers that receivers expect.
 
 use alloc::collections::BTreeMap;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::broadcast::{Broadcast, Deliver, FifoOrder, Multicast, Reliable};
 
 /// The wire message of FIFO broadcast: a payload with a per-sender sequence number.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 #[serde(rename = "Data")]
+#[display("Data{{#{seq} {payload}}}")]
 pub struct FifoMessage<P> {
     /// The sender's sequence number, starting at 0.
     pub seq: u32,
     /// The application payload.
     pub payload: P,
-}
-
-impl<P: fmt::Display> fmt::Display for FifoMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Data{{#{} {}}}", self.seq, self.payload)
-    }
 }
 
 /// The FIFO broadcast layer of one process, over a broadcast with guarantee `G`.

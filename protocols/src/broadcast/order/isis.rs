@@ -11,16 +11,16 @@
 //! the final priority, or if any process fails to propose.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::broadcast::{BestEffort, Broadcast, Deliver, Multicast, TotalOrder};
 
 /// A position in the total order. Priorities are compared by number, and the proposer's ID breaks ties.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{number}.{}", proposer.0)]
 pub struct Priority {
     /// A number greater than all of the proposer's earlier proposals and all final priorities that the proposer has
     /// received.
@@ -29,15 +29,10 @@ pub struct Priority {
     pub proposer: NodeId,
 }
 
-impl fmt::Display for Priority {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.number, self.proposer.0)
-    }
-}
-
 /// A proposed priority, sent by a receiver to the sender of a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 #[serde(rename = "Propose")]
+#[display("Propose{{{seq} {number}}}")]
 pub struct PriorityProposal {
     /// The sender's sequence number for the message.
     pub seq: u32,
@@ -45,16 +40,11 @@ pub struct PriorityProposal {
     pub number: u32,
 }
 
-impl fmt::Display for PriorityProposal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Propose{{{} {}}}", self.seq, self.number)
-    }
-}
-
 /// A message that the sender broadcasts to all processes.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum IsisMessage<P> {
     /// A new message, which requests priority proposals.
+    #[display("Data{{{seq} {payload}}}")]
     Data {
         /// The sender's sequence number for the message.
         seq: u32,
@@ -62,21 +52,13 @@ pub enum IsisMessage<P> {
         payload: P,
     },
     /// The final (agreed) priority of a message.
+    #[display("Final{{{seq} {priority}}}")]
     Final {
         /// The sender's sequence number for the message.
         seq: u32,
         /// The highest proposed priority.
         priority: Priority,
     },
-}
-
-impl<P: fmt::Display> fmt::Display for IsisMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            IsisMessage::Data { seq, payload } => write!(f, "Data{{{seq} {payload}}}"),
-            IsisMessage::Final { seq, priority } => write!(f, "Final{{{seq} {priority}}}"),
-        }
-    }
 }
 
 /// Upper bound on valid priority numbers. No correct process reaches this bound, and accepting larger values could

@@ -15,17 +15,17 @@
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::broadcast::{Broadcast, Deliver, Multicast, TotalOrder};
 
 /// A wire message of Lamport total-order broadcast. Every message carries its sender's logical clock.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum LamportOrderMessage<P> {
     /// A broadcast message.
+    #[display("Data{{@{time} {payload}}}")]
     Data {
         /// The sender's logical clock. Together with the sender's ID, it determines the delivery order.
         time: u64,
@@ -33,19 +33,11 @@ pub enum LamportOrderMessage<P> {
         payload: P,
     },
     /// An acknowledgment of a broadcast message.
+    #[display("Ack{{@{time}}}")]
     Ack {
         /// The logical clock of the acknowledging process, which is greater than the message's timestamp.
         time: u64,
     },
-}
-
-impl<P: fmt::Display> fmt::Display for LamportOrderMessage<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            LamportOrderMessage::Data { time, payload } => write!(f, "Data{{@{time} {payload}}}"),
-            LamportOrderMessage::Ack { time } => write!(f, "Ack{{@{time}}}"),
-        }
-    }
 }
 
 /// Upper bound on valid timestamps. No correct clock reaches this bound, and accepting larger values could overflow

@@ -15,10 +15,9 @@
 //! it uses a granted sequence number. Agreement is only as strong as in the underlying broadcast.
 
 use alloc::collections::{BTreeMap, VecDeque};
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::broadcast::{BestEffort, Broadcast, Deliver, Multicast, TotalOrder};
@@ -37,30 +36,23 @@ pub enum SequencerVariant {
 }
 
 /// A point-to-point message between a sender and the sequencer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum SequencerUnicast<P> {
     /// A payload for the sequencer to number and broadcast (UB).
+    #[display("Submit{{{_0}}}")]
     Submit(P),
     /// A request for a sequence number (UUB).
     SequenceRequest,
     /// The sequencer's response with a sequence number (UUB).
+    #[display("Grant{{#{_0}}}")]
     Grant(u32),
 }
 
-impl<P: fmt::Display> fmt::Display for SequencerUnicast<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SequencerUnicast::Submit(payload) => write!(f, "Submit{{{payload}}}"),
-            SequencerUnicast::SequenceRequest => write!(f, "SequenceRequest"),
-            SequencerUnicast::Grant(seq) => write!(f, "Grant{{#{seq}}}"),
-        }
-    }
-}
-
 /// A message that is broadcast to all processes.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum SequencerBroadcast<P> {
     /// A message with its sequence number (UB and UUB).
+    #[display("Ordered{{#{seq} {payload} from {origin}}}")]
     Ordered {
         /// Position in the total order, starting at 0.
         seq: u32,
@@ -70,6 +62,7 @@ pub enum SequencerBroadcast<P> {
         payload: P,
     },
     /// A message without a sequence number (BB).
+    #[display("Data{{{id} {payload}}}")]
     Data {
         /// ID of the message.
         id: MsgId,
@@ -77,26 +70,13 @@ pub enum SequencerBroadcast<P> {
         payload: P,
     },
     /// The sequence number assigned to a message (BB).
+    #[display("Order{{#{seq} {id}}}")]
     Order {
         /// Position in the total order, starting at 0.
         seq: u32,
         /// ID of the message.
         id: MsgId,
     },
-}
-
-impl<P: fmt::Display> fmt::Display for SequencerBroadcast<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SequencerBroadcast::Ordered {
-                seq,
-                origin,
-                payload,
-            } => write!(f, "Ordered{{#{seq} {payload} from {origin}}}"),
-            SequencerBroadcast::Data { id, payload } => write!(f, "Data{{{id} {payload}}}"),
-            SequencerBroadcast::Order { seq, id } => write!(f, "Order{{#{seq} {id}}}"),
-        }
-    }
 }
 
 /// The fixed-sequencer layer of one process, over a link and a broadcast with guarantee `G`.

@@ -2,12 +2,14 @@
 
 use core::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
 /// A ballot number ("proposal number" in "Paxos made simple"). It includes the proposer's ID, so no two proposers use
 /// the same ballot number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{round}/{proposer}")]
 pub struct Ballot {
     /// The round number. A proposer chooses a round that is higher than the round of every ballot that it has seen.
     pub round: u64,
@@ -23,14 +25,9 @@ impl Ballot {
     };
 }
 
-impl fmt::Display for Ballot {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.round, self.proposer)
-    }
-}
-
 /// A vote for a value in a ballot (an "accepted proposal" in "Paxos made simple").
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("{value} in {ballot}")]
 pub struct Vote<V> {
     /// The ballot in which the vote is cast.
     pub ballot: Ballot,
@@ -38,14 +35,8 @@ pub struct Vote<V> {
     pub value: V,
 }
 
-impl<V: fmt::Display> fmt::Display for Vote<V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} in {}", self.value, self.ballot)
-    }
-}
-
 /// A message between Paxos processes.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Message<V> {
     /// Phase 1a: the proposer asks the acceptors to promise not to vote in any lower ballot.
     Prepare(Ballot),
@@ -102,14 +93,9 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
 }
 
 /// The timer that starts a new ballot if the process has not learned a decision in time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("retry")]
 pub struct RetryTimer;
-
-impl fmt::Display for RetryTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("retry")
-    }
-}
 
 /// The persistent state of a process: its acceptor state and the decision. The process also keeps a copy in memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -134,24 +120,17 @@ impl<V> Default for PersistentState<V> {
 }
 
 /// An update to the persistent state.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum DiskWrite<V> {
     /// Records a promise.
+    #[display("promise {_0}")]
     Promise(Ballot),
     /// Records a vote, which also counts as a promise for its ballot.
+    #[display("vote {_0}")]
     Vote(Vote<V>),
     /// Records the chosen value.
+    #[display("decision {_0}")]
     Decision(V),
-}
-
-impl<V: fmt::Display> fmt::Display for DiskWrite<V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DiskWrite::Promise(ballot) => write!(f, "promise {ballot}"),
-            DiskWrite::Vote(vote) => write!(f, "vote {vote}"),
-            DiskWrite::Decision(value) => write!(f, "decision {value}"),
-        }
-    }
 }
 
 impl<V: Payload> Disk for PersistentState<V> {

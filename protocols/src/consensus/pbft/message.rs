@@ -1,36 +1,27 @@
 //! PBFT messages, and the signed statements and certificates that they contain.
 
-use core::fmt;
-
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 
 use crate::broadcast::EchoSignature;
 use crate::signature::Signature;
 
 /// The request that is assigned to a sequence number.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum OrderedRequest<C> {
     /// The null request, which a new primary uses to fill gaps in the log (§4.4).
+    #[display("null")]
     Null,
     /// A client command.
     Command(C),
 }
 
-impl<C: fmt::Display> fmt::Display for OrderedRequest<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            OrderedRequest::Null => f.write_str("null"),
-            OrderedRequest::Command(command) => command.fmt(f),
-        }
-    }
-}
-
 /// The primary's assignment of a request to a sequence number in a view: (v, n, m) in the paper.
 ///
 /// A replica signs at most one proposal per view and sequence number.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("view {view}, {sequence_number}: {request}")]
 pub struct Proposal<C> {
     /// The view number (v), which determines the primary.
     pub view: u64,
@@ -40,19 +31,9 @@ pub struct Proposal<C> {
     pub request: OrderedRequest<C>,
 }
 
-impl<C: fmt::Display> fmt::Display for Proposal<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "view {}, {}: {}",
-            self.view, self.sequence_number, self.request
-        )
-    }
-}
-
 /// A prepared certificate: a proposal that a quorum has signed. No other request can be prepared for the same view and
 /// sequence number.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct PreparedCertificate<C> {
     /// The prepared proposal.
     pub proposal: Proposal<C>,
@@ -61,7 +42,7 @@ pub struct PreparedCertificate<C> {
 }
 
 /// A checkpoint. Instead of a state digest, it contains the requests executed since the previous checkpoint.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct Checkpoint<C> {
     /// Sequence number of the last request in the checkpoint.
     pub sequence_number: u64,
@@ -70,7 +51,7 @@ pub struct Checkpoint<C> {
 }
 
 /// A checkpoint that a quorum has signed. Replicas can discard the log up to its sequence number.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct StableCheckpoint<C> {
     /// The signed checkpoint.
     pub checkpoint: Checkpoint<C>,
@@ -79,7 +60,7 @@ pub struct StableCheckpoint<C> {
 }
 
 /// The contents of a `ViewChange` message (§4.4).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct ViewChange<C> {
     /// The view that the replica is moving to.
     pub view: u64,
@@ -90,7 +71,7 @@ pub struct ViewChange<C> {
 }
 
 /// A view change, signed by the replica that sent it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct SignedViewChange<C> {
     /// The contents that the signature covers.
     pub view_change: ViewChange<C>,
@@ -99,21 +80,32 @@ pub struct SignedViewChange<C> {
 }
 
 /// A message between PBFT replicas.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Message<C> {
     /// REQUEST: a client command, sent to the primary or broadcast after a timeout (§4.1).
+    #[display("Request{{{_0}}}")]
     Request(C),
     /// PRE-PREPARE: the primary assigns a sequence number to a request (§4.2).
+    #[display("PrePrepare{{{_0}}}")]
     PrePrepare(Proposal<C>, Signature),
     /// PREPARE: a backup has accepted the `PrePrepare`, and will accept no conflicting one (§4.2).
+    #[display("Prepare{{{_0}}}")]
     Prepare(Proposal<C>, Signature),
     /// COMMIT: the sender has a prepared certificate for the proposal (§4.2).
+    #[display("Commit{{{_0}}}")]
     Commit(Proposal<C>),
     /// CHECKPOINT: the sender has executed all requests up to the checkpoint (§4.3).
+    #[display("Checkpoint{{{}}}", _0.sequence_number)]
     Checkpoint(Checkpoint<C>, Signature),
     /// VIEW-CHANGE: the sender suspects the primary and moves to a new view (§4.4).
+    #[display(
+        "ViewChange{{view {}, {} prepared}}",
+        _0.view_change.view,
+        _0.view_change.prepared.len()
+    )]
     ViewChange(SignedViewChange<C>),
     /// NEW-VIEW: the new primary starts its view, with a quorum of `ViewChange` messages as proof (V in §4.4).
+    #[display("NewView{{view {_0}}}")]
     NewView(u64, Vec<SignedViewChange<C>>),
 }
 
@@ -139,35 +131,7 @@ impl<C> Message<C> {
     }
 }
 
-impl<C: fmt::Display> fmt::Display for Message<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Message::Request(command) => write!(f, "Request{{{command}}}"),
-            Message::PrePrepare(proposal, _) => write!(f, "PrePrepare{{{proposal}}}"),
-            Message::Prepare(proposal, _) => write!(f, "Prepare{{{proposal}}}"),
-            Message::Commit(proposal) => write!(f, "Commit{{{proposal}}}"),
-            Message::Checkpoint(checkpoint, _) => {
-                write!(f, "Checkpoint{{{}}}", checkpoint.sequence_number)
-            }
-            Message::ViewChange(SignedViewChange { view_change, .. }) => {
-                let prepared = view_change.prepared.len();
-                write!(
-                    f,
-                    "ViewChange{{view {}, {prepared} prepared}}",
-                    view_change.view
-                )
-            }
-            Message::NewView(view, _) => write!(f, "NewView{{view {view}}}"),
-        }
-    }
-}
-
 /// The timer that fires when a pending request has not been executed in time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("view change timeout")]
 pub struct ViewChangeTimer;
-
-impl fmt::Display for ViewChangeTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("view change timeout")
-    }
-}

@@ -4,6 +4,7 @@ use core::fmt;
 
 use alloc::vec::Vec;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
@@ -11,9 +12,9 @@ use sim_core::kernel::prelude::*;
 ///
 /// Positions are ordered by term, then by index. The log with the greater last position is *more up-to-date* (paper
 /// §5.4.1).
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[payload(Copy)]
+#[derive(Default)]
+#[display("{index}@{term}")]
 pub struct LogPosition {
     /// The term in which the entry was created.
     pub term: u64,
@@ -21,14 +22,8 @@ pub struct LogPosition {
     pub index: u64,
 }
 
-impl fmt::Display for LogPosition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}", self.index, self.term)
-    }
-}
-
 /// A log entry.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct LogEntry<C> {
     /// The term in which a leader created the entry.
     pub term: u64,
@@ -37,7 +32,7 @@ pub struct LogEntry<C> {
 }
 
 /// The content of a log entry.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum EntryPayload<C> {
     /// A no-op. A new leader needs an entry from its own term to commit the entries before it (paper §8).
     Noop,
@@ -61,7 +56,9 @@ impl<C: fmt::Display> fmt::Display for LogEntry<C> {
 }
 
 /// A snapshot that replaces a prefix of the log (paper §7).
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[derive(Default)]
+#[display("snapshot up to {last_included}")]
 pub struct Snapshot {
     /// The last entry that the snapshot replaces: `last_included_index` and `last_included_term` in Figure 13.
     pub last_included: LogPosition,
@@ -69,12 +66,6 @@ pub struct Snapshot {
     pub members: Vec<NodeId>,
     /// The serialized state machine, provided by the layer above.
     pub state: Vec<u8>,
-}
-
-impl fmt::Display for Snapshot {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "snapshot up to {}", self.last_included)
-    }
 }
 
 /// The log of one server: the latest snapshot and the entries after it.

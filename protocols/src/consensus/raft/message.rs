@@ -4,7 +4,7 @@ use core::fmt;
 
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::log::{EntryPayload, LogEntry, LogPosition, Snapshot};
@@ -12,7 +12,7 @@ use super::log::{EntryPayload, LogEntry, LogPosition, Snapshot};
 /// A message between Raft servers. Each RPC of the paper is a request message and a response message.
 ///
 /// The paper's `candidate_id` and `leader_id` arguments are omitted, because the link reports the sender.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Message<C> {
     /// `PreVote` request: asks whether the receiver would vote for the sender (thesis §9.6).
     PreVote {
@@ -177,7 +177,7 @@ impl<C> Message<C> {
 }
 
 /// The result of an `AppendEntries` or `InstallSnapshot` request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum AppendResult {
     /// The follower's log matches the leader's log up to the given index.
     Success(u64),
@@ -194,13 +194,15 @@ pub enum AppendResult {
 }
 
 /// A request for the leader to append an entry.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum ClientRequest<C> {
     /// Appends a command.
     Command(C),
     /// Adds a server to the configuration (`AddServer` in the thesis).
+    #[display("add {_0}")]
     Add(NodeId),
     /// Removes a server from the configuration (`RemoveServer` in the thesis).
+    #[display("remove {_0}")]
     Remove(NodeId),
 }
 
@@ -277,33 +279,16 @@ impl<C: fmt::Display> fmt::Display for Message<C> {
     }
 }
 
-impl<C: fmt::Display> fmt::Display for ClientRequest<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ClientRequest::Command(command) => command.fmt(f),
-            ClientRequest::Add(node) => write!(f, "add {node}"),
-            ClientRequest::Remove(node) => write!(f, "remove {node}"),
-        }
-    }
-}
-
 /// The timers of a Raft server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Timer {
     /// The election timeout. On a leader, it triggers the quorum check.
+    #[display("election timeout")]
     Election,
     /// The leader's heartbeat interval.
+    #[display("heartbeat")]
     Heartbeat,
     /// The retry timeout for client requests that are not committed yet.
+    #[display("submit retry")]
     Submit,
-}
-
-impl fmt::Display for Timer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Timer::Election => "election timeout",
-            Timer::Heartbeat => "heartbeat",
-            Timer::Submit => "submit retry",
-        })
-    }
 }

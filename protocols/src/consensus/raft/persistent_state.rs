@@ -4,6 +4,7 @@ use core::fmt;
 
 use alloc::vec::Vec;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
@@ -33,7 +34,7 @@ impl<C> Default for PersistentState<C> {
 }
 
 /// An update to the persistent state.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum DiskWrite<C> {
     /// Sets `current_term` and `voted_for`.
     Term {

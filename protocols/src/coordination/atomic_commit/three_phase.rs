@@ -18,12 +18,11 @@
 //! `PreCommit`), and aborts if all are *uncertain* (have not). A restarted process only requests the decision, and does
 //! not influence it.
 
-use core::fmt;
 use core::marker::PhantomData;
 
 use alloc::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::atomic_commit::{AtomicCommit, TransactionOutcome};
 
@@ -42,59 +41,40 @@ pub struct ThreePhaseSettings {
 }
 
 /// A three-phase commit message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum ThreePhaseMessage {
     /// Phase 1: the coordinator requests a vote.
     CanCommit,
     /// A participant's vote to commit or abort.
+    #[display("Vote{{{_0}}}")]
     Vote(TransactionOutcome),
     /// Phase 2: the coordinator announces that all processes voted to commit.
     PreCommit,
     /// A participant's acknowledgment of `PreCommit`.
     Ack,
     /// Phase 3: the decision to commit or abort.
+    #[display("Decision{{{_0}}}")]
     Decision(TransactionOutcome),
     /// A new coordinator or a restarted process requests the receiver's state.
     StateRequest,
     /// An undecided participant's response to `StateRequest`.
+    #[display("State{{{}}}", if *committable { "committable" } else { "uncertain" })]
     State {
         /// Whether the participant has received `PreCommit`.
         committable: bool,
     },
 }
 
-impl fmt::Display for ThreePhaseMessage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ThreePhaseMessage::CanCommit => f.write_str("CanCommit"),
-            ThreePhaseMessage::Vote(vote) => write!(f, "Vote{{{vote}}}"),
-            ThreePhaseMessage::PreCommit => f.write_str("PreCommit"),
-            ThreePhaseMessage::Ack => f.write_str("Ack"),
-            ThreePhaseMessage::Decision(decision) => write!(f, "Decision{{{decision}}}"),
-            ThreePhaseMessage::StateRequest => f.write_str("StateRequest"),
-            ThreePhaseMessage::State { committable: true } => f.write_str("State{committable}"),
-            ThreePhaseMessage::State { committable: false } => f.write_str("State{uncertain}"),
-        }
-    }
-}
-
 /// The timers of three-phase commit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum ThreePhaseTimer {
     /// The coordinator's timeout for responses. Participants that miss it are assumed to have crashed.
+    #[display("response timeout")]
     ResponseTimeout,
     /// A participant's timeout for messages from the coordinator. When it fires, the participant becomes the new
     /// coordinator.
+    #[display("coordinator timeout")]
     CoordinatorTimeout,
-}
-
-impl fmt::Display for ThreePhaseTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            ThreePhaseTimer::ResponseTimeout => "response timeout",
-            ThreePhaseTimer::CoordinatorTimeout => "coordinator timeout",
-        })
-    }
 }
 
 /// A process in one three-phase commit transaction, over links `Q`.

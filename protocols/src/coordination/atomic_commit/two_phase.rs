@@ -12,11 +12,11 @@
 //!
 //! A participant that has not voted can abort unilaterally, because the coordinator cannot have decided to commit.
 
-use core::fmt;
 use core::marker::PhantomData;
 
 use alloc::collections::BTreeSet;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use spec::atomic_commit::{AtomicCommit, TransactionOutcome};
@@ -36,45 +36,29 @@ pub struct TwoPhaseSettings {
 }
 
 /// A two-phase commit message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum TwoPhaseMessage {
     /// Phase 1: the coordinator requests a vote.
     Prepare,
     /// A participant's vote to commit or abort.
+    #[display("Vote{{{_0}}}")]
     Vote(TransactionOutcome),
     /// Phase 2: the coordinator's decision to commit or abort.
+    #[display("Decision{{{_0}}}")]
     Decision(TransactionOutcome),
     /// A participant's acknowledgment that it has persisted the decision.
     Ack,
 }
 
-impl fmt::Display for TwoPhaseMessage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TwoPhaseMessage::Prepare => f.write_str("Prepare"),
-            TwoPhaseMessage::Vote(vote) => write!(f, "Vote{{{vote}}}"),
-            TwoPhaseMessage::Decision(decision) => write!(f, "Decision{{{decision}}}"),
-            TwoPhaseMessage::Ack => f.write_str("Ack"),
-        }
-    }
-}
-
 /// The timers of two-phase commit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum TwoPhaseTimer {
     /// The coordinator's retransmission timer.
+    #[display("retry")]
     Retry,
     /// The timeout for reaching a decision.
+    #[display("timeout")]
     Timeout,
-}
-
-impl fmt::Display for TwoPhaseTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            TwoPhaseTimer::Retry => "retry",
-            TwoPhaseTimer::Timeout => "timeout",
-        })
-    }
 }
 
 /// The transaction log of a process. The process keeps it on disk, with a copy in memory.
@@ -87,21 +71,14 @@ pub struct TransactionLog {
 }
 
 /// A record in the transaction log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum TransactionLogRecord {
     /// The process voted to commit.
+    #[display("voted")]
     Voted,
     /// The process decided to commit or abort.
+    #[display("decided {_0}")]
     Decided(TransactionOutcome),
-}
-
-impl fmt::Display for TransactionLogRecord {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TransactionLogRecord::Voted => f.write_str("voted"),
-            TransactionLogRecord::Decided(decision) => write!(f, "decided {decision}"),
-        }
-    }
 }
 
 impl Disk for TransactionLog {

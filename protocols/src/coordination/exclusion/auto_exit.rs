@@ -2,21 +2,14 @@
 //!
 //! The layer runs on top of any mutual exclusion algorithm and provides the same port. It sends no messages.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 /// The timer that fires when the hold time has elapsed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("exit")]
 pub struct ExitTimer;
-
-impl fmt::Display for ExitTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("exit")
-    }
-}
 
 /// A process that holds the critical section for a fixed time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

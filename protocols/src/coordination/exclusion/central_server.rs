@@ -12,14 +12,15 @@
 //!   the holder, and grants the lock to the next requester.
 
 use alloc::collections::VecDeque;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 /// A message between a client and the server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[derive(Display)]
 pub enum Message {
     /// A client requests the lock.
     Request,
@@ -27,12 +28,6 @@ pub enum Message {
     Grant,
     /// A client releases the lock.
     Release,
-}
-
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
-    }
 }
 
 /// The state of a client with respect to the critical section.

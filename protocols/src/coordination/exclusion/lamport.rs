@@ -13,33 +13,25 @@
 use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 use crate::clock::{Clock, LamportClock, LamportTime};
 
 /// A message of Lamport's algorithm. Every message carries the sender's Lamport timestamp.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Message {
     /// Requests the critical section (rule 1).
+    #[display("Request @{_0}")]
     Request(LamportTime),
     /// Acknowledges a request (rule 2).
+    #[display("Reply @{_0}")]
     Reply(LamportTime),
     /// Announces that the sender has exited the critical section (rule 3).
+    #[display("Release @{_0}")]
     Release(LamportTime),
-}
-
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Message::Request(timestamp) => write!(f, "Request @{timestamp}"),
-            Message::Reply(timestamp) => write!(f, "Reply @{timestamp}"),
-            Message::Release(timestamp) => write!(f, "Release @{timestamp}"),
-        }
-    }
 }
 
 /// A process in Lamport's mutual exclusion algorithm.

@@ -9,31 +9,22 @@
 //! * Fault model: no crashes. If a process crashed, the others would wait forever for its reply and could not enter.
 
 use alloc::collections::BTreeSet;
-use core::fmt;
 use core::mem::take;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 use crate::clock::{Clock, LamportClock, LamportTime};
 
 /// A message of the Ricart-Agrawala algorithm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Message {
     /// Requests permission to enter. The timestamp is the priority of the request.
+    #[display("Request @{_0}")]
     Request(LamportTime),
     /// Gives permission to enter.
     Reply,
-}
-
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Message::Request(timestamp) => write!(f, "Request @{timestamp}"),
-            Message::Reply => f.write_str("Reply"),
-        }
-    }
 }
 
 /// A process in the Ricart-Agrawala algorithm.

@@ -8,31 +8,20 @@
 //!   delays, and so does the handoff from an exit to the next entry.
 //! * Fault model: no crashes. The token is lost if its holder crashes, and cannot get past a crashed process.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use derive_more::Display;
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 /// The token, which is the only message of the algorithm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[derive(Display)]
 pub struct Token;
 
-impl fmt::Display for Token {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Token")
-    }
-}
-
 /// The timer that makes an idle process forward the token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("forward token")]
 pub struct ForwardTimer;
-
-impl fmt::Display for ForwardTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("forward token")
-    }
-}
 
 /// A process in the token ring. Process 0 holds the token initially.
 ///

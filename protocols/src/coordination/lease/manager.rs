@@ -26,10 +26,9 @@
 //! `checks_owner` lets any client release the lease.
 
 use alloc::collections::VecDeque;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::lease::{Indication, Lease, Request};
 
@@ -54,7 +53,8 @@ pub struct Settings {
 }
 
 /// The ID of a lease request. A client's later requests have higher IDs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{incarnation}.{number}")]
 pub struct RequestId {
     /// The client's incarnation. Request numbers start over after a crash.
     pub incarnation: u32,
@@ -62,64 +62,43 @@ pub struct RequestId {
     pub number: u32,
 }
 
-impl fmt::Display for RequestId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.incarnation, self.number)
-    }
-}
-
 /// A message between a client and the lease manager.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Message {
     /// A client requests the lease.
+    #[display("AcquireRequest {_0}")]
     AcquireRequest(RequestId),
     /// A client releases the lease or cancels its request.
+    #[display("ReleaseRequest {_0}")]
     ReleaseRequest(RequestId),
     /// The manager grants the lease.
+    #[display("Grant {_0}")]
     Grant(RequestId),
     /// The manager has reserved the lease for a queued client, which must now repeat its request.
+    #[display("Offer {_0}")]
     Offer(RequestId),
     /// The manager rejects a request because the queue is full.
+    #[display("QueueFull {_0}")]
     QueueFull(RequestId),
     /// The manager grants the lease until the given `LocalTime`, which refers to the manager's wall clock.
+    #[display("Grant {_0}")]
     GrantUntil(RequestId, LocalTime),
     /// The manager has restarted and lost its queue.
     Restarted,
 }
 
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Message::AcquireRequest(request_id) => write!(f, "AcquireRequest {request_id}"),
-            Message::ReleaseRequest(request_id) => write!(f, "ReleaseRequest {request_id}"),
-            Message::Grant(request_id) => write!(f, "Grant {request_id}"),
-            Message::Offer(request_id) => write!(f, "Offer {request_id}"),
-            Message::QueueFull(request_id) => write!(f, "QueueFull {request_id}"),
-            Message::GrantUntil(request_id, _) => write!(f, "Grant {request_id}"),
-            Message::Restarted => f.write_str("Restarted"),
-        }
-    }
-}
-
 /// The timers of the client and the manager.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Timer {
     /// Client: the lease expires.
+    #[display("lease expiry")]
     LeaseExpired,
     /// Client: retry a request that was rejected because the queue was full.
+    #[display("retry")]
     Retry,
     /// Manager: the current grant or offer expires, or the wait after a restart ends.
+    #[display("term expiry")]
     TermExpired,
-}
-
-impl fmt::Display for Timer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Timer::LeaseExpired => "lease expiry",
-            Timer::Retry => "retry",
-            Timer::TermExpired => "term expiry",
-        })
-    }
 }
 
 /// A process in the lease protocol. Every process is a client, and one is also the manager.

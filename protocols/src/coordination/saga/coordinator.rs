@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use spec::saga::{Begin, SagaEvent, SagaId, Sagas};
@@ -36,7 +37,7 @@ pub struct CoordinatorSettings {
 }
 
 /// The current step of a saga.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum SagaStage {
     /// The given service must execute its step.
     Executing(NodeId),
@@ -54,7 +55,7 @@ pub struct SagaLog {
 }
 
 /// A record in the saga log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum SagaLogRecord {
     /// A saga has advanced to the given stage.
     Reached(SagaId, SagaStage),
@@ -93,14 +94,9 @@ impl Disk for SagaLog {
 }
 
 /// The timer that fires when a service has not responded to the current request of a saga.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("retry {_0}")]
 pub struct RetryTimer(pub SagaId);
-
-impl fmt::Display for RetryTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "retry {}", self.0)
-    }
-}
 
 /// A process that coordinates sagas, over links `Q`.
 ///

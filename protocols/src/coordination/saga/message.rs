@@ -1,36 +1,27 @@
 //! Messages between saga coordinators and services.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use spec::saga::SagaId;
 
 /// A request from a coordinator, or a response or report from a service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Message {
     /// Requests that the service execute its step.
+    #[display("Execute{{{_0}}}")]
     Execute(SagaId),
     /// Requests that the service compensate its step.
+    #[display("Compensate{{{_0}}}")]
     Compensate(SagaId),
     /// Response: the service has executed its step.
+    #[display("Executed{{{_0}}}")]
     Executed(SagaId),
     /// Response: the service rejected the step because it has no spare capacity.
+    #[display("Rejected{{{_0}}}")]
     Rejected(SagaId),
     /// Response: the service has compensated its step.
+    #[display("Compensated{{{_0}}}")]
     Compensated(SagaId),
     /// Periodic report to all coordinators: whether the service has spare capacity.
+    #[display("HasCapacity{{{_0}}}")]
     HasCapacity(bool),
-}
-
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Message::Execute(saga) => write!(f, "Execute{{{saga}}}"),
-            Message::Compensate(saga) => write!(f, "Compensate{{{saga}}}"),
-            Message::Executed(saga) => write!(f, "Executed{{{saga}}}"),
-            Message::Rejected(saga) => write!(f, "Rejected{{{saga}}}"),
-            Message::Compensated(saga) => write!(f, "Compensated{{{saga}}}"),
-            Message::HasCapacity(has_capacity) => write!(f, "HasCapacity{{{has_capacity}}}"),
-        }
-    }
 }

@@ -13,9 +13,9 @@
 //! step of a saga that has already aborted.
 
 use alloc::collections::BTreeMap;
-use core::fmt;
 use core::marker::PhantomData;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use spec::saga::{SagaEvent, SagaId, Sagas};
@@ -37,7 +37,7 @@ pub struct ServiceSettings {
 }
 
 /// The status of a step at one service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum StepStatus {
     /// The step was executed, and uses one unit of capacity.
     Executed,
@@ -57,14 +57,9 @@ pub struct StepLog {
 }
 
 /// A record in the step log: the new status of a saga's step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{_0}: {_1:?}")]
 pub struct StepRecord(pub SagaId, pub StepStatus);
-
-impl fmt::Display for StepRecord {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {:?}", self.0, self.1)
-    }
-}
 
 impl Disk for StepLog {
     type Write = StepRecord;
@@ -82,14 +77,9 @@ impl Disk for StepLog {
 }
 
 /// The timer for periodic capacity reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("capacity report")]
 pub struct ReportTimer;
-
-impl fmt::Display for ReportTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("capacity report")
-    }
-}
 
 /// A process that executes one step of each saga, over links `Q`.
 ///

@@ -4,13 +4,13 @@ use core::fmt;
 
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 /// The incarnation number of a member. A greater value is newer, and only the member itself increments it.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[payload(Copy)]
+#[derive(Default)]
+#[display("{restarts}.{refutations}")]
 pub struct Incarnation {
     /// Number of times that the member has restarted.
     pub restarts: u32,
@@ -29,44 +29,29 @@ impl Incarnation {
     }
 }
 
-impl fmt::Display for Incarnation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.restarts, self.refutations)
-    }
-}
-
 /// The state of a member. Within one incarnation, a greater state overrides a smaller one.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[payload(Copy)]
+#[derive(Default)]
 pub enum MemberState {
     /// The member is not suspected.
     #[default]
+    #[display("alive")]
     Alive,
     /// A probe of the member failed, and the member has not yet refuted the suspicion.
+    #[display("suspect")]
     Suspect,
     /// The member is confirmed as failed and removed from the group.
+    #[display("failed")]
     Confirm,
     /// The member left voluntarily or has not joined yet.
+    #[display("left")]
     Left,
-}
-
-impl fmt::Display for MemberState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            MemberState::Alive => "alive",
-            MemberState::Suspect => "suspect",
-            MemberState::Confirm => "failed",
-            MemberState::Left => "left",
-        })
-    }
 }
 
 /// An entry in the membership list. Records are ordered by incarnation and then by state, and a greater record is
 /// newer.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[payload(Copy)]
+#[derive(Default)]
 pub struct MemberRecord {
     /// The incarnation to which the state applies.
     pub incarnation: Incarnation,
@@ -75,7 +60,7 @@ pub struct MemberRecord {
 }
 
 /// A membership update, disseminated by piggybacking.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct MembershipUpdate {
     /// The member that the update describes.
     pub member: NodeId,
@@ -97,7 +82,8 @@ impl fmt::Display for MembershipUpdate {
 }
 
 /// The ID of the probe to which a message belongs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("{prober}#{seq}")]
 pub struct ProbeId {
     /// The member that started the probe.
     pub prober: NodeId,
@@ -107,14 +93,8 @@ pub struct ProbeId {
     pub seq: u32,
 }
 
-impl fmt::Display for ProbeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}#{}", self.prober, self.seq)
-    }
-}
-
 /// The membership information piggybacked on every message.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct Piggyback {
     /// The sender's incarnation number.
     pub incarnation: Incarnation,
@@ -129,27 +109,18 @@ impl fmt::Display for Piggyback {
 }
 
 /// A wire message of SWIM.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Message {
     /// `ping`: a direct probe, or an indirect probe on behalf of another member.
+    #[display("Ping{{{_0}{_1}}}")]
     Ping(ProbeId, Piggyback),
     /// `ping-req`: asks the receiver to probe the given member on the sender's behalf.
+    #[display("PingRequest{{{_0} for {_1}{_2}}}")]
     PingRequest(ProbeId, NodeId, Piggyback),
     /// `ack`: the response to a ping, sent by the target or relayed by a proxy.
+    #[display("Ack{{{_0}{_1}}}")]
     Ack(ProbeId, Piggyback),
     /// `nack` (Lifeguard): a proxy reports that its own ping to the target timed out.
+    #[display("Nack{{{_0}{_1}}}")]
     Nack(ProbeId, Piggyback),
-}
-
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Message::Ping(probe, piggyback) => write!(f, "Ping{{{probe}{piggyback}}}"),
-            Message::PingRequest(probe, target, piggyback) => {
-                write!(f, "PingRequest{{{probe} for {target}{piggyback}}}")
-            }
-            Message::Ack(probe, piggyback) => write!(f, "Ack{{{probe}{piggyback}}}"),
-            Message::Nack(probe, piggyback) => write!(f, "Nack{{{probe}{piggyback}}}"),
-        }
-    }
 }

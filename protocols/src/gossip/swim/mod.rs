@@ -51,12 +51,10 @@ mod message;
 mod suspicion;
 mod update_buffer;
 
-use core::fmt;
-
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use crate::detectors::{Detector, DetectorEvent, EventuallyAccurate};
@@ -118,30 +116,23 @@ pub struct Settings {
 }
 
 /// Timers of SWIM.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Timer {
     /// The start of the next protocol period.
+    #[display("period")]
     Period,
     /// The timeout for a direct ping.
+    #[display("ping timeout")]
     PingTimeout,
     /// The suspicion timeout for the given member.
+    #[display("suspicion of {_0}")]
     Suspicion(NodeId),
     /// The next attempt to reconnect to a failed member.
+    #[display("reconnect")]
     Reconnect,
     /// A proxy's timeout for an indirect probe, after which it sends a nack.
+    #[display("proxy for {_0}")]
     Proxy(ProbeId),
-}
-
-impl fmt::Display for Timer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Timer::Period => f.write_str("period"),
-            Timer::PingTimeout => f.write_str("ping timeout"),
-            Timer::Suspicion(node) => write!(f, "suspicion of {node}"),
-            Timer::Reconnect => f.write_str("reconnect"),
-            Timer::Proxy(probe) => write!(f, "proxy for {probe}"),
-        }
-    }
 }
 
 /// The SWIM layer of one member.

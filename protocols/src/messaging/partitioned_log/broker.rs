@@ -13,10 +13,9 @@
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::wire;
@@ -84,14 +83,9 @@ pub struct LogLimits {
 }
 
 /// The session timeout of a group member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("session timeout {_0}")]
 pub struct SessionTimer(pub NodeId);
-
-impl fmt::Display for SessionTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "session timeout {}", self.0)
-    }
-}
 
 /// The broker of a partitioned log, over links with the guarantee `Q`.
 ///

@@ -14,11 +14,10 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 use core::marker::PhantomData;
 use core::mem;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Sampler;
@@ -75,24 +74,17 @@ pub struct LogConsumerSettings {
 }
 
 /// A timer of a log consumer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum LogConsumerTimer {
     /// Processing of a record finished.
+    #[display("processing done")]
     ProcessingDone,
     /// The heartbeat interval elapsed.
+    #[display("heartbeat")]
     Heartbeat,
     /// The current batch exceeded the maximum poll interval.
+    #[display("poll timeout")]
     PollTimeout,
-}
-
-impl fmt::Display for LogConsumerTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            LogConsumerTimer::ProcessingDone => "processing done",
-            LogConsumerTimer::Heartbeat => "heartbeat",
-            LogConsumerTimer::PollTimeout => "poll timeout",
-        })
-    }
 }
 
 /// A consumer of a partitioned log, over links with the guarantee `Q`.

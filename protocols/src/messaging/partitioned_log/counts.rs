@@ -6,6 +6,7 @@
 use alloc::collections::BTreeMap;
 use core::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
@@ -17,7 +18,7 @@ use crate::messaging::MessageEvent;
 pub struct KeyCounts(BTreeMap<(u8, Text), u64>);
 
 /// A group's running count of the processed records for one key.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct KeyCount {
     /// Record key.
     pub key: Text,

@@ -7,13 +7,12 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::id::NodeId;
 
 /// The generation of a consumer group. It increases with every change of membership or assignment.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[payload(Copy)]
+#[derive(Default)]
 pub struct Generation {
     /// The broker's incarnation. The broker loses all group memberships when it crashes.
     pub incarnation: u32,

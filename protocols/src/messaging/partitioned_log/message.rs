@@ -4,7 +4,7 @@ use core::fmt;
 
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::either::Either;
 
 use super::group::Generation;
@@ -26,7 +26,7 @@ pub enum CommitMode {
 pub type Message = Either<ProducerMessage, GroupMessage>;
 
 /// A message between the broker and a member of a consumer group.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum GroupMessage {
     /// Consumer to broker: a heartbeat that also fetches records.
     Poll {

@@ -17,8 +17,8 @@
 //! those entries were never visible.
 
 use alloc::collections::VecDeque;
-use core::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
@@ -34,11 +34,13 @@ use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 const SNAPSHOT_INTERVAL: u64 = 1_000;
 
 /// A command in the replicated log.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum QuorumCommand {
     /// Marks the start of a term. The leader of that term serves as the broker from this entry on.
+    #[display("leader change, term {_0}")]
     LeaderChange(u64),
     /// A change to the partitioned log.
+    #[display("{change}")]
     Write {
         /// Term of the leader that made the change.
         term: u64,
@@ -49,31 +51,14 @@ pub enum QuorumCommand {
     },
 }
 
-impl fmt::Display for QuorumCommand {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            QuorumCommand::LeaderChange(term) => write!(f, "leader change, term {term}"),
-            QuorumCommand::Write { change, .. } => write!(f, "{change}"),
-        }
-    }
-}
-
 /// A timer of a quorum broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum QuorumTimer {
     /// The interval between leader announcements elapsed.
+    #[display("announce leader")]
     AnnounceLeader,
     /// A consumer's session timed out.
     ConsumerSession(SessionTimer),
-}
-
-impl fmt::Display for QuorumTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            QuorumTimer::AnnounceLeader => f.write_str("announce leader"),
-            QuorumTimer::ConsumerSession(timer) => write!(f, "{timer}"),
-        }
-    }
 }
 
 /// The state that results from applying all committed entries.

@@ -4,6 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
@@ -16,7 +17,7 @@ use crate::messaging::{MessageBody, MessageId, PartitionOffset, ProducerId, Repl
 use crate::seen::SeenSet;
 
 /// A record in the log.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct LogRecord {
     /// Message ID.
     pub id: MessageId,
@@ -47,7 +48,7 @@ pub struct LogStore {
 }
 
 /// A change to the store.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum LogChange {
     /// A record was appended to the given partition.
     Appended(u32, LogRecord),

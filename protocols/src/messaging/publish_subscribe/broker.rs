@@ -14,10 +14,9 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
 use spec::publish_subscribe::{Request, Topic, WatchCounter};
@@ -58,14 +57,9 @@ pub struct BrokerSettings {
 }
 
 /// The retransmission timer for a client's unacknowledged notifications.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("redelivery to {_0}")]
 pub struct RedeliveryTimer(pub NodeId);
-
-impl fmt::Display for RedeliveryTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "redelivery to {}", self.0)
-    }
-}
 
 /// A publish/subscribe broker, over links with the guarantee `Q`.
 ///

@@ -11,9 +11,9 @@
 //! is in flight.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
-use core::fmt;
 use core::marker::PhantomData;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use spec::publish_subscribe::{Indication, PubSub, Request};
@@ -44,14 +44,9 @@ pub struct ReceivedEvents {
 }
 
 /// A disk write that records the receipt of an event.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("{} received", _0.id)]
 pub struct EventReceived(pub Published);
-
-impl fmt::Display for EventReceived {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} received", self.0.id)
-    }
-}
 
 impl Disk for ReceivedEvents {
     type Write = EventReceived;
@@ -64,14 +59,9 @@ impl Disk for ReceivedEvents {
 }
 
 /// The retransmission timer of a request to the broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("retry {_0}")]
 pub struct RequestRetryTimer(pub MessageId);
-
-impl fmt::Display for RequestRetryTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "retry {}", self.0)
-    }
-}
 
 /// A publish/subscribe client, over links with the guarantee `Q`.
 ///

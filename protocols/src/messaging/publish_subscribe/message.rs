@@ -1,15 +1,13 @@
 //! Messages between publish/subscribe clients and the broker.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::id::NodeId;
 use spec::publish_subscribe::{Request, Topic};
 
 use crate::messaging::MessageId;
 
 /// A published event.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct Published {
     /// Event ID.
     pub id: MessageId,
@@ -18,9 +16,10 @@ pub struct Published {
 }
 
 /// A message between a client and the broker.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Message {
     /// Client to broker: a request to publish or to change a subscription.
+    #[display("Request{{{id} {request}}}")]
     Request {
         /// Request ID. For a publish, this is also the event ID.
         id: MessageId,
@@ -28,10 +27,13 @@ pub enum Message {
         request: Request,
     },
     /// Client to broker: the client has restarted and is reconnecting.
+    #[display("Reconnect{{{_0}}}")]
     Reconnect(MessageId),
     /// Broker to client: acknowledges a request.
+    #[display("Ack{{{_0}}}")]
     Ack(MessageId),
     /// Broker to client: a notification of an event.
+    #[display("Notify{{{} {}}}", event.id, event.topic)]
     Notify {
         /// Sequence number of the notification.
         sequence: u64,
@@ -39,8 +41,10 @@ pub enum Message {
         event: Published,
     },
     /// Client to broker: acknowledges the notification with the given sequence number.
+    #[display("NotifyAck{{{_0}}}")]
     NotifyAck(u64),
     /// Broker to publisher: a subscriber has not acknowledged an event in time.
+    #[display("Missed{{{id} by {}}}", node.0)]
     Missed {
         /// Event ID.
         id: MessageId,
@@ -48,19 +52,6 @@ pub enum Message {
         node: NodeId,
     },
     /// Broker to publisher: the event was rejected because a subscriber's backlog is full.
+    #[display("Rejected{{{_0}}}")]
     Rejected(MessageId),
-}
-
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Message::Request { id, request } => write!(f, "Request{{{id} {request}}}"),
-            Message::Reconnect(id) => write!(f, "Reconnect{{{id}}}"),
-            Message::Ack(id) => write!(f, "Ack{{{id}}}"),
-            Message::Notify { event, .. } => write!(f, "Notify{{{} {}}}", event.id, event.topic),
-            Message::NotifyAck(number) => write!(f, "NotifyAck{{{number}}}"),
-            Message::Rejected(id) => write!(f, "Rejected{{{id}}}"),
-            Message::Missed { id, node } => write!(f, "Missed{{{id} by {}}}", node.0),
-        }
-    }
 }

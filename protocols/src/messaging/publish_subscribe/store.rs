@@ -2,8 +2,8 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
@@ -32,43 +32,32 @@ pub struct SessionStore {
 
 /// A change to the store. The `MessageId` in a variant is the ID of the request, and it identifies the client that made
 /// the request.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum SessionChange {
     /// A client subscribed to a topic filter.
+    #[display("{_0} subscribed to {_1}")]
     Subscribed(MessageId, TopicFilter),
     /// A client unsubscribed from a topic filter.
+    #[display("{_0} unsubscribed from {_1}")]
     Unsubscribed(MessageId, TopicFilter),
     /// An event was published, and a notification was queued for each subscriber.
+    #[display("{} published", _0.id)]
     Published(Published),
     /// An event was retained for future subscribers.
+    #[display("{} retained", _0.id)]
     Retained(Published),
     /// A notification was queued for one client.
+    #[display("{} queued for {_0}", _1.id)]
     Queued(NodeId, Published),
     /// A client's notification with the given sequence number was acknowledged or dropped.
+    #[display("notification {_1} dequeued for {_0}")]
     Dequeued(NodeId, u64),
     /// A client reconnected with a clean session, which discards its subscriptions and pending notifications.
+    #[display("{_0} cleared the session")]
     SessionCleared(MessageId),
     /// A client registered a watch, which notifies it only after several matching events.
+    #[display("{_0} watches {_1}")]
     WatchAdded(MessageId, Watch),
-}
-
-impl fmt::Display for SessionChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SessionChange::Subscribed(id, pattern) => write!(f, "{id} subscribed to {pattern}"),
-            SessionChange::Unsubscribed(id, pattern) => {
-                write!(f, "{id} unsubscribed from {pattern}")
-            }
-            SessionChange::Published(event) => write!(f, "{} published", event.id),
-            SessionChange::Retained(event) => write!(f, "{} retained", event.id),
-            SessionChange::Queued(node, event) => write!(f, "{} queued for {node}", event.id),
-            SessionChange::Dequeued(node, sequence) => {
-                write!(f, "notification {sequence} dequeued for {node}")
-            }
-            SessionChange::SessionCleared(id) => write!(f, "{id} cleared the session"),
-            SessionChange::WatchAdded(id, watch) => write!(f, "{id} watches {watch}"),
-        }
-    }
 }
 
 impl SessionStore {

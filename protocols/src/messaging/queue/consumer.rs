@@ -14,9 +14,9 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 use core::marker::PhantomData;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
@@ -89,7 +89,8 @@ pub struct Inbox {
 }
 
 /// An inbox entry, written atomically with the effect of a message.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[display("{id} processed")]
 pub struct InboxEntry {
     /// Message ID.
     pub id: MessageId,
@@ -99,12 +100,6 @@ pub struct InboxEntry {
     pub attempt: u32,
     /// Offset of the message in the broker's store.
     pub offset: u64,
-}
-
-impl fmt::Display for InboxEntry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} processed", self.id)
-    }
 }
 
 impl Disk for Inbox {
@@ -117,7 +112,7 @@ impl Disk for Inbox {
 }
 
 /// A timer of a consumer. Every timer is serialized as a message ID, because most consumers use only `ProcessingDone`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 #[serde(from = "MessageId", into = "MessageId")]
 pub enum ConsumerTimer {
     /// Processing of the given message finished.
@@ -125,8 +120,10 @@ pub enum ConsumerTimer {
     /// The timer is armed when the message arrives, even if other messages are ahead of it in the buffer. In the trace,
     /// the cause of the processing event is therefore the message's delivery, not the processing of the previous
     /// message.
+    #[display("processing {_0}")]
     ProcessingDone(MessageId),
     /// The consumer polls again or repeats its requests for event details, after an empty or lost response.
+    #[display("poll")]
     Poll,
 }
 
@@ -147,15 +144,6 @@ impl From<ConsumerTimer> for MessageId {
         match timer {
             ProcessingDone(id) => id,
             ConsumerTimer::Poll => POLL_TIMER_ID,
-        }
-    }
-}
-
-impl fmt::Display for ConsumerTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ProcessingDone(id) => write!(f, "processing {id}"),
-            ConsumerTimer::Poll => f.write_str("poll"),
         }
     }
 }

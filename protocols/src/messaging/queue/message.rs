@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::either::Either;
 
 use super::mirror::MirrorMessage;
@@ -12,7 +12,7 @@ use crate::messaging::{MessageId, ProducerMessage, Publish};
 pub type Message = Either<ProducerMessage, ConsumerMessage>;
 
 /// A message between a broker and a consumer, or between a broker and its mirror.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum ConsumerMessage {
     /// Broker to consumer: delivers a message.
     Deliver(Delivery),
@@ -57,7 +57,7 @@ pub enum ConsumerMessage {
 }
 
 /// One delivery of a message to a consumer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct Delivery {
     /// The broker's incarnation.
     pub incarnation: u32,

@@ -1,16 +1,15 @@
 //! Messages and settings for queue mirroring.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::store::QueueChange;
 
 /// A message between the primary broker and its mirror.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum MirrorMessage {
     /// Primary to mirror: replicates one change.
+    #[display("Replicate{{{change}}}")]
     Replicate {
         /// Sequence number of the change, starting at 0.
         number: u64,
@@ -18,6 +17,7 @@ pub enum MirrorMessage {
         change: QueueChange,
     },
     /// Mirror to primary: the number of changes that the mirror has applied.
+    #[display("ReplicateAck{{{_0}}}")]
     ReplicateAck(u64),
     /// Mirror to primary: a ping.
     Ping,
@@ -25,18 +25,6 @@ pub enum MirrorMessage {
     Pong,
     /// Mirror to primary: the mirror has taken over, so the primary must step down.
     TakenOver,
-}
-
-impl fmt::Display for MirrorMessage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            MirrorMessage::Replicate { change, .. } => write!(f, "Replicate{{{change}}}"),
-            MirrorMessage::ReplicateAck(number) => write!(f, "ReplicateAck{{{number}}}"),
-            MirrorMessage::Ping => f.write_str("Ping"),
-            MirrorMessage::Pong => f.write_str("Pong"),
-            MirrorMessage::TakenOver => f.write_str("TakenOver"),
-        }
-    }
 }
 
 /// The settings of a primary broker and its mirror.

@@ -6,6 +6,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::summary::pluralize;
@@ -14,7 +15,7 @@ use crate::messaging::{MessageId, ProducerId, Publish};
 use crate::seen::SeenSet;
 
 /// A message in a queue.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct StoredMessage {
     /// Message ID.
     pub id: MessageId,
@@ -47,7 +48,7 @@ pub struct QueueStore {
 }
 
 /// A change to the store. Changes identify existing messages by offset.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum QueueChange {
     /// A message was enqueued.
     Accepted(StoredMessage),

@@ -2,10 +2,10 @@
 
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 
 /// The ID of one transmission of a message from a sender to a receiver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct TransmissionId {
     /// The sender's incarnation. Sequence numbers restart at 0 in each incarnation.
     pub incarnation: u32,
@@ -16,11 +16,11 @@ pub struct TransmissionId {
 }
 
 /// The lowest sequence number that has not been received (`RCV.NXT` in TCP).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub struct Watermark(pub u64);
 
 /// A frame of a link that uses acks and retransmission.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum Frame<M> {
     /// A message to another process.
     Msg {

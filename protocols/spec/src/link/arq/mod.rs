@@ -24,7 +24,7 @@ mod send_buffer;
 use alloc::collections::BTreeMap;
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use receive_window::Admission;
@@ -76,14 +76,9 @@ pub enum CongestionControl {
 pub const DEFAULT_MAX_BACKLOG: u32 = 65_536;
 
 /// The retransmission timer. Each link uses a single timer for all messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
+#[display("retransmit")]
 pub struct Retransmit;
-
-impl fmt::Display for Retransmit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("retransmit")
-    }
-}
 
 /// Mark: the sender abandoned a message after the maximum number of attempts.
 const GAVE_UP: &str = "link_retries_exhausted";
@@ -101,7 +96,7 @@ const STALE_INCARNATION: &str = "link_stale_incarnation";
 pub(super) const UNEXPECTED_FRAME: &str = "link_wrong_frame_type";
 
 /// The data that a receiver must persist about a delivered message.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct DeliveryRecord<M> {
     /// The transmission ID, and the value that the receiver's watermark had before the delivery. `None` if the process
     /// sent the message to itself.

@@ -1,10 +1,8 @@
 //! A bank account service.
 
-use core::fmt;
-
 use alloc::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::LocalTime;
 
@@ -15,45 +13,31 @@ use super::Service;
 pub struct Bank;
 
 /// A request to the [`Bank`] service.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum BankRequest {
     /// Deposits an amount into an account.
+    #[display("Deposit({_0}, {_1})")]
     Deposit(Text, u64),
     /// Withdraws an amount from an account.
+    #[display("Withdraw({_0}, {_1})")]
     Withdraw(Text, u64),
     /// Transfers an amount from the first account to the second.
+    #[display("Transfer({_0}, {_1}, {_2})")]
     Transfer(Text, Text, u64),
     /// Reads the balance of an account.
+    #[display("Balance({_0})")]
     Balance(Text),
 }
 
-impl fmt::Display for BankRequest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Deposit(account, amount) => write!(f, "Deposit({account}, {amount})"),
-            Self::Withdraw(account, amount) => write!(f, "Withdraw({account}, {amount})"),
-            Self::Transfer(from, to, amount) => write!(f, "Transfer({from}, {to}, {amount})"),
-            Self::Balance(account) => write!(f, "Balance({account})"),
-        }
-    }
-}
-
 /// A reply from the [`Bank`] service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum BankReply {
     /// The balance after the request. For a transfer, this is the balance of the source account.
+    #[display("Balance({_0})")]
     Balance(u64),
     /// The request was rejected for insufficient funds. Contains the unchanged balance.
+    #[display("InsufficientFunds({_0})")]
     InsufficientFunds(u64),
-}
-
-impl fmt::Display for BankReply {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Balance(amount) => write!(f, "Balance({amount})"),
-            Self::InsufficientFunds(amount) => write!(f, "InsufficientFunds({amount})"),
-        }
-    }
 }
 
 impl Service for Bank {

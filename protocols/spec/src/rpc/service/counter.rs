@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::time::LocalTime;
 
 use super::Service;
@@ -12,25 +12,17 @@ use super::Service;
 pub struct Counter;
 
 /// A request to the [`Counter`] service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum CounterRequest {
     /// Adds an amount and returns the new value.
+    #[display("Add({_0})")]
     Add(i64),
     /// Returns the current value.
     Read,
 }
 
-impl fmt::Display for CounterRequest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            CounterRequest::Add(amount) => write!(f, "Add({amount})"),
-            CounterRequest::Read => f.write_str("Read"),
-        }
-    }
-}
-
 /// A reply from the [`Counter`] service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum CounterReply {
     /// The value of the counter after the request.
     Value(i64),

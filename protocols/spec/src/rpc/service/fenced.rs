@@ -6,8 +6,7 @@
 //!
 //! Sources: Gray and Cheriton 1989 (leases); Burrows 2006, §2.4 (Chubby's sequencers, which are fencing tokens).
 
-use core::fmt;
-
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::{LocalTime, SimDuration};
@@ -19,23 +18,18 @@ use super::{FollowUp, Service};
 pub struct FencedRegister;
 
 /// A fencing token. Later leases have higher tokens.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[payload(Copy)]
+#[derive(Default)]
+#[display("token {_0}")]
 pub struct FencingToken(pub u64);
 
-impl fmt::Display for FencingToken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "token {}", self.0)
-    }
-}
-
 /// A request to the [`FencedRegister`] service.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum FencedRequest {
     /// Writes a value under a lease. The client acquires the lease, writes the value and releases the lease. If the
     /// lease is already held, the client backs off and retries. A server treats this request as the first step only:
     /// acquiring the lease.
+    #[display("Guarded({value}, for {term})")]
     Guarded {
         /// The value to write.
         value: Text,
@@ -45,6 +39,7 @@ pub enum FencedRequest {
         fenced: bool,
     },
     /// Writes a value under an acquired lease.
+    #[display("Write({value}, {token})")]
     Write {
         /// The value to write.
         value: Text,
@@ -54,53 +49,32 @@ pub enum FencedRequest {
         fenced: bool,
     },
     /// Releases the lease with this token.
+    #[display("Release({_0})")]
     Release(FencingToken),
     /// Reads the current value.
     ReadRegister,
 }
 
-impl fmt::Display for FencedRequest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Guarded { value, term, .. } => write!(f, "Guarded({value}, for {term})"),
-            Self::Write { value, token, .. } => write!(f, "Write({value}, {token})"),
-            Self::Release(token) => write!(f, "Release({token})"),
-            Self::ReadRegister => f.write_str("ReadRegister"),
-        }
-    }
-}
-
 /// A reply from the [`FencedRegister`] service.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum FencedReply {
     /// The lease was granted with this token.
+    #[display("Granted({_0})")]
     Granted(FencingToken),
     /// Another client holds the lease.
     Busy,
     /// The write succeeded.
     Written,
     /// The write was rejected because its token is stale. Contains the token of the latest lease.
+    #[display("StaleToken({_0})")]
     StaleToken(FencingToken),
     /// The lease was released, or had already ended.
     Released,
     /// The current value.
+    #[display("Value({_0})")]
     Value(Text),
     /// The register has never been written.
     Absent,
-}
-
-impl fmt::Display for FencedReply {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Granted(token) => write!(f, "Granted({token})"),
-            Self::Busy => f.write_str("Busy"),
-            Self::Written => f.write_str("Written"),
-            Self::StaleToken(token) => write!(f, "StaleToken({token})"),
-            Self::Released => f.write_str("Released"),
-            Self::Value(value) => write!(f, "Value({value})"),
-            Self::Absent => f.write_str("Absent"),
-        }
-    }
 }
 
 /// The server state of a [`FencedRegister`].

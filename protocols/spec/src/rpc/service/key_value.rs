@@ -1,10 +1,8 @@
 //! A key-value store with compare-and-set.
 
-use core::fmt;
-
 use alloc::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::text::Text;
 use sim_core::kernel::time::LocalTime;
 
@@ -15,13 +13,16 @@ use super::{FollowUp, Service};
 pub struct KeyValue;
 
 /// A request to the [`KeyValue`] service.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum KeyValueRequest {
     /// Reads the value and version of a key.
+    #[display("Get({_0})")]
     Get(Text),
     /// Sets a key to a value.
+    #[display("Put({_0}, {_1})")]
     Put(Text, Text),
     /// Sets a key to a value if the key still has the expected version.
+    #[display("CompareAndSet({key}, {version}, {value})")]
     CompareAndSet {
         /// The key to write.
         key: Text,
@@ -32,6 +33,7 @@ pub enum KeyValueRequest {
     },
     /// Updates a key with optimistic concurrency control. The client reads the key and then issues a compare-and-set.
     /// On a conflict, it backs off and retries both steps. A server treats this request as a [`KeyValueRequest::Get`].
+    #[display("Update({_0}, {_1})")]
     Update(Text, Text),
 }
 
@@ -46,43 +48,20 @@ impl KeyValueRequest {
     }
 }
 
-impl fmt::Display for KeyValueRequest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Get(key) => write!(f, "Get({key})"),
-            Self::Put(key, value) => write!(f, "Put({key}, {value})"),
-            Self::CompareAndSet {
-                key,
-                version,
-                value,
-            } => write!(f, "CompareAndSet({key}, {version}, {value})"),
-            Self::Update(key, value) => write!(f, "Update({key}, {value})"),
-        }
-    }
-}
-
 /// A reply from the [`KeyValue`] service.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum KeyValueReply {
     /// The current value and its version.
+    #[display("Value({_0}, {_1})")]
     Value(Text, u64),
     /// The key does not exist.
     Absent,
     /// The write succeeded. Contains the new version.
+    #[display("Stored({_0})")]
     Stored(u64),
     /// The compare-and-set failed because the version did not match. Contains the current version.
+    #[display("VersionMismatch({_0})")]
     VersionMismatch(u64),
-}
-
-impl fmt::Display for KeyValueReply {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Value(value, version) => write!(f, "Value({value}, {version})"),
-            Self::Absent => f.write_str("Absent"),
-            Self::Stored(version) => write!(f, "Stored({version})"),
-            Self::VersionMismatch(version) => write!(f, "VersionMismatch({version})"),
-        }
-    }
 }
 
 impl Service for KeyValue {

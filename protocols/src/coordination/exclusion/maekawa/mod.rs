@@ -18,9 +18,7 @@ mod requester;
 #[cfg(test)]
 mod tests;
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionRequest};
 
@@ -40,9 +38,10 @@ pub enum Bug {
 }
 
 /// A message between a requester and an arbiter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum Message {
     /// A requester asks for the arbiter's lock. The timestamp is the priority of the request.
+    #[display("Request @{_0}")]
     Request(LamportTime),
     /// The arbiter is now locked for the requester.
     Locked,
@@ -50,23 +49,12 @@ pub enum Message {
     Failed,
     /// The arbiter has received an older request, and asks the lock holder whether it has locked its whole quorum. The
     /// timestamp identifies the holder's request.
+    #[display("Inquire @{_0}")]
     Inquire(LamportTime),
     /// The requester cannot enter yet, and returns the lock in response to `Inquire`.
     Relinquish,
     /// The requester has exited the critical section.
     Release,
-}
-
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Message::Request(timestamp) => write!(f, "Request @{timestamp}"),
-            Message::Inquire(timestamp) => write!(f, "Inquire @{timestamp}"),
-            Message::Locked | Message::Failed | Message::Relinquish | Message::Release => {
-                fmt::Debug::fmt(self, f)
-            }
-        }
-    }
 }
 
 /// A process in Maekawa's algorithm. It acts as both a requester and an arbiter.

@@ -6,6 +6,7 @@ use core::fmt;
 
 use alloc::vec::Vec;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
@@ -13,7 +14,7 @@ use super::message::LeaderAndIsr;
 use crate::messaging::partitioned_log::store::{LogChange, LogStore};
 
 /// A change, tagged with the leader epoch in which it was made.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub struct JournalEntry {
     /// Leader epoch.
     pub epoch: u32,
@@ -30,7 +31,7 @@ pub struct Journal {
 }
 
 /// A write to the journal.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum JournalWrite {
     /// A new leader or ISR.
     LeaderAndIsr(LeaderAndIsr),

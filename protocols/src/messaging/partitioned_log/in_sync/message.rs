@@ -4,7 +4,7 @@ use core::fmt;
 
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 
@@ -16,7 +16,8 @@ pub type Message = Either<ClientMessage, ReplicationMessage>;
 
 /// The current leader and in-sync replicas (ISR), as decided by the controller. The ISR is the set of brokers that have
 /// every committed change.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
+#[derive(Default)]
 pub struct LeaderAndIsr {
     /// Leader epoch, which increases with every election.
     pub epoch: u32,
@@ -58,7 +59,7 @@ impl fmt::Display for LeaderAndIsr {
 }
 
 /// A message for replication or leader discovery.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload]
 pub enum ReplicationMessage {
     /// Broker to controller: a heartbeat.
     BrokerHeartbeat {

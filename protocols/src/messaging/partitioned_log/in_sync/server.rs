@@ -1,8 +1,6 @@
 //! A server process, which is either the controller or a broker.
 
-use core::fmt;
-
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::controller::Controller;
@@ -51,30 +49,20 @@ pub struct ServerSettings {
 }
 
 /// A timer of the controller or a broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum ServerTimer {
     /// The heartbeat interval elapsed. A broker sends a heartbeat and retries unanswered requests. The controller
     /// broadcasts the leader and ISR.
+    #[display("heartbeat")]
     Heartbeat,
     /// Controller: the given broker's session timed out.
+    #[display("broker n{} session timeout", _0.0)]
     BrokerSession(NodeId),
     /// Leader: a consumer's session timed out.
     ConsumerSession(SessionTimer),
     /// The flush interval elapsed, so buffered changes are written to disk.
+    #[display("flush")]
     Flush,
-}
-
-impl fmt::Display for ServerTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ServerTimer::Heartbeat => f.write_str("heartbeat"),
-            ServerTimer::Flush => f.write_str("flush"),
-            ServerTimer::BrokerSession(NodeId(broker)) => {
-                write!(f, "broker n{broker} session timeout")
-            }
-            ServerTimer::ConsumerSession(timer) => write!(f, "{timer}"),
-        }
-    }
 }
 
 /// The controller or a broker, over links with the guarantee `Q`.

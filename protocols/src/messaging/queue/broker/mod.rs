@@ -23,10 +23,9 @@ mod transient;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 use core::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
 
@@ -40,38 +39,29 @@ use crate::messaging::{
 use mirroring::MIRROR_INCARNATION_BASE;
 
 /// A timer of the queue broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[payload(Copy)]
 pub enum BrokerTimer {
     /// The visibility timeout of the message at the given offset elapsed.
+    #[display("message {_0} visibility timeout")]
     VisibilityTimeout(u64),
     /// The TTL of the oldest message elapsed.
+    #[display("expiry")]
     Expiry,
     /// The delivery delay of the message at the given offset elapsed.
+    #[display("message {_0} delivery delay")]
     DeliveryDelay(u64),
     /// The flush interval elapsed, so buffered changes are written to disk.
+    #[display("flush")]
     Flush,
     /// The broker sends heartbeats to consumers that hold messages.
+    #[display("heartbeat")]
     Heartbeat,
     /// The primary retransmits unacknowledged changes, or the mirror pings the primary.
+    #[display("mirror")]
     Mirror,
     /// The given consumer's long poll timed out without a message.
+    #[display("poll timeout n{}", _0.0)]
     PollTimeout(NodeId),
-}
-
-impl fmt::Display for BrokerTimer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            BrokerTimer::VisibilityTimeout(offset) => {
-                write!(f, "message {offset} visibility timeout")
-            }
-            BrokerTimer::Expiry => f.write_str("expiry"),
-            BrokerTimer::DeliveryDelay(offset) => write!(f, "message {offset} delivery delay"),
-            BrokerTimer::Flush => f.write_str("flush"),
-            BrokerTimer::Heartbeat => f.write_str("heartbeat"),
-            BrokerTimer::Mirror => f.write_str("mirror"),
-            BrokerTimer::PollTimeout(NodeId(node)) => write!(f, "poll timeout n{node}"),
-        }
-    }
 }
 
 /// A broker that hosts queues, over links with the guarantee `Q`.
