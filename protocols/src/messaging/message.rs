@@ -6,7 +6,7 @@ use core::fmt;
 use macros::payload;
 use spec::messaging::{MessageBody, MessageId, Publish, Replay};
 
-use super::transaction::TransactionMessage;
+use crate::coordination::atomic_commit::TransactionOutcome;
 
 /// A message to or from a producer.
 #[payload]
@@ -91,6 +91,31 @@ impl fmt::Display for ProducerMessage {
             ProducerMessage::DetailsRequest(id) => write!(f, "DetailsRequest{{{id}}}"),
             ProducerMessage::DetailsResponse(id, _) => write!(f, "DetailsResponse{{{id}}}"),
             ProducerMessage::Transaction { id, step } => step.fmt_with_id(*id, f),
+        }
+    }
+}
+
+/// A two-phase commit message between the coordinator and a participant.
+#[payload]
+pub enum TransactionMessage {
+    /// Coordinator to participant: requests a vote on the change that the enclosed event describes.
+    Prepare(Publish),
+    /// Participant to coordinator: the vote.
+    Vote(TransactionOutcome),
+    /// Coordinator to participant: the decision.
+    Decision(TransactionOutcome),
+    /// Participant to coordinator: the decision has been persisted.
+    Ack,
+}
+
+impl TransactionMessage {
+    /// Formats this message of transaction `id` for the trace.
+    fn fmt_with_id(&self, id: MessageId, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            TransactionMessage::Prepare(event) => write!(f, "Prepare{{{id} {}}}", event.key),
+            TransactionMessage::Vote(vote) => write!(f, "Vote{{{id} {vote}}}"),
+            TransactionMessage::Decision(decision) => write!(f, "Decision{{{id} {decision}}}"),
+            TransactionMessage::Ack => write!(f, "Ack{{{id}}}"),
         }
     }
 }

@@ -17,10 +17,9 @@ mod tests;
 mod transaction;
 mod version;
 
-pub use message::{ConfirmStatus, ProducerMessage};
-pub use outbox::{Outbox, OutboxWrite, PublishStrategy};
+pub use message::{ConfirmStatus, ProducerMessage, TransactionMessage};
+pub use outbox::{LockTable, Outbox, OutboxWrite, PublishStrategy};
 pub use producer::{Producer, ProducerSettings, SendTimer};
 pub use spec::messaging::*;
-pub use transaction::{LockTable, TransactionMessage};
 pub use version::UnknownVersionPolicy;
 pub(crate) use version::version;

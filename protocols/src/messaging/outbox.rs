@@ -10,10 +10,10 @@ use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
-use spec::messaging::{MessageId, Publish};
+use spec::messaging::{MessageId, ProducerId, Publish};
 
-use super::transaction::LockTable;
 use crate::coordination::atomic_commit::TransactionOutcome;
+use crate::seen::SeenSet;
 
 /// A strategy for publishing the event that describes a state change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -43,6 +43,33 @@ pub struct Outbox {
     pub decisions: BTreeMap<MessageId, TransactionOutcome>,
     /// Lock table, used if this process is the database.
     pub locks: LockTable,
+}
+
+/// The durable lock table of a database. Each in-doubt transaction locks the key that it changes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct LockTable {
+    /// Lock holder of each locked key.
+    pub(super) holders: BTreeMap<Text, MessageId>,
+    /// Transactions whose decision the database has applied.
+    finished_transactions: SeenSet<ProducerId>,
+}
+
+impl LockTable {
+    /// Locks `key` for a transaction that the database votes to commit.
+    pub(super) fn lock(&mut self, key: Text, id: MessageId) {
+        self.holders.insert(key, id);
+    }
+
+    /// Releases the lock of a decided transaction and records that the transaction has ended.
+    pub(super) fn unlock(&mut self, id: MessageId) {
+        self.holders.retain(|_, holder| *holder != id);
+        self.finished_transactions.insert_from(id.producer, id.seq);
+    }
+
+    pub(super) fn is_finished(&self, id: MessageId) -> bool {
+        self.finished_transactions
+            .contains_from(id.producer, id.seq)
+    }
 }
 
 /// A disk write of a producer.

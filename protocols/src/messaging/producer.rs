@@ -23,8 +23,8 @@ use spec::messaging::{
 };
 
 use super::message::ProducerMessage;
-use super::outbox::{Outbox, OutboxWrite, PublishStrategy};
-use super::transaction::{LockTable, TransactionState};
+use super::outbox::{LockTable, Outbox, OutboxWrite, PublishStrategy};
+use super::transaction::TransactionState;
 use crate::link::BatchConfig;
 
 /// The settings of a producer.

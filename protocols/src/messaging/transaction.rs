@@ -12,44 +12,15 @@
 //! while either participant is down.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
-use core::fmt;
 
-use macros::payload;
-use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
-use spec::messaging::{MessageEvent, MessageId, MessagingRequest, ProducerId, Publish};
+use spec::messaging::{MessageEvent, MessageId, MessagingRequest, Publish};
 
-use super::message::{ConfirmStatus, ProducerMessage};
+use super::message::{ConfirmStatus, ProducerMessage, TransactionMessage};
 use super::outbox::OutboxWrite;
 use super::producer::Producer;
 use crate::coordination::atomic_commit::TransactionOutcome;
-use crate::seen::SeenSet;
-
-/// A two-phase commit message between the coordinator and a participant.
-#[payload]
-pub enum TransactionMessage {
-    /// Coordinator to participant: requests a vote on the change that the enclosed event describes.
-    Prepare(Publish),
-    /// Participant to coordinator: the vote.
-    Vote(TransactionOutcome),
-    /// Coordinator to participant: the decision.
-    Decision(TransactionOutcome),
-    /// Participant to coordinator: the decision has been persisted.
-    Ack,
-}
-
-impl TransactionMessage {
-    /// Formats this message of transaction `id` for the trace.
-    pub(super) fn fmt_with_id(&self, id: MessageId, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TransactionMessage::Prepare(event) => write!(f, "Prepare{{{id} {}}}", event.key),
-            TransactionMessage::Vote(vote) => write!(f, "Vote{{{id} {vote}}}"),
-            TransactionMessage::Decision(decision) => write!(f, "Decision{{{id} {decision}}}"),
-            TransactionMessage::Ack => write!(f, "Ack{{{id}}}"),
-        }
-    }
-}
 
 /// The coordinator's state for one transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -58,33 +29,6 @@ pub(super) struct TransactionState {
     /// Participants that have responded in the current phase, with a vote to commit or an acknowledgment of the
     /// decision.
     responders: BTreeSet<NodeId>,
-}
-
-/// The durable lock table of a database. Each in-doubt transaction locks the key that it changes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct LockTable {
-    /// Lock holder of each locked key.
-    holders: BTreeMap<Text, MessageId>,
-    /// Transactions whose decision the database has applied.
-    finished_transactions: SeenSet<ProducerId>,
-}
-
-impl LockTable {
-    /// Locks `key` for a transaction that the database votes to commit.
-    pub(super) fn lock(&mut self, key: Text, id: MessageId) {
-        self.holders.insert(key, id);
-    }
-
-    /// Releases the lock of a decided transaction and records that the transaction has ended.
-    pub(super) fn unlock(&mut self, id: MessageId) {
-        self.holders.retain(|_, holder| *holder != id);
-        self.finished_transactions.insert_from(id.producer, id.seq);
-    }
-
-    fn is_finished(&self, id: MessageId) -> bool {
-        self.finished_transactions
-            .contains_from(id.producer, id.seq)
-    }
 }
 
 /// The coordinator role.

@@ -24,9 +24,9 @@ use super::counts::{KeyCount, KeyCounts};
 use super::group::{ConsumerGroups, Generation, GroupState, RebalanceProtocol};
 use super::message::{CommitMode, GroupMessage, Message};
 use super::offsets::OffsetReset;
-use super::partition::Partition;
+use super::partition::{LogRecord, Partition};
 use super::retention::Retention;
-use super::store::{LogChange, LogRecord, LogStore};
+use super::store::{LogChange, LogStore};
 use crate::messaging::{
     ConfirmStatus, Durability, IndicationOnly, MessageEvent, MessageId, Messaging, PartitionOffset,
     ProducerMessage, Publish, Replay, version,

@@ -25,7 +25,7 @@ use sim_core::kernel::random::Sampler;
 use super::counts::KeyCounts;
 use super::group::{ConsumerGroups, Generation, RebalanceProtocol};
 use super::message::{CommitMode, GroupMessage, Message};
-use super::store::LogRecord;
+use super::partition::LogRecord;
 use crate::messaging::{
     IndicationOnly, MessageEvent, MessageId, Messaging, PartitionOffset, ProducerMessage,
     UnknownVersionPolicy,

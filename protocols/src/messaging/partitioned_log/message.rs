@@ -8,7 +8,7 @@ use macros::payload;
 use sim_core::kernel::either::Either;
 
 use super::group::Generation;
-use super::store::LogRecord;
+use super::partition::LogRecord;
 use crate::messaging::{PartitionOffset, ProducerMessage};
 
 /// The point at which a consumer commits the offset of a batch.

@@ -3,11 +3,26 @@
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
+use macros::payload;
 use serde::{Deserialize, Serialize};
+use sim_core::kernel::text::Text;
 use sim_core::kernel::time::LocalTime;
 use sim_core::kernel::wire;
 
-use super::store::LogRecord;
+use crate::messaging::{MessageBody, MessageId};
+
+/// A record in the log.
+#[payload]
+pub struct LogRecord {
+    /// Message ID.
+    pub id: MessageId,
+    /// Record key.
+    pub key: Text,
+    /// Schema version, starting at 1. An old consumer release may not understand a newer version.
+    pub version: u32,
+    /// Payload, which is modeled only by its size.
+    pub body: MessageBody,
+}
 
 /// An append-only sequence of records, addressed by offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -9,7 +9,8 @@ use alloc::vec::Vec;
 use sim_core::kernel::prelude::*;
 
 use super::broker::Broker;
-use super::store::{LogChange, LogRecord};
+use super::partition::LogRecord;
+use super::store::LogChange;
 use crate::messaging::{MessageEvent, PartitionOffset, RemovalReason};
 
 /// The retention and compaction settings of a log.

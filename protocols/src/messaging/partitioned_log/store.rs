@@ -7,27 +7,13 @@ use core::fmt;
 use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::text::Text;
 
 use super::counts::{KeyCount, KeyCounts};
 use super::group::ConsumerGroups;
 use super::offsets::CommittedOffsets;
-use super::partition::Partition;
-use crate::messaging::{MessageBody, MessageId, PartitionOffset, ProducerId, Replay};
+use super::partition::{LogRecord, Partition};
+use crate::messaging::{MessageId, PartitionOffset, ProducerId, Replay};
 use crate::seen::SeenSet;
-
-/// A record in the log.
-#[payload]
-pub struct LogRecord {
-    /// Message ID.
-    pub id: MessageId,
-    /// Record key.
-    pub key: Text,
-    /// Schema version, starting at 1. An old consumer release may not understand a newer version.
-    pub version: u32,
-    /// Payload, which is modeled only by its size.
-    pub body: MessageBody,
-}
 
 /// The partitions, committed offsets and processing results of a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

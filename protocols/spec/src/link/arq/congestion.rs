@@ -9,6 +9,16 @@
 
 use sim_core::kernel::time::{LocalTime, SimDuration};
 
+/// The algorithm that limits the number of messages in flight to one receiver.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum CongestionControl {
+    /// No congestion control. Only the receive window limits the sender.
+    #[default]
+    Disabled,
+    /// A congestion window with slow start, additive increase and multiplicative decrease (Jacobson 1988).
+    Aimd,
+}
+
 /// The initial congestion window, in messages (RFC 6928).
 const INITIAL_CWND: u32 = 10;
 

@@ -31,6 +31,7 @@ use receive_window::Admission;
 use rtt::{JITTER_STEPS, with_jitter};
 use send_buffer::{SendBuffer, UnackedMessage};
 
+pub use congestion::CongestionControl;
 pub use frame::{Frame, TransmissionId, Watermark};
 pub use receive_window::{ReceiverState, WINDOW_SIZE};
 pub use rtt::Rto;
@@ -60,16 +61,6 @@ impl Default for RetransmissionConfig {
             congestion_control: CongestionControl::Disabled,
         }
     }
-}
-
-/// The algorithm that limits the number of messages in flight to one receiver.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum CongestionControl {
-    /// No congestion control. Only the receive window limits the sender.
-    #[default]
-    Disabled,
-    /// A congestion window with slow start, additive increase and multiplicative decrease (Jacobson 1988).
-    Aimd,
 }
 
 /// The default maximum length of the backlog, in messages.

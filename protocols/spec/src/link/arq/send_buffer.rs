@@ -4,8 +4,7 @@ use alloc::collections::VecDeque;
 
 use sim_core::kernel::time::{LocalTime, SimDuration};
 
-use super::CongestionControl;
-use super::congestion::CongestionState;
+use super::congestion::{CongestionControl, CongestionState};
 use super::frame::TransmissionId;
 use super::receive_window::WINDOW_SIZE;
 use super::rtt::RttEstimator;

@@ -8,7 +8,8 @@ use alloc::vec::Vec;
 use sim_core::kernel::invariant::{Invariant, LayerRef};
 use sim_core::kernel::prelude::*;
 
-use super::message::{LeaderAndIsr, Message, ReplicationMessage};
+use super::message::{Message, ReplicationMessage};
+use super::metadata::LeaderAndIsr;
 use crate::messaging::partitioned_log::captured::CapturedEffects;
 use crate::messaging::partitioned_log::message::Message as ClientMessage;
 

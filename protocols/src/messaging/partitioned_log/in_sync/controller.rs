@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 use sim_core::kernel::prelude::*;
 
 use super::journal::JournalWrite;
-use super::message::{LeaderAndIsr, ReplicationMessage};
+use super::message::ReplicationMessage;
+use super::metadata::LeaderAndIsr;
 use super::server::{IsrServer, ServerSettings, ServerTimer};
 
 /// The state of the controller.

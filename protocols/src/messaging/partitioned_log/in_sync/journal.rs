@@ -10,7 +10,7 @@ use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 
-use super::message::LeaderAndIsr;
+use super::metadata::LeaderAndIsr;
 use crate::messaging::partitioned_log::store::{LogChange, LogStore};
 
 /// A change, tagged with the leader epoch in which it was made.

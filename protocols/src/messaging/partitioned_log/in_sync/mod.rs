@@ -31,6 +31,7 @@ mod controller;
 mod journal;
 mod leader;
 mod message;
+mod metadata;
 mod replica;
 mod server;
 #[cfg(test)]
@@ -38,5 +39,6 @@ mod tests;
 
 pub use client::LeaderRouter;
 pub use journal::{Journal, JournalEntry, JournalWrite};
-pub use message::{LeaderAndIsr, Message, ReplicationMessage};
+pub use message::{Message, ReplicationMessage};
+pub use metadata::LeaderAndIsr;
 pub use server::{Acks, IsrServer, ServerSettings, ServerTimer};

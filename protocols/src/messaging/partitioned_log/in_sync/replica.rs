@@ -8,7 +8,8 @@ use sim_core::kernel::prelude::*;
 
 use super::journal::{Journal, JournalWrite};
 use super::leader::LeaderState;
-use super::message::{LeaderAndIsr, Message, ReplicationMessage};
+use super::message::{Message, ReplicationMessage};
+use super::metadata::LeaderAndIsr;
 use super::server::{IsrServer, ServerSettings, ServerTimer};
 use crate::messaging::partitioned_log::SessionTimer;
 
