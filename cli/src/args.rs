@@ -31,7 +31,7 @@ use crate::commands::trace::TraceArgs;
 use crate::commands::udp::{KeygenArgs, ReplayArgs, UdpCommand};
 use crate::commands::validate::ValidateArgs;
 use crate::commands::view::ViewArgs;
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::output::console::{ColorChoice, Console};
 
 /// Deterministic simulation testing for distributed systems.
@@ -164,9 +164,9 @@ pub fn exit_with_error(error: clap::Error) -> ! {
     exit_with_message(&format!("unknown command `{command}`: {hint}"))
 }
 
-fn exit_with_message(error: &str) -> ! {
-    Console::new(ColorChoice::Auto, false).eprintln(format_args!("error: {error}"));
-    exit(Exit::Usage.code())
+fn exit_with_message(message: &str) -> ! {
+    let out = Console::new(ColorChoice::Auto, false);
+    exit(out.report(Error::usage(message)).code())
 }
 
 /// Returns the program version and the model version. Builds with the same model version produce identical runs.

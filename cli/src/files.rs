@@ -8,6 +8,9 @@ use scenarios::format::{Sources, closest_match};
 use scenarios::library::LibraryFile;
 use scenarios::registry::Registry;
 
+use crate::error::Error;
+use crate::exit::Exit;
+
 /// Suffix of the directory that holds a scenario's minimized failures.
 pub const FAILURES_EXTENSION: &str = "failures";
 /// Maximum size of a scenario file.
@@ -17,8 +20,8 @@ const MAX_FILE_SIZE: u64 = 64 << 20;
 /// and duplicates are removed.
 ///
 /// # Errors
-/// Returns a message with the path that could not be read.
-pub fn find_scenario_files(registry: &Registry, paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
+/// Fails if a directory cannot be read.
+pub fn find_scenario_files(registry: &Registry, paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
     let mut scenario_files = Vec::new();
     for path in paths {
         if path.is_dir() {
@@ -65,17 +68,23 @@ pub fn no_scenarios_message(paths: &[PathBuf]) -> String {
     format!("no scenario files (*.ron) found in {}", paths.join(", "))
 }
 
-fn collect_scenario_files(dir: &Path, scenario_files: &mut Vec<PathBuf>) -> Result<(), String> {
-    let with_path = |error: io::Error| format!("{}: {error}", dir.display());
-    let entries: Result<Vec<_>, _> = fs::read_dir(dir).map_err(with_path)?.collect();
-    let mut paths: Vec<PathBuf> = entries
-        .map_err(with_path)?
-        .into_iter()
-        .map(|entry| entry.path())
-        .collect();
-    // Sort, because directory order depends on the file system.
+/// Returns the error of `check` and `validate` for paths that contain no scenario.
+pub fn nothing_to_check(paths: &[PathBuf]) -> Error {
+    let message = format!("nothing to check: {}", no_scenarios_message(paths));
+    Error::new(Exit::NothingToRun, message)
+}
+
+/// Returns the entries of a directory, sorted by name because directory order depends on the file system.
+pub fn sorted_entries(dir: &Path) -> Result<Vec<PathBuf>, Error> {
+    let paths: io::Result<Vec<PathBuf>> =
+        fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    let mut paths = paths.map_err(|error| Error::file(dir, error))?;
     paths.sort();
-    for path in paths {
+    Ok(paths)
+}
+
+fn collect_scenario_files(dir: &Path, scenario_files: &mut Vec<PathBuf>) -> Result<(), Error> {
+    for path in sorted_entries(dir)? {
         // Skip symbolic links, which can form cycles, and the resolved scenarios in run directories, which are
         // outputs.
         let is_resolved_scenario = path
@@ -104,8 +113,8 @@ fn collect_scenario_files(dir: &Path, scenario_files: &mut Vec<PathBuf>) -> Resu
 /// does not exist.
 ///
 /// # Errors
-/// Returns [`ReadError::InvalidContent`] for an invalid file and [`ReadError::Io`] for an I/O error.
-pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, ReadError> {
+/// Returns a usage error for a missing or invalid file, and an I/O error if reading fails.
+pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, Error> {
     let mut bytes = Vec::new();
     let name = path.display();
     let read_result = if path.as_os_str() == "-" {
@@ -119,15 +128,15 @@ pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, ReadErr
     match (read_result, find_in_library(registry, path)) {
         (Ok(_), _) => (),
         (Err(error), library_file) if error.kind() == io::ErrorKind::NotFound => {
-            let not_found_error = || ReadError::InvalidContent(not_found_message(registry, path));
+            let not_found_error = || Error::usage(not_found_message(registry, path));
             return library_file
                 .map(|file| file.text.to_owned())
                 .ok_or_else(not_found_error);
         }
-        (Err(error), _) => return Err(ReadError::Io(format!("{name}: {error}"))),
+        (Err(error), _) => return Err(Error::file(path, error)),
     }
     if bytes.len() as u64 > MAX_FILE_SIZE {
-        return Err(ReadError::InvalidContent(format!(
+        return Err(Error::usage(format!(
             "{name}: larger than {} MiB",
             MAX_FILE_SIZE >> 20
         )));
@@ -148,7 +157,7 @@ pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, ReadErr
             .chars()
             .count()
             + 1;
-        ReadError::InvalidContent(format!(
+        Error::usage(format!(
             "{name}:{line}:{column}: invalid UTF-8 (save the file as UTF-8)"
         ))
     })
@@ -183,11 +192,8 @@ fn not_found_message(registry: &Registry, path: &Path) -> String {
     )
 }
 
-/// An error while reading a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ReadError {
-    /// The content is invalid (exit code 2).
-    InvalidContent(String),
-    /// An I/O error (exit code 74).
-    Io(String),
+/// Returns the error for a saved scenario that this program cannot parse.
+pub fn unreadable_scenario(path: &Path) -> Error {
+    let message = "cannot read this scenario (was it run by a program with other protocols?)";
+    Error::usage(format!("{}: {message}", path.display()))
 }

@@ -13,6 +13,7 @@
 mod args;
 mod build_id;
 mod commands;
+mod error;
 mod event_filter;
 mod exit;
 mod files;
@@ -29,6 +30,7 @@ use std::thread;
 
 use args::{Cli, Command};
 use clap::{CommandFactory, Parser};
+use error::Error;
 use exit::Exit;
 use output::console::Console;
 use ron::Options;
@@ -110,7 +112,9 @@ pub fn main(registry: &Registry) -> ! {
 fn parse_and_run(registry: &Registry) -> ! {
     let cli = Cli::try_parse().unwrap_or_else(|error| args::exit_with_error(error));
     let out = Console::new(cli.color, cli.quiet);
-    let code = panics::catch_internal_errors(out, || parse_command(out, registry, &cli.command));
+    let code = panics::catch_internal_errors(out, || {
+        run_command(out, registry, &cli.command).unwrap_or_else(|error| out.report(error))
+    });
     exit(code.code())
 }
 
@@ -134,7 +138,7 @@ fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
     runs.into_iter().map(|run| (root, run)).collect()
 }
 
-fn parse_command(out: Console, registry: &Registry, command: &Command) -> Exit {
+fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<Exit, Error> {
     for (root, run) in stored_runs(command) {
         commands::bundle::verify_bundle(out, registry, root, run);
     }
@@ -167,7 +171,7 @@ fn parse_command(out: Console, registry: &Registry, command: &Command) -> Exit {
             let mut script = Vec::new();
             clap_complete::generate(*shell, &mut Cli::command(), "stormglass", &mut script);
             out.print(String::from_utf8_lossy(&script));
-            Exit::Success
+            Ok(Exit::Success)
         }
     }
 }

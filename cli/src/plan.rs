@@ -1,6 +1,6 @@
 //! Loads and validates all scenario files, variants and overrides before anything runs.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use scenarios::format::{
@@ -10,8 +10,9 @@ use scenarios::format::{
 use scenarios::registry::Registry;
 
 use crate::args::OverrideArgs;
+use crate::error::Error;
 use crate::exit::Exit;
-use crate::files::{self, ReadError};
+use crate::files;
 use crate::output::console::Console;
 
 /// A scenario or a variant that is about to run.
@@ -90,27 +91,22 @@ pub fn plan_runs(
     registry: &Registry,
     files: &[PathBuf],
     override_args: &OverrideArgs,
-) -> Result<(Sources, Vec<PlannedRun>), Exit> {
+) -> Result<(Sources, Vec<PlannedRun>), Error> {
     let mut sources = files::library_sources(registry);
     let (mut planned, mut errors) = (Vec::new(), 0_usize);
-    let paths = files::find_scenario_files(registry, files).map_err(|error| {
-        out.eprintln(format_args!("error: {error}"));
-        Exit::Io
-    })?;
+    let paths = files::find_scenario_files(registry, files)?;
     let overrides = register_overrides(&mut sources, override_args);
     let mut reported = Vec::new();
     for path in paths {
         let text = match files::read_scenario(registry, &path) {
             Ok(text) => text,
-            Err(ReadError::InvalidContent(error)) => {
-                out.eprintln(format_args!("error: {error}\n"));
+            Err(error) if error.exit == Exit::Usage => {
+                out.report(error);
+                out.eprintln("");
                 errors += 1;
                 continue;
             }
-            Err(ReadError::Io(error)) => {
-                out.eprintln(format_args!("error: {error}"));
-                return Err(Exit::Io);
-            }
+            Err(error) => return Err(error),
         };
         let file = sources.add(path.display().to_string(), text);
         let mut load = |sources: &mut Sources, variant: Option<String>| -> Vec<Variant> {
@@ -129,10 +125,7 @@ pub fn plan_runs(
             for diagnostic in diagnostics {
                 // The same error appears in every variant of a file.
                 if !reported.contains(&diagnostic) {
-                    out.eprintln(format_args!(
-                        "{}\n",
-                        render_diagnostic(sources, &diagnostic, diagnostic_style(out))
-                    ));
+                    print_diagnostic(out, sources, &diagnostic);
                     errors += usize::from(diagnostic.severity == Severity::Error);
                     reported.push(diagnostic);
                 }
@@ -157,22 +150,46 @@ pub fn plan_runs(
             }
         }
     }
-    match errors {
-        0 => {
-            let scenarios = planned.iter().map(|planned| &planned.scenario);
-            for scenario in scenarios.filter(|scenario| scenario.expect.is_empty()) {
-                out.note(format_args!(
+    if errors > 0 {
+        return Err(nothing_was_run(errors));
+    }
+    let scenarios = planned.iter().map(|planned| &planned.scenario);
+    for scenario in scenarios.filter(|scenario| scenario.expect.is_empty()) {
+        out.note(format_args!(
                     "warning: {}: the scenario has no `expect`, so it cannot fail (see `{} list properties`)",
                     scenario.name,
                     program_name()
                 ));
-            }
-            return Ok((sources, planned));
-        }
-        1 => out.eprintln("nothing was run: 1 error"),
-        n => out.eprintln(format_args!("nothing was run: {n} errors")),
     }
-    Err(Exit::Usage)
+    Ok((sources, planned))
+}
+
+/// Reads the one scenario or variant that a UDP node runs.
+pub fn plan_node(
+    out: Console,
+    registry: &Registry,
+    file: &Path,
+    override_args: &OverrideArgs,
+) -> Result<PlannedRun, Error> {
+    let (_, planned) = plan_runs(out, registry, &[file.to_owned()], override_args)?;
+    match <[PlannedRun; 1]>::try_from(planned) {
+        Ok([planned]) => Ok(planned),
+        Err(_) => Err(Error::usage("a node runs one scenario or one variant")),
+    }
+}
+
+/// Returns the error that follows the diagnostics of invalid scenarios.
+pub fn nothing_was_run(errors: usize) -> Error {
+    let plural = if errors == 1 { "" } else { "s" };
+    Error::unlabeled(
+        Exit::Usage,
+        format!("nothing was run: {errors} error{plural}"),
+    )
+}
+
+/// Prints a diagnostic with its source excerpt to standard error.
+pub fn print_diagnostic(out: Console, sources: &Sources, diagnostic: &Diagnostic) {
+    out.eprintln(render_diagnostic(sources, diagnostic, diagnostic_style(out)) + "\n");
 }
 
 /// Returns the style of diagnostics.

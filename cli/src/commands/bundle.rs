@@ -21,8 +21,8 @@ use serde_json::Value;
 use sim_core::trace::{MODEL_VERSION, format_fingerprint};
 
 use crate::build_id::build_id;
-use crate::commands::trace::classify_io_error;
 use crate::commands::view::{containing_run_dir, load_resolved_scenario};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
 use crate::output::console::Console;
@@ -48,22 +48,9 @@ pub struct BundleArgs {
 }
 
 /// Writes a run and its input files to a bundle.
-pub fn bundle(out: Console, registry: &Registry, args: &BundleArgs) -> Exit {
-    match build_archive(registry, args) {
-        Ok((path, bytes)) => write_file(out, &path, &bytes, args.force),
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            exit
-        }
-    }
-}
-
-fn build_archive(
-    registry: &Registry,
-    args: &BundleArgs,
-) -> Result<(PathBuf, Vec<u8>), (String, Exit)> {
-    let (_, path) = run_directory::read(&args.runs, &args.run, run_directory::RESULT)
-        .map_err(classify_io_error)?;
+pub fn bundle(out: Console, registry: &Registry, args: &BundleArgs) -> Result<Exit, Error> {
+    let (_, path) =
+        run_directory::read(&args.runs, &args.run, run_directory::RESULT).map_err(Error::read)?;
     let dir = containing_run_dir(&args.runs, &path);
     let output = args
         .output
@@ -77,14 +64,11 @@ fn build_archive(
             "{}: a bundle's file name must end in `.zip`",
             output.display()
         );
-        return Err((error, Exit::Usage));
+        return Err(Error::usage(error));
     }
     let path = dir.join(run_directory::RESOLVED);
-    let Some(scenario) = load_resolved_scenario(registry, &path) else {
-        let message =
-            "cannot read this scenario (it may use a protocol that this build does not include)";
-        return Err((format!("{}: {message}", path.display()), Exit::Usage));
-    };
+    let scenario =
+        load_resolved_scenario(registry, &path).ok_or_else(|| files::unreadable_scenario(&path))?;
     let name = output.file_name().unwrap_or_default().to_string_lossy();
     let reproduce = format!("{} run {}", program_name(), shell_quote(&name));
     let versions = BundleManifest {
@@ -98,7 +82,8 @@ fn build_archive(
         &reproduce,
         &versions,
     );
-    Ok((output, archive.map_err(classify_io_error)?))
+    write_file(out, &output, &archive.map_err(Error::read)?, args.force)?;
+    Ok(Exit::Success)
 }
 
 /// Derives a name such as `split-lost-s1-3f05a3` from the path of a run directory.
@@ -222,10 +207,10 @@ pub fn rerun_fingerprint(registry: &Registry, dir: &Path) -> Option<String> {
 }
 
 /// Unpacks each bundle in `files` below `root`. Returns `files` with each bundle replaced by its scenario file.
-pub fn unpack_scenarios(root: &Path, files: &[PathBuf]) -> Result<Vec<PathBuf>, (String, Exit)> {
+pub fn unpack_scenarios(root: &Path, files: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
     let scenario = |file: &PathBuf| match is_bundle(file) {
         true => Ok(unpack(root, file)
-            .map_err(classify_io_error)?
+            .map_err(Error::read)?
             .join(run_directory::RESOLVED)),
         false => Ok(file.clone()),
     };

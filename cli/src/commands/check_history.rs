@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use scenarios::history::{self, HistoryReport, InitialValue};
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 
@@ -68,21 +69,15 @@ fn read_history_file(path: &Path) -> io::Result<String> {
 }
 
 /// Checks a history.
-pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Exit {
+pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Result<Exit, Error> {
     let path = args.history.display();
-    let text = match read_history_file(&args.history) {
-        Ok(text) => text,
-        Err(_) if args.history.is_dir() => {
-            out.eprintln(format_args!(
-                "error: {path} is a directory; expected an operation history in EDN or JSON"
-            ));
-            return Exit::Usage;
-        }
-        Err(error) => {
-            out.eprintln(format_args!("error: {path}: {error}"));
-            return Exit::Usage;
-        }
-    };
+    let text = read_history_file(&args.history).map_err(|error| {
+        Error::usage(if args.history.is_dir() {
+            format!("{path} is a directory; expected an operation history in EDN or JSON")
+        } else {
+            format!("{path}: {error}")
+        })
+    })?;
     let model = match args.model {
         Model::Register => history::Model::Register,
         Model::Queue => history::Model::Queue,
@@ -90,10 +85,9 @@ pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Exit {
         Model::Set => history::Model::Set,
     };
     if args.initial.is_some() && args.model != Model::Register {
-        out.eprintln(
-            "error: `--initial` applies only to `--model register`; the other models start empty",
-        );
-        return Exit::Usage;
+        let message =
+            "`--initial` applies only to `--model register`; the other models start empty";
+        return Err(Error::usage(message));
     }
     let options = history::Options {
         model,
@@ -104,16 +98,11 @@ pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Exit {
         }),
         memory: args.memory,
     };
-    let result = match history::check(&text, &options) {
-        Ok(result) => result,
-        Err(error) => {
-            out.eprintln(format_args!("error: {path}, {error}"));
-            return Exit::Usage;
-        }
-    };
+    let result = history::check(&text, &options)
+        .map_err(|error| Error::usage(format!("{path}, {error}")))?;
     let (report, exit) = format_verdict(&result);
     out.print(report);
-    exit
+    Ok(exit)
 }
 
 fn format_verdict(result: &HistoryReport) -> (String, Exit) {

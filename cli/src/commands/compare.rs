@@ -17,6 +17,7 @@ use viz::results::{ChartSpec, Results};
 use crate::args::{OverrideArgs, parse_integer, parse_positive};
 use crate::commands::plot;
 use crate::commands::sweep::{CompletedSweep, SweepArgs, run_to_completion};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::sweep_table::{
@@ -68,15 +69,12 @@ pub struct CompareArgs {
 }
 
 /// Runs the sweeps, prints the comparison and writes the chart.
-pub fn compare(out: Console, registry: &Registry, args: &CompareArgs) -> Exit {
-    let args = CompareArgs {
+pub fn compare(out: Console, registry: &Registry, args: &CompareArgs) -> Result<Exit, Error> {
+    let args = &CompareArgs {
         y: plot::column_name(registry, &args.y),
         ..args.clone()
     };
-    run_comparison(out, registry, &args).unwrap_or_else(|exit| exit)
-}
 
-fn run_comparison(out: Console, registry: &Registry, args: &CompareArgs) -> Result<Exit, Exit> {
     let mut sweeps = Vec::new();
     for file in &args.files {
         out.note(format_args!("note: {}", file.display()));
@@ -105,9 +103,9 @@ fn run_comparison(out: Console, registry: &Registry, args: &CompareArgs) -> Resu
     let loaded_results = sweeps.iter().map(|sweep| Results::read(&sweep.dir));
     let results: Vec<Results> = loaded_results
         .collect::<Result<_, _>>()
-        .map_err(|error| plot::report_error(out, registry, &error))?;
+        .map_err(|error| plot::results_error(registry, error))?;
     let chart = viz::results::compare(&results, &spec)
-        .map_err(|error| plot::report_error(out, registry, &error))?;
+        .map_err(|error| plot::results_error(registry, error))?;
     let names = viz::results::sweep_labels(&results);
     let protocols = sweeps.iter().zip(names);
     let protocols: Vec<ProtocolResults> = protocols
@@ -130,7 +128,8 @@ fn run_comparison(out: Console, registry: &Registry, args: &CompareArgs) -> Resu
     for sweep in &sweeps {
         out.print(format_args!("saved      {}\n", sweep.dir.display()));
     }
-    let plot_exit = plot::write_chart(out, &chart, args.dark, &args.output, args.force);
+    let result = plot::write_chart(out, &chart, args.dark, &args.output, args.force);
+    let plot_exit = result.map_or_else(|error| out.report(error), |()| Exit::Success);
     let exits = sweeps
         .iter()
         .map(|sweep| exit_for_sweep(&sweep.rows, &sweep.assertions));

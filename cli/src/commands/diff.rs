@@ -9,6 +9,7 @@ use sim_core::trace::{Trace, TraceEvent, first_difference};
 
 use crate::commands::trace::format_event;
 use crate::commands::view::{LoadedRun, load_run};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::{Console, Style, sanitize};
 
@@ -25,16 +26,9 @@ pub struct DiffArgs {
 }
 
 /// Prints the first event at which two runs differ, ignoring timing.
-pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Exit {
+pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Result<Exit, Error> {
     let load = |run| load_run(out, registry, &args.runs_dir, run).map(|(loaded_run, _)| loaded_run);
-    let runs = load(&args.first).and_then(|first| Ok((first, load(&args.second)?)));
-    let (first, second) = match runs {
-        Ok(runs) => runs,
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            return exit;
-        }
-    };
+    let (first, second) = (load(&args.first)?, load(&args.second)?);
     let traces = [&first.playback.trace, &second.playback.trace];
     let mut text = format!(
         "{}\n{}\n\n",
@@ -47,7 +41,7 @@ pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Exit {
         Some(pair) => format_difference(out, traces, pair, [&args.first, &args.second]),
     });
     out.print(text);
-    Exit::Success
+    Ok(Exit::Success)
 }
 
 fn format_title(out: Console, loaded_run: &LoadedRun) -> String {

@@ -16,7 +16,8 @@ use sim_core::trace::causes;
 
 use crate::commands::list;
 use crate::commands::show::{self, ShowArgs};
-use crate::commands::trace::{format_event, load_trace, missing_event_message};
+use crate::commands::trace::{format_event, load_trace, missing_event};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::{Console, wrap_words};
 use crate::output::reference::Reference;
@@ -33,30 +34,22 @@ pub struct ExplainArgs {
 }
 
 /// Prints the explanation of a query.
-pub fn explain(out: Console, registry: &Registry, args: &ExplainArgs) -> Exit {
+pub fn explain(out: Console, registry: &Registry, args: &ExplainArgs) -> Result<Exit, Error> {
     let query = args.query.as_str();
     let explanation = if let Some((run, event)) = query.rsplit_once('#') {
-        explain_event(out, args, run, event)
+        explain_event(out, args, run, event)?
     } else if query == "latest"
         || is_bundle(Path::new(query))
         || Path::new(query).join(run_directory::REPORT).exists()
     {
-        show::read_report(out, &show_args(args, query))
+        show::read_report(out, &show_args(args, query))?
     } else if let Some(code) = explain_error_code(query) {
-        code.map_err(|error| (error, Exit::Usage))
+        code.map_err(Error::usage)?
     } else {
-        explain_name(registry, query).map_err(|error| (error, Exit::Usage))
+        explain_name(registry, query).map_err(Error::usage)?
     };
-    match explanation {
-        Ok(text) => {
-            out.print(text);
-            Exit::Success
-        }
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            exit
-        }
-    }
+    out.print(explanation);
+    Ok(Exit::Success)
 }
 
 fn show_args(args: &ExplainArgs, run: &str) -> ShowArgs {
@@ -412,15 +405,14 @@ fn explain_event(
     args: &ExplainArgs,
     run: &str,
     event: &str,
-) -> Result<String, (String, Exit)> {
-    let usage = |error| (error, Exit::Usage);
+) -> Result<String, Error> {
     let event: u64 = event
         .parse()
-        .map_err(|_| usage(format!("`{event}` is not an event number")))?;
+        .map_err(|_| Error::usage(format!("`{event}` is not an event number")))?;
     let (header, trace, _) = load_trace(out, &args.runs_dir, run)?;
     let history = causes::causal_chain(&trace, event);
     if history.is_empty() {
-        return Err(usage(missing_event_message(&trace, event)));
+        return Err(missing_event(&trace, event));
     }
     let mut text = format!(
         "{}  seed {}  causal history of event {event}, oldest first, times in ms\n",

@@ -18,8 +18,9 @@ use crate::build_id::note_if_other_build;
 use crate::commands::bundle::default_file_stem;
 use crate::commands::plot::{PNG_SCALE, theme};
 use crate::commands::show::read_violations;
-use crate::commands::trace::{classify_io_error, load_trace, missing_event_message, stream_trace};
+use crate::commands::trace::{load_trace, missing_event, stream_trace};
 use crate::commands::view::{containing_run_dir, load_resolved_scenario, roles};
+use crate::error::Error;
 use crate::event_filter::EventFilter;
 use crate::exit::Exit;
 use crate::output::console::Console;
@@ -109,25 +110,19 @@ impl ExportFormat {
 }
 
 /// Exports a run.
-pub fn export(out: Console, registry: &Registry, args: &ExportArgs) -> Exit {
+pub fn export(out: Console, registry: &Registry, args: &ExportArgs) -> Result<Exit, Error> {
     // Streaming formats read the trace in chunks, so its length does not matter.
-    let result = match args.to {
+    match args.to {
         ExportFormat::Jsonl | ExportFormat::Csv if args.filter.why.is_none() => {
-            export_streaming(out, args)
+            export_streaming(out, args)?
         }
-        _ => export_loaded(out, registry, args),
-    };
-    match result {
-        Ok(()) => Exit::Success,
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            exit
-        }
+        _ => export_loaded(out, registry, args)?,
     }
+    Ok(Exit::Success)
 }
 
-fn export_streaming(out: Console, args: &ExportArgs) -> Result<(), (String, Exit)> {
-    let trace_file = open_trace(&args.runs, &args.run).map_err(classify_io_error)?;
+fn export_streaming(out: Console, args: &ExportArgs) -> Result<(), Error> {
+    let trace_file = open_trace(&args.runs, &args.run).map_err(Error::read)?;
     note_if_other_build(out, &trace_file.path);
     let mut target = Target::open(out, args, &trace_file.path)?;
     target.write(header_line(args.to))?;
@@ -142,11 +137,7 @@ fn export_streaming(out: Console, args: &ExportArgs) -> Result<(), (String, Exit
     target.finish()
 }
 
-fn export_loaded(
-    out: Console,
-    registry: &Registry,
-    args: &ExportArgs,
-) -> Result<(), (String, Exit)> {
+fn export_loaded(out: Console, registry: &Registry, args: &ExportArgs) -> Result<(), Error> {
     let (header, mut trace, path) = load_trace(out, &args.runs, &args.run)?;
     let scenario = load_resolved_scenario(
         registry,
@@ -172,7 +163,7 @@ fn candidate_events<'t>(
     args: &ExportArgs,
     header: &TraceHeader,
     trace: &'t Trace,
-) -> Result<(Vec<&'t TraceEvent>, String), (String, Exit)> {
+) -> Result<(Vec<&'t TraceEvent>, String), Error> {
     let violations = read_violations(&args.runs, &args.run);
     let first_violation = violations.iter().map(|violation| violation.event);
     let first_violation = first_violation
@@ -182,7 +173,7 @@ fn candidate_events<'t>(
         return Ok((trace.events.iter().collect(), header.name.clone()));
     };
     if trace.get(event).is_none() {
-        return Err((missing_event_message(trace, event), Exit::Usage));
+        return Err(missing_event(trace, event));
     }
     if args.filter.why.is_none() {
         out.note("note: showing only the causes of the violation (--all shows the whole run)");
@@ -211,12 +202,12 @@ fn render(
     trace: &Trace,
     selected: &[&TraceEvent],
     title: String,
-) -> Result<Vec<u8>, (String, Exit)> {
+) -> Result<Vec<u8>, Error> {
     let count = selected.len();
     let hint = "filter them with --causes-of, --nodes, --kinds, --from and --until, or use `stormglass view`";
     let too_many_events_error = |limit: &str| {
         let error = format!("{count} events are too many for {limit}: {hint}");
-        Err((error, Exit::Usage))
+        Err(Error::usage(error))
     };
     let text = match args.to {
         ExportFormat::Svg | ExportFormat::Png if count > space_time::EVENTS_MAX => {
@@ -324,22 +315,22 @@ enum Target {
 
 impl Target {
     /// Opens the destination. `trace` is the path of the exported trace.
-    fn open(out: Console, args: &ExportArgs, trace: &Path) -> Result<Target, (String, Exit)> {
+    fn open(out: Console, args: &ExportArgs, trace: &Path) -> Result<Target, Error> {
         let path = args.output.clone();
         let path = path.unwrap_or_else(|| default_output(args, trace));
         if path.as_os_str() == "-" {
             if out.is_terminal() && !args.to.is_text() {
                 let error = "cannot write this format to a terminal; use `-o FILE`";
-                return Err((error.to_owned(), Exit::Usage));
+                return Err(Error::usage(error));
             }
             return Ok(Target::Stdout(out));
         }
         check_overwrite(&path, args.force)?;
-        let file = File::create(&path).map_err(|error| io_failure(&path, &error))?;
+        let file = File::create(&path).map_err(|error| Error::file(&path, error))?;
         Ok(Target::File(out, BufWriter::new(file), path))
     }
 
-    fn write(&mut self, bytes: &[u8]) -> Result<(), (String, Exit)> {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
         match self {
             Target::Stdout(out) => {
                 out.write_bytes(bytes);
@@ -347,21 +338,17 @@ impl Target {
             }
             Target::File(_, file, path) => file
                 .write_all(bytes)
-                .map_err(|error| io_failure(path, &error)),
+                .map_err(|error| Error::file(path, error)),
         }
     }
 
-    fn finish(self) -> Result<(), (String, Exit)> {
+    fn finish(self) -> Result<(), Error> {
         if let Target::File(out, mut file, path) = self {
-            file.flush().map_err(|error| io_failure(&path, &error))?;
+            file.flush().map_err(|error| Error::file(&path, error))?;
             out.print(format_args!("saved      {}\n", path.display()));
         }
         Ok(())
     }
-}
-
-fn io_failure(path: &Path, error: &std::io::Error) -> (String, Exit) {
-    (format!("{}: {error}", path.display()), Exit::Io)
 }
 
 /// Returns the default file name, such as `split-lost-s1-3f05a3.svg`.

@@ -11,6 +11,7 @@ use scenarios::registry::Registry;
 use sim_core::kernel::property::{PropertyInfo, PropertyKind};
 
 use crate::commands::export::ExportFormat;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::reference::Reference;
@@ -61,7 +62,7 @@ pub enum Category {
 }
 
 /// Prints one category.
-pub fn list(out: Console, registry: &Registry, args: &ListArgs) -> Exit {
+pub fn list(out: Console, registry: &Registry, args: &ListArgs) -> Result<Exit, Error> {
     let reference = Reference::new(registry);
     let verbose = args.verbose;
     let layout = TableLayout {
@@ -90,7 +91,7 @@ pub fn list(out: Console, registry: &Registry, args: &ListArgs) -> Exit {
         Category::Formats => format_export_formats(layout),
     };
     out.print(text);
-    Exit::Success
+    Ok(Exit::Success)
 }
 
 /// Lists the built-in scenarios by directory, each with its description.

@@ -1,14 +1,15 @@
 //! `stormglass merge`: combines the shards of a sweep.
 
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenarios::storage::run_directory;
 use scenarios::sweep::{self, BuildSelection, MergedSweep, RunRow, ShardError};
 
+use crate::error::Error;
 use crate::exit::Exit;
+use crate::files::sorted_entries;
 use crate::output::console::Console;
 use crate::output::sweep_table;
 
@@ -33,32 +34,20 @@ pub struct MergeArgs {
 }
 
 /// Merges the shards.
-pub fn merge(out: Console, args: &MergeArgs) -> Exit {
-    let shards = match read_shards(&args.shards) {
-        Ok(shards) => shards,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Io;
-        }
-    };
+pub fn merge(out: Console, args: &MergeArgs) -> Result<Exit, Error> {
+    let shards = read_shards(&args.shards)?;
     let builds = if args.mixed_builds {
         BuildSelection::Mixed
     } else {
         BuildSelection::Same
     };
-    let merged = match sweep::merge(&shards, builds) {
-        Ok(Some(merged)) => merged,
-        Ok(None) => {
-            out.eprintln(
-                "error: no shard files found (`stormglass sweep --shard i/n` writes them)",
-            );
-            return Exit::NothingToRun;
-        }
-        Err(conflict) => return report_conflict(out, conflict),
+    let Some(merged) = sweep::merge(&shards, builds)? else {
+        let message = "no shard files found (`stormglass sweep --shard i/n` writes them)";
+        return Err(Error::new(Exit::NothingToRun, message));
     };
     if merged.missing.is_empty() {
         if args.missing {
-            return Exit::Success;
+            return Ok(Exit::Success);
         }
         let dir = args.runs_dir.join(sweep::directory(&merged.description));
         let reproduce = |row: &RunRow| {
@@ -68,8 +57,9 @@ pub fn merge(out: Console, args: &MergeArgs) -> Exit {
                 row.id()
             )
         };
-        let exit =
+        let result =
             write_and_print_results(out, &dir, &args.runs_dir, &merged, 0, args.json, &reproduce);
+        let exit = result.unwrap_or_else(|error| out.report(error));
         let shard_paths = shards
             .iter()
             .filter_map(|(name, _)| Path::new(name).parent());
@@ -78,38 +68,36 @@ pub fn merge(out: Console, args: &MergeArgs) -> Exit {
         if let Err(error) = sweep::copy_examples(&dir, &shard_paths, &merged.rows) {
             out.note(format_args!("note: cannot save the example runs: {error}"));
         }
-        return exit;
+        return Ok(exit);
     }
     if args.missing {
         for id in &merged.missing {
             out.print(format_args!("{id}\n"));
         }
-    } else {
-        out.eprintln(format_args!(
-            "error: {} of {} runs are missing (--missing lists them, for `stormglass sweep FILE --only LIST`)",
-            merged.missing.len(),
-            merged.description.runs
-        ));
+        return Ok(Exit::Inconclusive);
     }
-    Exit::Inconclusive
+    let message = format!(
+        "{} of {} runs are missing (--missing lists them, for `stormglass sweep FILE --only LIST`)",
+        merged.missing.len(),
+        merged.description.runs
+    );
+    Err(Error::new(Exit::Inconclusive, message))
 }
 
-fn read_shards(paths: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, String> {
+fn read_shards(paths: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Error> {
     let mut shards = Vec::new();
     for path in paths {
         if path.is_dir() {
             read_recursively(path, &mut shards)?;
         } else {
-            let name = path.display().to_string();
-            let bytes = fs::read(path).map_err(|error| format!("{name}: {error}"))?;
-            shards.push((name, bytes));
+            shards.push(read_shard(path)?);
         }
     }
     Ok(shards)
 }
 
 /// Finds shard files recursively, without following symbolic links.
-fn read_recursively(dir: &Path, shards: &mut Vec<(String, Vec<u8>)>) -> Result<(), String> {
+fn read_recursively(dir: &Path, shards: &mut Vec<(String, Vec<u8>)>) -> Result<(), Error> {
     shards.extend(read_shard_files(dir)?);
     for path in sorted_entries(dir)? {
         if path.is_dir() && !path.is_symlink() {
@@ -117,16 +105,6 @@ fn read_recursively(dir: &Path, shards: &mut Vec<(String, Vec<u8>)>) -> Result<(
         }
     }
     Ok(())
-}
-
-/// Returns the entries of a directory, sorted by name.
-fn sorted_entries(dir: &Path) -> Result<Vec<PathBuf>, String> {
-    let with_path = |error: io::Error| format!("{}: {error}", dir.display());
-    let entries = fs::read_dir(dir).map_err(with_path)?;
-    let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| Ok(entry?.path())).collect();
-    let mut paths = paths.map_err(with_path)?;
-    paths.sort();
-    Ok(paths)
 }
 
 /// Writes the result files of a complete sweep and prints its table.
@@ -138,19 +116,13 @@ pub fn write_and_print_results(
     reused_runs: usize,
     json: bool,
     reproduce: &dyn Fn(&RunRow) -> String,
-) -> Exit {
+) -> Result<Exit, Error> {
     let MergedSweep {
         description, rows, ..
     } = merged;
     let results = sweep::write_results(dir, merged)
-        .and_then(|results| run_directory::update_latest(root, dir).map(|()| results));
-    let results = match results {
-        Ok(results) => results,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Io;
-        }
-    };
+        .and_then(|results| run_directory::update_latest(root, dir).map(|()| results))
+        .map_err(Error::io)?;
     if json {
         let mut document = results.document;
         document["schema"] = "stormglass.sweep/1".into();
@@ -183,34 +155,34 @@ pub fn write_and_print_results(
             ));
         }
     }
-    sweep_table::exit_for_sweep(rows, &results.assertions)
+    Ok(sweep_table::exit_for_sweep(rows, &results.assertions))
 }
 
 /// Reads the shard files of a directory, sorted by name.
-pub fn read_shard_files(dir: &Path) -> Result<Vec<(String, Vec<u8>)>, String> {
+pub fn read_shard_files(dir: &Path) -> Result<Vec<(String, Vec<u8>)>, Error> {
     let is_shard_file = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         name.starts_with("part-") && name.ends_with(".jsonl")
     };
-    let read_shard = |path: PathBuf| {
-        let name = path.display().to_string();
-        let bytes = fs::read(&path).map_err(|error| format!("{name}: {error}"))?;
-        Ok((name, bytes))
-    };
-    let paths = sorted_entries(dir)?.into_iter();
-    paths.filter(is_shard_file).map(read_shard).collect()
+    let paths = sorted_entries(dir)?.into_iter().filter(is_shard_file);
+    paths.map(|path| read_shard(&path)).collect()
 }
 
-/// Reports why shards conflict.
-pub fn report_conflict(out: Console, conflict: ShardError) -> Exit {
-    let (text, exit) = match conflict {
-        ShardError::Incompatible(text) => (text, Exit::Usage),
-        ShardError::BuildMismatch(builds) => (mixed_builds_message(&builds), Exit::Usage),
-        ShardError::ConflictingResults(text) => (text, Exit::Nondeterminism),
-        ShardError::Io(text) => (text, Exit::Io),
-    };
-    out.eprintln(format_args!("error: {text}"));
-    exit
+/// Returns the name and content of a shard file.
+fn read_shard(path: &Path) -> Result<(String, Vec<u8>), Error> {
+    let bytes = fs::read(path).map_err(|error| Error::file(path, error))?;
+    Ok((path.display().to_string(), bytes))
+}
+
+impl From<ShardError> for Error {
+    fn from(error: ShardError) -> Error {
+        match error {
+            ShardError::Incompatible(text) => Error::usage(text),
+            ShardError::BuildMismatch(builds) => Error::usage(mixed_builds_message(&builds)),
+            ShardError::ConflictingResults(text) => Error::new(Exit::Nondeterminism, text),
+            ShardError::Io(text) => Error::io(text),
+        }
+    }
 }
 
 /// Maximum number of shards that are listed per build.

@@ -21,8 +21,7 @@ use sim_core::trace::{TraceEvent, TraceEventKind, TraceSink};
 use viz::view;
 use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
 
-use crate::commands::trace::classify_io_error;
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::files;
 
 /// Number of points per series.
@@ -31,28 +30,25 @@ const POINTS: u64 = 120;
 /// File name of the table in a run directory.
 const CSV_FILE: &str = "over-time.csv";
 
-type CommandError = (String, Exit);
-
 /// Builds the chart, and writes a table of the values into each run directory.
 pub fn build_chart(
     registry: &Registry,
     root: &Path,
     runs: &[String],
     requested: &[String],
-) -> Result<Chart, CommandError> {
+) -> Result<Chart, Error> {
     let (mut values, mut shades, mut notes) = (Vec::new(), Vec::new(), Vec::new());
     let mut axis: Option<(String, Unit)> = None;
     let mut names = Vec::new();
     for run in runs {
         let (text, path) =
-            run_directory::read(root, run, run_directory::RESOLVED).map_err(classify_io_error)?;
+            run_directory::read(root, run, run_directory::RESOLVED).map_err(Error::read)?;
         let mut sources = files::library_sources(registry);
         let source = sources.add(path.display().to_string(), text);
         let read_result = read(&sources, source, &Overrides::default(), registry.entries());
-        let Some(mut scenario) = read_result.scenario else {
-            let message = "cannot read this scenario (it may use a protocol that this build does not include)";
-            return Err((format!("{}: {message}", path.display()), Exit::Usage));
-        };
+        let mut scenario = read_result
+            .scenario
+            .ok_or_else(|| files::unreadable_scenario(&path))?;
         let expressions = parse_metrics(&scenario, requested)?;
         let metric_names = expressions
             .iter()
@@ -82,7 +78,7 @@ pub fn build_chart(
             if *known != unit {
                 let error =
                     format!("{label} and {text} have different units; plot them separately");
-                return Err((error, Exit::Usage));
+                return Err(Error::usage(error));
             }
             let name = match (runs.len(), requested.len()) {
                 (1, 1) => String::new(),
@@ -123,10 +119,9 @@ pub fn build_chart(
 fn parse_metrics(
     scenario: &Scenario,
     requested: &[String],
-) -> Result<Vec<(MetricExpr, MetricInfo)>, CommandError> {
+) -> Result<Vec<(MetricExpr, MetricInfo)>, Error> {
     let known: Vec<MetricInfo> = metrics::available_metrics(scenario.protocol.metrics()).collect();
-    let expression =
-        |text: &String| MetricExpr::parse(text, &known).map_err(|error| (error, Exit::Usage));
+    let expression = |text: &String| MetricExpr::parse(text, &known).map_err(Error::usage);
     requested.iter().map(expression).collect()
 }
 
@@ -135,7 +130,7 @@ fn parse_metrics(
 pub fn time_series(
     scenario: &mut Scenario,
     requested: &[String],
-) -> Result<Vec<view::MetricSeries>, CommandError> {
+) -> Result<Vec<view::MetricSeries>, Error> {
     let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
     let mut names = requested.to_vec();
     names.extend(enabled.filter_map(|assertion| match &assertion.kind {

@@ -13,6 +13,7 @@ use viz::{Chart, Scale, Theme};
 use crate::build_id::build_id;
 use crate::commands::over_time;
 use crate::commands::trace::load_trace;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::write::write_file;
@@ -82,35 +83,33 @@ pub struct PlotArgs {
 pub const PNG_SCALE: u32 = 2;
 
 /// Draws one chart.
-pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Exit {
-    if !args.over_time.is_empty() {
+pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Result<Exit, Error> {
+    let chart = if !args.over_time.is_empty() {
         let runs = args
             .results
             .iter()
             .map(|run| run.to_string_lossy().into_owned());
         let runs: Vec<String> = runs.collect();
-        return match over_time::build_chart(registry, &args.runs, &runs, &args.over_time) {
-            Ok(chart) => write_chart(out, &chart, args.dark, &args.output, args.force),
-            Err((error, exit)) => {
-                out.eprintln(format_args!("error: {error}"));
-                exit
-            }
-        };
-    }
-    if args.spread || args.latency {
-        return plot_runs(out, args);
-    }
-    let result = read_results(out, &args.results, &args.runs)
-        .and_then(|results| build_chart(registry, &results, args));
-    let chart = match result {
-        Ok(chart) => chart,
-        Err(error) => return report_error(out, registry, &error),
+        over_time::build_chart(registry, &args.runs, &runs, &args.over_time)?
+    } else if args.spread || args.latency {
+        build_trace_chart(out, args)?
+    } else {
+        read_results(out, &args.results, &args.runs)
+            .and_then(|results| build_chart(registry, &results, args))
+            .map_err(|error| results_error(registry, error))?
     };
-    write_chart(out, &chart, args.dark, &args.output, args.force)
+    write_chart(out, &chart, args.dark, &args.output, args.force)?;
+    Ok(Exit::Success)
 }
 
 /// Writes a chart in the format that the file extension selects.
-pub fn write_chart(out: Console, chart: &Chart, dark: bool, path: &Path, force: bool) -> Exit {
+pub fn write_chart(
+    out: Console,
+    chart: &Chart,
+    dark: bool,
+    path: &Path,
+    force: bool,
+) -> Result<(), Error> {
     let theme = theme(dark);
     let bytes = if is_png(path) {
         chart.png(theme, PNG_SCALE)
@@ -177,37 +176,23 @@ pub fn column_name(registry: &Registry, requested: &str) -> String {
 }
 
 /// Builds a chart from the traces of runs.
-fn plot_runs(out: Console, args: &PlotArgs) -> Exit {
+fn build_trace_chart(out: Console, args: &PlotArgs) -> Result<Chart, Error> {
     let mut traces = Vec::new();
     for run in &args.results {
-        match load_trace(out, &args.runs, &run.to_string_lossy()) {
-            Ok((header, trace, _)) => traces.push((header, trace)),
-            Err((error, exit)) => {
-                out.eprintln(format_args!("error: {error}"));
-                return exit;
-            }
-        }
+        let (header, trace, _) = load_trace(out, &args.runs, &run.to_string_lossy())?;
+        traces.push((header, trace));
     }
     let mut labeled_traces: Vec<LabeledTrace<'_>> = Vec::new();
     for (header, trace) in &traces {
         let name = format!("{} {}", header.name, header.params);
         labeled_traces.push((name.trim().to_owned(), trace));
     }
-    let chart = if args.spread {
+    if args.spread {
         runs::dissemination_chart(&labeled_traces, args.round.map(SimDuration::as_nanos))
+            .ok_or_else(|| Error::usage("no delivery was recorded in these runs"))
     } else {
-        runs::latency_chart(&labeled_traces)
-    };
-    match chart {
-        Some(chart) => write_chart(out, &chart, args.dark, &args.output, args.force),
-        None => {
-            out.eprintln(if args.spread {
-                "error: no delivery was recorded in these runs"
-            } else {
-                "error: cannot plot latency: no request in these runs led to a delivery on another node"
-            });
-            Exit::Usage
-        }
+        let message = "cannot plot latency: no request in these runs led to a delivery on another node";
+        runs::latency_chart(&labeled_traces).ok_or_else(|| Error::usage(message))
     }
 }
 
@@ -258,31 +243,24 @@ fn build_chart(
     combined_chart(results, &spec)
 }
 
-/// Reports why a chart cannot be drawn.
-pub fn report_error(out: Console, registry: &Registry, error: &ResultsError) -> Exit {
+/// Returns the error for results that cannot be plotted, with a hint if the cause is a common mistake.
+pub fn results_error(registry: &Registry, error: ResultsError) -> Error {
     let program = plan::program_name();
-    match error {
+    match &error {
         ResultsError::File { path, .. } if path.parent().is_some_and(Path::is_file) => {
             let file = path.parent().unwrap_or(path).display();
-            out.eprintln(format_args!(
-                "error: {file} is a file; expected the result directory of `{program} sweep {file}`"
-            ));
-            return Exit::Usage;
+            Error::usage(format!(
+                "{file} is a file; expected the result directory of `{program} sweep {file}`"
+            ))
         }
-        ResultsError::NoColumn { requested, .. } => {
-            if let Some(metric) = metric_of_column(registry, requested) {
-                out.eprintln(format_args!(
-                    "error: `{metric}` was not measured in this sweep; use `{program} sweep .. --measure {metric}`"
-                ));
-                return Exit::Usage;
-            }
-        }
-        _ => (),
-    }
-    out.eprintln(format_args!("error: {error}"));
-    match error {
-        ResultsError::File { .. } => Exit::Io,
-        _ => Exit::Usage,
+        ResultsError::File { .. } => Error::io(error),
+        ResultsError::NoColumn { requested, .. } => match metric_of_column(registry, requested) {
+            Some(metric) => Error::usage(format!(
+                "`{metric}` was not measured in this sweep; use `{program} sweep .. --measure {metric}`"
+            )),
+            None => Error::usage(error),
+        },
+        _ => Error::usage(error),
     }
 }
 

@@ -10,9 +10,10 @@ use scenarios::sweep::{RunRow, SweepPoint, example_path, group_by_point};
 use viz::report::{PointLinks, RunLinks, Section, render_html};
 use viz::results::{ChartSpec, Results, ResultsError};
 
-use crate::commands::plot::{column_name, combined_chart, read_results, report_error, x_column};
+use crate::commands::plot::{column_name, combined_chart, read_results, results_error, x_column};
 use crate::commands::run_index::{self, is_runs_directory};
 use crate::commands::view::render_scenario;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::write::write_file;
@@ -50,7 +51,7 @@ const VIEWER_DIR: &str = "report.runs";
 const MAX_EVENTS: f64 = 50_000.0;
 
 /// Writes a report with one chart per metric.
-pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Exit {
+pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Result<Exit, Error> {
     if let [dir] = args.results.as_slice()
         && is_runs_directory(dir)
     {
@@ -59,10 +60,7 @@ pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Exit {
     let loaded = read_results(out, &args.results, &args.runs);
     let loaded =
         loaded.and_then(|results| Ok((build_sections(registry, &results, args)?, results)));
-    let (sections, results) = match loaded {
-        Ok(loaded) => loaded,
-        Err(error) => return report_error(out, registry, &error),
-    };
+    let (sections, results) = loaded.map_err(|error| results_error(registry, error))?;
     let viewer_dir = args.output.with_file_name(VIEWER_DIR);
     let dirs = args.results.iter().map(|dir| match dir.to_str() {
         Some("latest") => scenarios::storage::run_directory::latest(&args.runs),
@@ -76,14 +74,8 @@ pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Exit {
     });
     let runs = examples
         .map(|examples| examples.write_viewers())
-        .collect::<io::Result<Vec<_>>>();
-    let runs = match runs {
-        Ok(runs) => runs,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Io;
-        }
-    };
+        .collect::<io::Result<Vec<_>>>()
+        .map_err(Error::io)?;
     let names: Vec<String> = args
         .results
         .iter()
@@ -95,25 +87,26 @@ pub fn report(out: Console, registry: &Registry, args: &ReportArgs) -> Exit {
         &sections,
         &runs,
     );
-    write_file(out, &args.output, html.as_bytes(), args.force)
+    write_file(out, &args.output, html.as_bytes(), args.force)?;
+    Ok(Exit::Success)
 }
 
-fn report_runs(out: Console, registry: &Registry, dir: &Path, args: &ReportArgs) -> Exit {
+fn report_runs(
+    out: Console,
+    registry: &Registry,
+    dir: &Path,
+    args: &ReportArgs,
+) -> Result<Exit, Error> {
     if args.x.is_some() || args.by.is_some() || !args.metrics.is_empty() {
-        out.eprintln("error: -x, -y and --by apply to sweeps, but this is a directory of runs");
-        return Exit::Usage;
+        return Err(Error::usage(
+            "-x, -y and --by apply to sweeps, but this is a directory of runs",
+        ));
     }
     let viewer_dir = args.output.with_file_name(VIEWER_DIR);
-    match run_index::index_runs(out, registry, dir, (&viewer_dir, VIEWER_DIR), MAX_EVENTS) {
-        Ok(runs) => {
-            let html = render_html("Stormglass", "", &[], &[runs]);
-            write_file(out, &args.output, html.as_bytes(), args.force)
-        }
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            exit
-        }
-    }
+    let runs = run_index::index_runs(out, registry, dir, (&viewer_dir, VIEWER_DIR), MAX_EVENTS)?;
+    let html = render_html("Stormglass", "", &[], &[runs]);
+    write_file(out, &args.output, html.as_bytes(), args.force)?;
+    Ok(Exit::Success)
 }
 
 fn build_sections(

@@ -17,6 +17,7 @@ use crate::args::{OverrideArgs, parse_size};
 use crate::build_id::build_id;
 use crate::commands::bundle;
 use crate::commands::seeds::{SeedSearchResult, Seeds, find_failing_seed};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
@@ -84,18 +85,9 @@ impl RunArgs {
 }
 
 /// Runs scenarios.
-pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Exit {
-    let files = match bundle::unpack_scenarios(&args.runs_dir, &args.files) {
-        Ok(files) => files,
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            return exit;
-        }
-    };
-    let (mut sources, mut planned) = match plan_runs(out, registry, &files, &args.overrides) {
-        Ok(planned) => planned,
-        Err(exit) => return exit,
-    };
+pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Error> {
+    let files = bundle::unpack_scenarios(&args.runs_dir, &args.files)?;
+    let (mut sources, mut planned) = plan_runs(out, registry, &files, &args.overrides)?;
     if args.overrides == OverrideArgs::default() {
         let bundles = args
             .files
@@ -122,15 +114,12 @@ pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Exit {
             "nothing to run: {}",
             files::no_scenarios_message(&args.files)
         );
-        return if args.allow_empty {
-            out.note(format_args!("note: {message}"));
-            Exit::Success
-        } else {
-            out.eprintln(format_args!(
-                "error: {message} (use --allow-empty to treat this as success)"
-            ));
-            Exit::NothingToRun
-        };
+        if !args.allow_empty {
+            let message = format!("{message} (use --allow-empty to treat this as success)");
+            return Err(Error::new(Exit::NothingToRun, message));
+        }
+        out.note(format_args!("note: {message}"));
+        return Ok(Exit::Success);
     }
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
@@ -142,19 +131,13 @@ pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Exit {
         {
             out.note("note: only `stormglass check` injects faults for `Chaos`");
         }
-        match find_failing_seed(
-            out,
-            registry,
-            &mut sources,
-            &planned,
-            seeds,
-            &run_options(args),
-        ) {
+        let options = run_options(args);
+        match find_failing_seed(out, registry, &mut sources, &planned, seeds, &options)? {
             SeedSearchResult::Found(failed_run) => planned = vec![*failed_run],
-            SeedSearchResult::Finished(exit) => return exit,
+            SeedSearchResult::Finished(exit) => return Ok(exit),
         }
     }
-    run_all(out, args, &sources, &planned)
+    Ok(run_all(out, args, &sources, &planned))
 }
 
 fn run_options(args: &RunArgs) -> RunOptions {
@@ -256,10 +239,8 @@ pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[Plann
                 }
                 Ok(_) => (),
                 Err(error) => {
-                    out.eprintln(format_args!(
-                        "error: the run directory could not be written: {error}"
-                    ));
-                    worst_exit = worst_exit.worst(Exit::Io);
+                    let error = Error::io(format!("the run directory could not be written: {error}"));
+                    worst_exit = worst_exit.worst(out.report(error));
                 }
             }
             if let Ok(SavedRun {
@@ -267,10 +248,8 @@ pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[Plann
                 ..
             }) = &saved
             {
-                out.eprintln(format_args!(
-                    "error: the trace could not be written: {error}"
-                ));
-                worst_exit = worst_exit.worst(Exit::Io);
+                let error = Error::io(format!("the trace could not be written: {error}"));
+                worst_exit = worst_exit.worst(out.report(error));
             }
             if let Ok(SavedRun {
                 trace_full_at: Some(event),

@@ -10,9 +10,8 @@ use scenarios::storage::run_directory::{INDEX, RESULT};
 use serde_json::Value;
 use viz::report::{PointLinks, RunLinks};
 
-use crate::commands::trace::classify_io_error;
 use crate::commands::view::render_saved_run;
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::output::console::Console;
 
 /// Maximum number of rows. The latest runs are kept.
@@ -31,8 +30,8 @@ pub fn index_runs(
     root: &Path,
     (viewer_dir, link_prefix): (&Path, &str),
     max_events: f64,
-) -> Result<RunLinks, (String, Exit)> {
-    let index = fs::read_to_string(root.join(INDEX)).map_err(classify_io_error)?;
+) -> Result<RunLinks, Error> {
+    let index = fs::read_to_string(root.join(INDEX)).map_err(Error::read)?;
     let mut seen = BTreeSet::new();
     let mut points = Vec::new();
     for line in index.lines().rev() {
@@ -57,8 +56,8 @@ pub fn index_runs(
             let run = root.join(name).display().to_string();
             let page = render_saved_run(out, registry, root, &run)?;
             let file = format!("{}.html", name.replace(['/', '\\'], "-"));
-            fs::create_dir_all(viewer_dir).map_err(classify_io_error)?;
-            fs::write(viewer_dir.join(&file), page).map_err(classify_io_error)?;
+            fs::create_dir_all(viewer_dir).map_err(Error::read)?;
+            fs::write(viewer_dir.join(&file), page).map_err(Error::read)?;
             links.push(("view".to_owned(), format!("{link_prefix}/{file}")));
         }
         let values = table_cells(&result);

@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-use scenarios::format::{Sources, TraceLevel, parse_range, render_diagnostic};
+use scenarios::format::{Sources, TraceLevel, parse_range};
 use scenarios::registry::Registry;
 use scenarios::run::{Run, RunOptions, Verdict, run};
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::console::{Console, Style};
 use crate::output::progress::Progress;
-use crate::plan::{PlannedRun, diagnostic_style};
+use crate::plan::{PlannedRun, print_diagnostic};
 
 /// Seeds in the order in which they are tried.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +70,7 @@ impl FromStr for Seeds {
 pub enum SeedSearchResult {
     /// The first run that failed.
     Found(Box<PlannedRun>),
-    /// No run failed, or the search stopped early.
+    /// No run failed.
     Finished(Exit),
 }
 
@@ -81,7 +82,7 @@ pub fn find_failing_seed(
     planned: &[PlannedRun],
     seeds: &Seeds,
     options: &RunOptions,
-) -> SeedSearchResult {
+) -> Result<SeedSearchResult, Error> {
     let total = seeds.count().saturating_mul(planned.len());
     let mut progress = Progress::new(total, out.is_quiet());
     let mut completed = 0_usize;
@@ -97,13 +98,11 @@ pub fn find_failing_seed(
                 Err(diagnostics) => {
                     progress.finish();
                     for diagnostic in diagnostics {
-                        out.eprintln(format_args!(
-                            "{}\n",
-                            render_diagnostic(sources, &diagnostic, diagnostic_style(out))
-                        ));
+                        print_diagnostic(out, sources, &diagnostic);
                     }
-                    out.eprintln(format_args!("error: {name} cannot be run with seed {seed}"));
-                    return SeedSearchResult::Finished(Exit::Usage);
+                    return Err(Error::usage(format!(
+                        "{name} cannot be run with seed {seed}"
+                    )));
                 }
             };
             // Disable tracing while trying seeds. The caller repeats the failing run with its original trace level.
@@ -130,7 +129,7 @@ pub fn find_failing_seed(
                         ),
                     };
                     out.print(format_args!("{name}: {message}\n\n"));
-                    return SeedSearchResult::Found(Box::new(seeded_run));
+                    return Ok(SeedSearchResult::Found(Box::new(seeded_run)));
                 }
             }
             last = Some(seeded_run.scenario);
@@ -138,10 +137,8 @@ pub fn find_failing_seed(
             progress.increment();
             if interrupt::is_requested() && completed < total {
                 progress.finish();
-                out.eprintln(format_args!(
-                    "interrupted: {completed} of {total} runs were done"
-                ));
-                return SeedSearchResult::Finished(Exit::Interrupted);
+                let message = format!("interrupted: {completed} of {total} runs were done");
+                return Err(Error::unlabeled(Exit::Interrupted, message));
             }
         }
         let (label, style) = match inconclusive.is_empty() {
@@ -163,7 +160,7 @@ pub fn find_failing_seed(
         });
     }
     progress.finish();
-    SeedSearchResult::Finished(exit)
+    Ok(SeedSearchResult::Finished(exit))
 }
 
 /// Returns a summary such as `99 seeds passed, 1 was inconclusive (7)`.

@@ -8,7 +8,7 @@ use scenarios::storage::run_directory;
 use serde_json::Value;
 
 use crate::build_id::note_if_other_build;
-use crate::commands::trace::classify_io_error;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::plan::shell_quote;
@@ -25,34 +25,27 @@ pub struct ShowArgs {
 }
 
 /// Prints the report of a run without explanations.
-pub fn show(out: Console, args: &ShowArgs) -> Exit {
-    match read_report(out, args) {
-        Ok(report) => {
-            let mut text = String::new();
-            for section in split_sections(&report) {
-                let is_assertion = is_assertion_line(section[0]);
-                for line in section
-                    .iter()
-                    .take(if is_assertion { 1 } else { usize::MAX })
-                {
-                    // Writing to a String cannot fail.
-                    let _ = writeln!(text, "{line}");
-                }
-            }
-            out.print(text);
-            Exit::Success
-        }
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            exit
+pub fn show(out: Console, args: &ShowArgs) -> Result<Exit, Error> {
+    let report = read_report(out, args)?;
+    let mut text = String::new();
+    for section in split_sections(&report) {
+        let is_assertion = is_assertion_line(section[0]);
+        for line in section
+            .iter()
+            .take(if is_assertion { 1 } else { usize::MAX })
+        {
+            // Writing to a String cannot fail.
+            let _ = writeln!(text, "{line}");
         }
     }
+    out.print(text);
+    Ok(Exit::Success)
 }
 
 /// Returns the full report of a run.
-pub fn read_report(out: Console, args: &ShowArgs) -> Result<String, (String, Exit)> {
+pub fn read_report(out: Console, args: &ShowArgs) -> Result<String, Error> {
     let (report, path) = run_directory::read(&args.runs_dir, &args.run, run_directory::REPORT)
-        .map_err(classify_io_error)?;
+        .map_err(Error::read)?;
     note_if_other_build(out, &path);
     // The saved report refers to the run as `latest`, which may now be another run. Substitute the name that the user
     // gave.

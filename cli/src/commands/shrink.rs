@@ -1,7 +1,6 @@
 //! `stormglass shrink`: minimizes a failing run.
 
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
@@ -13,7 +12,7 @@ use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, shrink_to_sm
 use scenarios::storage::run_directory;
 
 use crate::commands::run::{RunArgs, run_all};
-use crate::commands::trace::classify_io_error;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
@@ -40,23 +39,17 @@ pub struct ShrinkArgs {
 }
 
 /// Minimizes a run that has a violation, even if the scenario expects that violation.
-pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
+pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Result<Exit, Error> {
     if args.run.ends_with(".ron") {
         let (program, file) = (plan::program_name(), shell_quote(&args.run));
-        out.eprintln(format_args!("error: {file} is a scenario, not a run; use `{program} run {file}` and then `{program} shrink`"));
-        return Exit::Usage;
+        return Err(Error::usage(format!(
+            "{file} is a scenario, not a run; use `{program} run {file}` and then `{program} shrink`"
+        )));
     }
     interrupt::install_handler(false);
     let runs = args.runs.as_path();
-    let (text, path) = match run_directory::read(runs, &args.run, run_directory::RESOLVED)
-        .map_err(classify_io_error)
-    {
-        Ok(found) => found,
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            return exit;
-        }
-    };
+    let (text, path) =
+        run_directory::read(runs, &args.run, run_directory::RESOLVED).map_err(Error::read)?;
     let mut sources = files::library_sources(registry);
     let path = path.display().to_string();
     let file = sources.add(path.as_str(), text);
@@ -64,12 +57,8 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
         no_expect_violation: true,
         ..Overrides::default()
     };
-    let Some(scenario) = read(&sources, file, &overrides, registry.entries()).scenario else {
-        out.eprintln(format_args!(
-            "error: {path}: cannot read this scenario (it may use a protocol that this build does not include)"
-        ));
-        return Exit::Usage;
-    };
+    let scenario = read(&sources, file, &overrides, registry.entries()).scenario;
+    let scenario = scenario.ok_or_else(|| files::unreadable_scenario(Path::new(&path)))?;
     let options = RunOptions {
         check_determinism: true,
         skip_explanations: true,
@@ -77,10 +66,10 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
     };
     let outcome = run(&scenario, options);
     if outcome.verdict == Verdict::Nondeterministic {
-        out.eprintln(format_args!(
-            "error: {path}: two runs with the same seed differ, so the failure cannot be minimized\n{NONDETERMINISM_CAUSES}"
-        ));
-        return Exit::Nondeterminism;
+        let message = format!(
+            "{path}: two runs with the same seed differ, so the failure cannot be minimized\n{NONDETERMINISM_CAUSES}"
+        );
+        return Err(Error::new(Exit::Nondeterminism, message));
     }
     let failures = Failure::from_run(&outcome);
     let Some(failure) = failures.first() else {
@@ -88,10 +77,8 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
             Verdict::Pass => "all assertions held",
             _ => "the run was inconclusive",
         };
-        out.eprintln(format_args!(
-            "error: {path}: {verdict}, so there is nothing to shrink"
-        ));
-        return Exit::NothingToRun;
+        let message = format!("{path}: {verdict}, so there is nothing to shrink");
+        return Err(Error::new(Exit::NothingToRun, message));
     };
     let loader = ScenarioLoader {
         sources: &sources,
@@ -105,13 +92,14 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Exit {
     let message = format!("shrinking {}", failure.property);
     let minimized = minimize(loader, &[(scenario, failure)], 1, out, &message);
     let Some(minimized) = minimized else {
-        return Exit::Internal;
+        return Ok(Exit::Internal);
     };
     out.note(format_args!("{} runs", minimized.runs));
-    let exit = save_and_run(out, loader, &dir, &minimized, &RunArgs::with_runs_dir(runs));
+    let result = save_and_run(out, loader, &dir, &minimized, &RunArgs::with_runs_dir(runs));
+    let exit = result.unwrap_or_else(|error| out.report(error));
     match interrupt::is_requested() {
-        true => Exit::Interrupted,
-        false => exit,
+        true => Ok(Exit::Interrupted),
+        false => Ok(exit),
     }
 }
 
@@ -157,7 +145,7 @@ pub fn save_and_run(
     dir: &Path,
     minimized: &MinimizedScenario,
     args: &RunArgs,
-) -> Exit {
+) -> Result<Exit, Error> {
     let words = failure_file_stem(&minimized.failure.property);
     // Add a number to the name if necessary, so that files from earlier searches are not overwritten.
     let names = (1..).map(|number| match number {
@@ -192,16 +180,9 @@ pub fn save_and_run(
             exit = run_exit;
         }
     }
-    match write_result {
-        Ok(()) => {
-            out.print(format_args!("minimized  {path_text}\n"));
-            exit
-        }
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            Exit::Io
-        }
-    }
+    write_result.map_err(Error::io)?;
+    out.print(format_args!("minimized  {path_text}\n"));
+    Ok(exit)
 }
 
 /// Converts an assertion to a file name, such as `p99-commit-latency-200ms`.
@@ -209,12 +190,6 @@ fn failure_file_stem(assertion: &str) -> String {
     let words = assertion.split(|c: char| !c.is_ascii_alphanumeric());
     let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
     words.join("-")
-}
-
-/// Reports an I/O error.
-pub fn report_io_error(out: Console, path: &Path, error: &io::Error) -> Exit {
-    out.eprintln(format_args!("error: {}: {error}", path.display()));
-    Exit::Io
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use clap::Args;
-use scenarios::format::{Diagnostic, Overrides, Severity, Sources, read, render_diagnostic};
+use scenarios::format::{Diagnostic, Overrides, Severity, Sources, read};
 use scenarios::registry::Registry;
 use scenarios::storage::run_directory;
 use scenarios::sweep::{
@@ -17,14 +17,15 @@ use scenarios::sweep::{
 
 use crate::args::{OverrideArgs, parse_integer, parse_positive};
 use crate::build_id::build_id;
-use crate::commands::merge::{read_shard_files, report_conflict};
+use crate::commands::merge::read_shard_files;
+use crate::error::Error;
 use crate::exit::Exit;
-use crate::files::{self, ReadError};
+use crate::files;
 use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::output::sweep_table;
-use crate::plan::{self, diagnostic_style};
+use crate::plan;
 
 /// Arguments of `stormglass sweep`.
 #[derive(Clone, Debug, Default, Args)]
@@ -92,9 +93,8 @@ pub struct SweepArgs {
 }
 
 /// Runs a sweep or one of its shards.
-pub fn sweep(out: Console, registry: &Registry, args: &SweepArgs) -> Exit {
-    let result = Sweep::new(out, registry, args).and_then(|sweep| sweep.run());
-    result.unwrap_or_else(|exit| exit)
+pub fn sweep(out: Console, registry: &Registry, args: &SweepArgs) -> Result<Exit, Error> {
+    Sweep::new(out, registry, args)?.run()
 }
 
 /// A sweep whose runs are all complete and saved.
@@ -115,7 +115,7 @@ pub fn run_to_completion(
     registry: &Registry,
     args: &SweepArgs,
     axis: &str,
-) -> Result<CompletedSweep, Exit> {
+) -> Result<CompletedSweep, Error> {
     let sweep = Sweep::new(out, registry, args)?;
     sweep.check_unique_ids()?;
     let axes = &sweep.plan.description.axes;
@@ -124,7 +124,7 @@ pub fn run_to_completion(
         let error = format!(
             "{file} also varies `{name}`, but the comparison is only along `{axis}` (fix it with `-p {name}=..`)"
         );
-        return Err(usage_error(out, &error));
+        return Err(Error::usage(error));
     }
     sweep.run_to_completion()
 }
@@ -141,14 +141,10 @@ struct Sweep<'a> {
 
 impl<'a> Sweep<'a> {
     /// Reads the file and plans the runs.
-    fn new(out: Console, registry: &'a Registry, args: &'a SweepArgs) -> Result<Sweep<'a>, Exit> {
-        let shard = resolve_shard(args.shard.as_deref(), args.shards)
-            .map_err(|error| usage_error(out, &error))?;
-        check_set_and_varied(args).map_err(|error| usage_error(out, &error))?;
-        let text = files::read_scenario(registry, &args.file).map_err(|failure| match failure {
-            ReadError::InvalidContent(error) => usage_error(out, &error),
-            ReadError::Io(error) => io_error(out, &error),
-        })?;
+    fn new(out: Console, registry: &'a Registry, args: &'a SweepArgs) -> Result<Sweep<'a>, Error> {
+        let shard = resolve_shard(args.shard.as_deref(), args.shards)?;
+        check_set_and_varied(args)?;
+        let text = files::read_scenario(registry, &args.file)?;
         let mut sources = files::library_sources(registry);
         let mut overrides = plan::register_overrides(&mut sources, &args.overrides);
         let file = sources.add(args.file.display().to_string(), text);
@@ -185,10 +181,7 @@ impl<'a> Sweep<'a> {
         );
         let report = |diagnostics: &[Diagnostic]| {
             for diagnostic in diagnostics {
-                out.eprintln(format_args!(
-                    "{}\n",
-                    render_diagnostic(&sources, diagnostic, diagnostic_style(out))
-                ));
+                plan::print_diagnostic(out, &sources, diagnostic);
             }
         };
         let plan = match planned {
@@ -198,11 +191,7 @@ impl<'a> Sweep<'a> {
                 let errors = diagnostics
                     .iter()
                     .filter(|diagnostic| diagnostic.severity == Severity::Error);
-                out.eprintln(match errors.count() {
-                    1 => "nothing was run: 1 error".to_owned(),
-                    n => format!("nothing was run: {n} errors"),
-                });
-                return Err(Exit::Usage);
+                return Err(plan::nothing_was_run(errors.count()));
             }
         };
         report(&plan.warnings);
@@ -219,7 +208,7 @@ impl<'a> Sweep<'a> {
     }
 
     /// Executes the selected runs that have no result yet. Returns all results and the number of reused runs.
-    fn run_missing(&self, selected_indices: &[usize]) -> Result<(MergedSweep, usize), Exit> {
+    fn run_missing(&self, selected_indices: &[usize]) -> Result<(MergedSweep, usize), Error> {
         let (mut shard_file, completed) = self.open_shard_file(selected_indices)?;
         let id = |index: &usize| &self.plan.runs[*index].id;
         let is_missing = |index: &usize| !completed.current_build.contains(id(index));
@@ -239,9 +228,7 @@ impl<'a> Sweep<'a> {
             )),
         }
         let rows = self.execute(&mut shard_file, &pending_indices)?;
-        if interrupt::is_requested() {
-            return Err(Exit::Interrupted);
-        }
+
         // If this process has just executed every run, use the rows in memory instead of reading the shard files.
         // Parsing a row takes as long as a short run.
         let merged = match rows.len() == self.plan.runs.len() {
@@ -258,13 +245,13 @@ impl<'a> Sweep<'a> {
     }
 
     /// Completes the whole sweep and returns all rows.
-    fn run_to_completion(&self) -> Result<CompletedSweep, Exit> {
+    fn run_to_completion(&self) -> Result<CompletedSweep, Error> {
         let (merged, _) = self.run_missing(&self.selected_indices()?)?;
         let results = sweep::write_results(&self.dir, &merged)
             .and_then(|results| {
                 run_directory::update_latest(&self.args.runs_dir, &self.dir).map(|()| results)
             })
-            .map_err(|error| io_error(self.out, &error.to_string()))?;
+            .map_err(Error::io)?;
         self.save_examples(&merged.rows);
         let reproduce_command = |row: &RunRow| self.reproduce_command(row);
         let unmet_assertions = sweep_table::format_unmet_assertions(
@@ -282,16 +269,16 @@ impl<'a> Sweep<'a> {
     }
 
     /// Checks that no two points have the same id.
-    fn check_unique_ids(&self) -> Result<(), Exit> {
+    fn check_unique_ids(&self) -> Result<(), Error> {
         let ids: BTreeSet<&str> = self.plan.runs.iter().map(|run| run.id.as_str()).collect();
         if ids.len() == self.plan.runs.len() {
             return Ok(());
         }
         let error = "two points of this sweep are the same scenario (is a swept parameter set by --set, too?)";
-        Err(usage_error(self.out, error))
+        Err(Error::usage(error))
     }
 
-    fn run(&self) -> Result<Exit, Exit> {
+    fn run(&self) -> Result<Exit, Error> {
         self.check_unique_ids()?;
         let selected_indices = self.selected_indices()?;
         if self.args.list {
@@ -299,7 +286,7 @@ impl<'a> Sweep<'a> {
             return Ok(Exit::Success);
         }
         if selected_indices.is_empty() {
-            return Ok(self.report_empty());
+            return self.report_empty();
         }
         if !self.args.json {
             self.out.print(self.title());
@@ -313,15 +300,11 @@ impl<'a> Sweep<'a> {
     }
 
     /// Returns the indexes of the selected runs.
-    fn selected_indices(&self) -> Result<Vec<usize>, Exit> {
+    fn selected_indices(&self) -> Result<Vec<usize>, Error> {
         let selected: Option<Vec<String>> = match (&self.args.run, &self.args.only) {
             (Some(id), _) => Some(vec![id.clone()]),
             (None, Some(file)) => {
-                let text =
-                    files::read_scenario(self.registry, file).map_err(|failure| match failure {
-                        ReadError::InvalidContent(error) => usage_error(self.out, &error),
-                        ReadError::Io(error) => io_error(self.out, &error),
-                    })?;
+                let text = files::read_scenario(self.registry, file)?;
                 let ids = text
                     .lines()
                     .filter_map(|line| line.split_whitespace().next());
@@ -334,7 +317,7 @@ impl<'a> Sweep<'a> {
             let is_unknown = |id: &&String| !runs.iter().any(|run| run.id == **id);
             if let Some(id) = selected.iter().find(is_unknown) {
                 let error = format!("this sweep has no run {id} (use `--list` to list the runs)");
-                return Err(usage_error(self.out, &error));
+                return Err(Error::usage(error));
             }
         }
         let selected: Option<BTreeSet<String>> =
@@ -357,7 +340,7 @@ impl<'a> Sweep<'a> {
     fn open_shard_file(
         &self,
         selected_indices: &[usize],
-    ) -> Result<(ShardFile, CompletedRuns), Exit> {
+    ) -> Result<(ShardFile, CompletedRuns), Error> {
         let Shard { index, count } = self.shard;
         let name = if self.args.run.is_some() || self.args.only.is_some() {
             // The file name is derived from the selected runs, so repeating the command resumes the same file.
@@ -367,10 +350,9 @@ impl<'a> Sweep<'a> {
         } else {
             format!("part-{index}-of-{count}.jsonl")
         };
-        let on_conflict = |conflict| report_conflict(self.out, conflict);
+
         let path = self.dir.join(name);
-        let (shard_file, mut completed) =
-            ShardFile::open(&path, &self.plan, build_id(self.out)).map_err(on_conflict)?;
+        let (shard_file, mut completed) = ShardFile::open(&path, &self.plan, build_id(self.out))?;
         if count == 1 {
             let merged = self.merge_shards()?;
             completed
@@ -382,18 +364,17 @@ impl<'a> Sweep<'a> {
     }
 
     /// Merges this build's results from all shard files in the directory.
-    fn merge_shards(&self) -> Result<MergedSweep, Exit> {
-        let shards = read_shard_files(&self.dir).map_err(|error| io_error(self.out, &error))?;
-        let merged = sweep::merge(&shards, BuildSelection::Only(build_id(self.out)))
-            .map_err(|conflict| report_conflict(self.out, conflict))?;
-        merged.ok_or_else(|| io_error(self.out, "the shard files of the sweep have disappeared"))
+    fn merge_shards(&self) -> Result<MergedSweep, Error> {
+        let shards = read_shard_files(&self.dir)?;
+        let merged = sweep::merge(&shards, BuildSelection::Only(build_id(self.out)))?;
+        merged.ok_or_else(|| Error::io("the shard files of the sweep have disappeared"))
     }
 
     fn execute(
         &self,
         shard_file: &mut ShardFile,
         pending_indices: &[usize],
-    ) -> Result<Vec<RunRow>, Exit> {
+    ) -> Result<Vec<RunRow>, Error> {
         interrupt::install_handler(false);
         let jobs = self.args.jobs.unwrap_or_else(|| {
             std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
@@ -426,19 +407,16 @@ impl<'a> Sweep<'a> {
         );
         progress.finish();
         let sync_result = shard_file.sync();
-        result.map_err(|error| {
-            self.out.eprintln(error);
-            Exit::Usage
-        })?;
+        result.map_err(|error| Error::unlabeled(Exit::Usage, error))?;
         if let Some(conflict) = failure.or(sync_result.err()) {
-            return Err(report_conflict(self.out, conflict));
+            return Err(conflict.into());
         }
         if interrupt::is_requested() {
-            self.out.eprintln(format_args!(
-                "interrupted: {} of {} runs were done; repeat the command to resume",
-                rows.len(),
-                pending_indices.len()
-            ));
+            let (done, total) = (rows.len(), pending_indices.len());
+            let message = format!(
+                "interrupted: {done} of {total} runs were done; repeat the command to resume"
+            );
+            return Err(Error::unlabeled(Exit::Interrupted, message));
         }
         Ok(rows)
     }
@@ -475,41 +453,32 @@ impl<'a> Sweep<'a> {
 }
 
 /// Rejects a parameter that is both set and varied.
-fn check_set_and_varied(args: &SweepArgs) -> Result<(), String> {
+fn check_set_and_varied(args: &SweepArgs) -> Result<(), Error> {
     let name = |text: &str| text.split('=').next().unwrap_or_default().trim().to_owned();
     let varied: Vec<String> = args.sweep.iter().map(|axis| name(axis)).collect();
     let set_params = args.overrides.params.iter().map(|param| name(param));
     match set_params.into_iter().find(|name| varied.contains(name)) {
-        Some(name) => Err(format!(
+        Some(name) => Err(Error::usage(format!(
             "`{name}` is both set by -p and varied by -s; use only one"
-        )),
+        ))),
         None => Ok(()),
     }
 }
 
-pub fn resolve_shard(shard: Option<&str>, shards: Option<u32>) -> Result<Shard, String> {
+/// Returns the shard that `--shard` and `--shards` select.
+pub fn resolve_shard(shard: Option<&str>, shards: Option<u32>) -> Result<Shard, Error> {
     let environment = |name: &str| std::env::var(name).ok();
     match shard {
         None => Ok(Shard::default()),
-        Some("auto") => Shard::detect(&environment, shards),
+        Some("auto") => Shard::detect(&environment, shards).map_err(Error::usage),
         Some(text) => {
-            let shard: Shard = text.parse()?;
+            let shard: Shard = text.parse().map_err(Error::usage)?;
             match shards {
-                Some(shards) if shards != shard.count => {
-                    Err(format!("--shard {shard} conflicts with --shards {shards}"))
-                }
+                Some(shards) if shards != shard.count => Err(Error::usage(format!(
+                    "--shard {shard} conflicts with --shards {shards}"
+                ))),
                 _ => Ok(shard),
             }
         }
     }
-}
-
-fn usage_error(out: Console, error: &str) -> Exit {
-    out.eprintln(format_args!("error: {error}"));
-    Exit::Usage
-}
-
-fn io_error(out: Console, error: &str) -> Exit {
-    out.eprintln(format_args!("error: {error}"));
-    Exit::Io
 }

@@ -3,7 +3,6 @@
 //! Traces of any length are streamed. Only logical clocks and causal histories need the whole trace in memory.
 
 use std::fmt::Write;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
@@ -13,6 +12,7 @@ use sim_core::trace::clocks::{LamportTimestamp, LogicalTimestamp, VectorTimestam
 use sim_core::trace::{Trace, TraceEvent, TraceEventKind, causes, text};
 
 use crate::build_id::note_if_other_build;
+use crate::error::Error;
 use crate::event_filter::EventFilter;
 use crate::exit::Exit;
 use crate::output::console::{Console, Style, sanitize};
@@ -46,19 +46,13 @@ pub enum ClockKind {
 }
 
 /// Prints a trace.
-pub fn trace(out: Console, args: &TraceArgs) -> Exit {
-    let result = if args.filter.why.is_some() || args.clocks.is_some() {
-        print_loaded(out, args)
+pub fn trace(out: Console, args: &TraceArgs) -> Result<Exit, Error> {
+    if args.filter.why.is_some() || args.clocks.is_some() {
+        print_loaded(out, args)?;
     } else {
-        print_streaming(out, args)
-    };
-    match result {
-        Ok(()) => Exit::Success,
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            exit
-        }
+        print_streaming(out, args)?;
     }
+    Ok(Exit::Success)
 }
 
 /// Reads a whole trace and returns it with its path. Warns if it is truncated.
@@ -66,8 +60,8 @@ pub fn load_trace(
     out: Console,
     root: &Path,
     run: &str,
-) -> Result<(TraceHeader, Trace, PathBuf), (String, Exit)> {
-    let (loaded, path) = read_trace(root, run).map_err(classify_io_error)?;
+) -> Result<(TraceHeader, Trace, PathBuf), Error> {
+    let (loaded, path) = read_trace(root, run).map_err(Error::read)?;
     note_if_other_build(out, &path);
     let LoadedTrace {
         header,
@@ -78,15 +72,6 @@ pub fn load_trace(
         warn_truncated(out, &path, truncation);
     }
     Ok((header, trace, path))
-}
-
-/// Converts a read error to a message and an exit status. A missing file is a usage error.
-pub fn classify_io_error(error: io::Error) -> (String, Exit) {
-    let exit = match error.kind() {
-        io::ErrorKind::NotFound => Exit::Usage,
-        _ => Exit::Io,
-    };
-    (error.to_string(), exit)
 }
 
 /// Warns that a trace is truncated.
@@ -104,8 +89,8 @@ pub fn stream_trace(
     OpenTrace { mut reader, path }: OpenTrace,
     selection: &EventFilter,
     line: impl Fn(&mut String, &Trace, &TraceEvent),
-    mut write: impl FnMut(&str) -> Result<(), (String, Exit)>,
-) -> Result<(bool, u64), (String, Exit)> {
+    mut write: impl FnMut(&str) -> Result<(), Error>,
+) -> Result<(bool, u64), Error> {
     let mut lines = String::new();
     let mut any = false;
     let cut_off = loop {
@@ -113,7 +98,7 @@ pub fn stream_trace(
             Ok(Some(piece)) => piece,
             Ok(None) => break None,
             Err(cut_off @ TraceError::Truncated { .. }) => break Some(cut_off),
-            Err(error) => return Err(classify_io_error(trace_io_error(&path, error))),
+            Err(error) => return Err(Error::read(trace_io_error(&path, error))),
         };
         lines.clear();
         let records = piece.events.iter();
@@ -131,8 +116,8 @@ pub fn stream_trace(
 }
 
 /// Prints a trace while reading it.
-fn print_streaming(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)> {
-    let trace_file = open_trace(&args.runs_dir, &args.run).map_err(classify_io_error)?;
+fn print_streaming(out: Console, args: &TraceArgs) -> Result<(), Error> {
+    let trace_file = open_trace(&args.runs_dir, &args.run).map_err(Error::read)?;
     note_if_other_build(out, &trace_file.path);
     out.print(header_line(trace_file.reader.header()));
     let (has_matches, unrecorded) = stream_trace(
@@ -155,13 +140,13 @@ fn print_streaming(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)>
 }
 
 /// Prints output that needs the whole trace.
-fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)> {
+fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), Error> {
     let (header, trace, _) = load_trace(out, &args.runs_dir, &args.run)?;
     let events: Vec<&TraceEvent> = match args.filter.why {
         Some(event) => {
             let history = causes::causal_chain(&trace, event);
             if history.is_empty() {
-                return Err((missing_event_message(&trace, event), Exit::Usage));
+                return Err(missing_event(&trace, event));
             }
             history
         }
@@ -178,10 +163,10 @@ fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), (String, Exit)> {
     Ok(())
 }
 
-/// Returns the reason why an event is not in the trace.
-pub fn missing_event_message(trace: &Trace, event: u64) -> String {
+/// Returns the error for an event that is not in the trace.
+pub fn missing_event(trace: &Trace, event: u64) -> Error {
     let last = trace.events.last().map_or(0, |trace_event| trace_event.id);
-    if last == 0 {
+    Error::usage(if last == 0 {
         "this run has no trace".to_owned()
     } else if trace.unrecorded_events > 0 && event > last {
         format!(
@@ -191,7 +176,7 @@ pub fn missing_event_message(trace: &Trace, event: u64) -> String {
         format!("there is no event {event}: this run has events 1 to {last}")
     } else {
         format!("event {event} was not recorded (run with `--trace full`)")
-    }
+    })
 }
 
 /// Returns the header line.

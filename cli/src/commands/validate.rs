@@ -9,8 +9,9 @@ use scenarios::format::{
 };
 use scenarios::registry::Registry;
 
+use crate::error::Error;
 use crate::exit::Exit;
-use crate::files::{self, ReadError};
+use crate::files;
 use crate::output::console::Console;
 use crate::plan::diagnostic_style;
 
@@ -42,32 +43,21 @@ pub enum MessageFormat {
 }
 
 /// Validates files and all their variants. The diagnostics are the result, so they go to standard output.
-pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Exit {
-    let paths = match files::find_scenario_files(registry, &args.files) {
-        Ok(paths) => paths,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Io;
-        }
-    };
+pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Result<Exit, Error> {
+    let paths = files::find_scenario_files(registry, &args.files)?;
     if paths.is_empty() {
-        let message = files::no_scenarios_message(&args.files);
-        out.eprintln(format_args!("error: nothing to check: {message}"));
-        return Exit::NothingToRun;
+        return Err(files::nothing_to_check(&args.files));
     }
     let (mut errors, mut warnings) = (0, 0);
     for path in &paths {
         let text = match files::read_scenario(registry, path) {
             Ok(text) => text,
-            Err(ReadError::InvalidContent(error)) => {
-                out.eprintln(format_args!("error: {error}"));
+            Err(error) if error.exit == Exit::Usage => {
+                out.report(error);
                 errors += 1;
                 continue;
             }
-            Err(ReadError::Io(error)) => {
-                out.eprintln(format_args!("error: {error}"));
-                return Exit::Io;
-            }
+            Err(error) => return Err(error),
         };
         let mut sources = files::library_sources(registry);
         let file = sources.add(path.display().to_string(), text);
@@ -96,8 +86,8 @@ pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Exit 
         ));
     }
     if errors > 0 {
-        Exit::Usage
+        Ok(Exit::Usage)
     } else {
-        Exit::Success
+        Ok(Exit::Success)
     }
 }

@@ -19,7 +19,8 @@ use viz::view::{
 };
 
 use crate::commands::over_time::time_series;
-use crate::commands::trace::{classify_io_error, load_trace};
+use crate::commands::trace::load_trace;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
 use crate::output::console::Console;
@@ -56,23 +57,13 @@ const MAX_REEXECUTED_EVENTS: u64 = 1_000_000;
 const MAX_DETAILED_EVENTS: u64 = 1_000;
 
 /// Writes the viewer for one or more runs.
-pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Exit {
+pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Result<Exit, Error> {
     let (mut loaded, mut dirs) = (Vec::new(), Vec::new());
     for run in &args.run {
-        let result = load_run(out, registry, &args.runs, run);
-        let result = result.and_then(|(mut loaded_run, dir)| {
-            Ok((loaded_run.time_series(&args.over_time)?, loaded_run, dir))
-        });
-        match result {
-            Ok((series, loaded_run, dir)) => {
-                loaded.push((loaded_run, series));
-                dirs.push(dir);
-            }
-            Err((error, exit)) => {
-                out.eprintln(format_args!("error: {error}"));
-                return exit;
-            }
-        }
+        let (mut loaded_run, dir) = load_run(out, registry, &args.runs, run)?;
+        let series = loaded_run.time_series(&args.over_time)?;
+        loaded.push((loaded_run, series));
+        dirs.push(dir);
     }
     let mut viewer_data: Vec<ViewerRun<'_>> = loaded
         .iter()
@@ -86,16 +77,12 @@ pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Exit {
     }
     let default_path = default_output(&dirs);
     let output = args.output.as_ref().unwrap_or(&default_path);
-    let exit = write_file(
-        out,
-        output,
-        render_html(&viewer_data).as_bytes(),
-        args.force,
-    );
-    if args.open && exit == Exit::Success {
-        return open_in_browser(out, output);
+    let html = render_html(&viewer_data);
+    write_file(out, output, html.as_bytes(), args.force)?;
+    if args.open {
+        open_in_browser(output)?;
     }
-    exit
+    Ok(Exit::Success)
 }
 
 /// Returns the default output path, in the directory of the first run.
@@ -125,13 +112,13 @@ pub struct LoadedRun {
 impl LoadedRun {
     /// Returns the time series of the metrics in `requested` and in the assertions. If re-execution did not reproduce
     /// the run, there are no series, and requesting one is an error.
-    fn time_series(&mut self, requested: &[String]) -> Result<Vec<MetricSeries>, (String, Exit)> {
+    fn time_series(&mut self, requested: &[String]) -> Result<Vec<MetricSeries>, Error> {
         match &mut self.scenario {
             Some(scenario) if self.is_reproduced => time_series(scenario, requested),
             _ if requested.is_empty() => Ok(Vec::new()),
             _ => {
                 let message = "cannot plot metrics: the run is too long, or this program does not reproduce it";
-                Err((message.to_owned(), Exit::Usage))
+                Err(Error::usage(message))
             }
         }
     }
@@ -181,11 +168,10 @@ pub fn load_run(
     registry: &Registry,
     root: &Path,
     run: &str,
-) -> Result<(LoadedRun, PathBuf), (String, Exit)> {
+) -> Result<(LoadedRun, PathBuf), Error> {
     let (text, path) =
-        run_directory::read(root, run, run_directory::RESULT).map_err(classify_io_error)?;
-    let result: Value = serde_json::from_str(&text)
-        .map_err(|error| (format!("{}: {error}", path.display()), Exit::Io))?;
+        run_directory::read(root, run, run_directory::RESULT).map_err(Error::read)?;
+    let result: Value = serde_json::from_str(&text).map_err(|error| Error::file(&path, error))?;
     let dir = containing_run_dir(root, &path);
     let scenario = load_resolved_scenario(registry, &dir.join(run_directory::RESOLVED));
     let reexecution = scenario
@@ -223,7 +209,7 @@ pub fn render_saved_run(
     registry: &Registry,
     root: &Path,
     run: &str,
-) -> Result<String, (String, Exit)> {
+) -> Result<String, Error> {
     let (mut loaded, _) = load_run(out, registry, root, run)?;
     let series = loaded.time_series(&[])?;
     Ok(render_html(&[loaded.viewer_data(&series)]))
@@ -292,7 +278,7 @@ pub fn roles(scenario: Option<&Scenario>) -> Vec<String> {
 }
 
 /// Opens a file in the default browser.
-fn open_in_browser(out: Console, page: &Path) -> Exit {
+fn open_in_browser(page: &Path) -> Result<(), Error> {
     let program = match std::env::consts::OS {
         "macos" => "open",
         "windows" => "explorer",
@@ -305,13 +291,10 @@ fn open_in_browser(out: Console, page: &Path) -> Exit {
         .stderr(Stdio::null());
     match command.status() {
         // The Windows opener always returns a nonzero status.
-        Ok(status) if status.success() || program == "explorer" => Exit::Success,
-        _ => {
-            out.eprintln(format_args!(
-                "error: `{program}` could not open {}",
-                page.display()
-            ));
-            Exit::Io
-        }
+        Ok(status) if status.success() || program == "explorer" => Ok(()),
+        _ => Err(Error::io(format!(
+            "`{program}` could not open {}",
+            page.display()
+        ))),
     }
 }

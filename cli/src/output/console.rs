@@ -7,6 +7,7 @@ use std::process::exit;
 
 use sim_core::kernel::text::is_printable;
 
+use crate::error::Error;
 use crate::exit::Exit;
 
 /// The color mode.
@@ -107,15 +108,19 @@ impl Console {
                 }
             }
             Err(error) => {
-                self.eprintln(format_args!(
-                    "error: cannot write to standard output: {error}"
-                ));
-                exit(Exit::Io.code());
+                let error = Error::io(format!("cannot write to standard output: {error}"));
+                exit(self.report(error).code());
             }
         }
     }
 
-    /// Writes a warning or an error.
+    /// Prints an error and returns its exit status. Commands call this only if they continue after the error.
+    pub fn report(self, error: Error) -> Exit {
+        self.eprintln(error.message);
+        error.exit
+    }
+
+    /// Writes a line to standard error.
     pub fn eprintln(self, text: impl Display) {
         // If standard error is closed, there is nowhere to report the failure.
         let _ = writeln!(

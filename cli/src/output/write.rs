@@ -7,7 +7,7 @@ use std::path::Path;
 use scenarios::storage::bundle::MANIFEST_FILE;
 use viz::export::{csv, shiviz};
 
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::output::console::Console;
 
 /// Signatures of the files that Stormglass writes: a prefix, and a marker near the start.
@@ -49,7 +49,7 @@ fn is_safe_to_overwrite(path: &Path) -> io::Result<bool> {
 }
 
 /// Fails if `path` is a file that Stormglass did not create, unless `force` is set.
-pub fn check_overwrite(path: &Path, force: bool) -> Result<(), (String, Exit)> {
+pub fn check_overwrite(path: &Path, force: bool) -> Result<(), Error> {
     if force || is_safe_to_overwrite(path).unwrap_or(false) {
         return Ok(());
     }
@@ -57,22 +57,18 @@ pub fn check_overwrite(path: &Path, force: bool) -> Result<(), (String, Exit)> {
         "{}: this file was not created by Stormglass; use --force to overwrite it",
         path.display()
     );
-    Err((error, Exit::Usage))
+    Err(Error::usage(error))
 }
 
 /// Writes a file if [`check_overwrite`] allows it.
-pub fn write_file(out: Console, path: &Path, bytes: &[u8], force: bool) -> Exit {
-    let result = check_overwrite(path, force).and_then(|()| {
-        fs::write(path, bytes).map_err(|error| (format!("{}: {error}", path.display()), Exit::Io))
-    });
-    match result {
-        Ok(()) => {
-            out.print(format_args!("saved      {}\n", path.display()));
-            Exit::Success
-        }
-        Err((error, exit)) => {
-            out.eprintln(format_args!("error: {error}"));
-            exit
-        }
-    }
+pub fn write_file(out: Console, path: &Path, bytes: &[u8], force: bool) -> Result<(), Error> {
+    check_overwrite(path, force)?;
+    fs::write(path, bytes).map_err(|error| Error::file(path, error))?;
+    out.print(format_args!("saved      {}\n", path.display()));
+    Ok(())
+}
+
+/// Returns the error for a path that `stormglass new` refuses to overwrite.
+pub fn already_exists(path: &str) -> Error {
+    Error::usage(format!("{path} already exists; nothing was changed"))
 }

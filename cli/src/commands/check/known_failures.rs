@@ -8,7 +8,7 @@ use scenarios::format::{Overrides, Scenario, read};
 use scenarios::run::{RunOptions, Verdict, run};
 
 use super::ScenarioCheck;
-use crate::commands::shrink::report_io_error;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt;
 
@@ -65,7 +65,7 @@ impl ScenarioCheck<'_> {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return result,
             Err(error) => {
-                result.exit = report_io_error(self.out, dir, &error);
+                result.exit = self.out.report(Error::file(dir, error));
                 return result;
             }
         };
@@ -81,7 +81,8 @@ impl ScenarioCheck<'_> {
             let text = match fs::read_to_string(&path) {
                 Ok(text) => text,
                 Err(error) => {
-                    result.exit = result.exit.worst(report_io_error(self.out, &path, &error));
+                    let exit = self.out.report(Error::file(&path, error));
+                    result.exit = result.exit.worst(exit);
                     continue;
                 }
             };

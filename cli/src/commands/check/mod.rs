@@ -26,6 +26,7 @@ use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive};
 use crate::commands::run::{RunArgs, run_all};
 use crate::commands::shrink::{failures_dir, minimize, save_and_run};
 use crate::commands::sweep::resolve_shard;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
@@ -169,28 +170,17 @@ fn parse_seeds(text: &str) -> Result<SearchSeeds, String> {
 }
 
 /// Runs the search for each scenario.
-pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Exit {
-    let (sources, planned) = match plan_runs(out, registry, &args.files, &args.overriding) {
-        Ok(planned) => planned,
-        Err(exit) => return exit,
-    };
+pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit, Error> {
+    let (sources, planned) = plan_runs(out, registry, &args.files, &args.overriding)?;
     if planned.is_empty() {
-        let message = files::no_scenarios_message(&args.files);
-        out.eprintln(format_args!("error: nothing to check: {message}"));
-        return Exit::NothingToRun;
+        return Err(files::nothing_to_check(&args.files));
     }
     if args.overriding.seed.is_some() {
         out.eprintln(
             "warning: `--seed` does not select the runs of a search; use `--seeds` or `--run`",
         );
     }
-    let shard = match resolve_shard(args.shard.as_deref(), args.shards) {
-        Ok(shard) => shard,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Usage;
-        }
-    };
+    let shard = resolve_shard(args.shard.as_deref(), args.shards)?;
     interrupt::install_handler(false);
     let mut worst_exit = Exit::Success;
     let mut rows = Vec::new();
@@ -208,11 +198,15 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Exit {
             args,
             shard,
         };
-        let (exit, row) = scenario_check.check();
-        worst_exit = worst_exit.worst(exit);
+        let mut row = SummaryRow {
+            name: planned_run.scenario.name.clone(),
+            ..SummaryRow::default()
+        };
+        let result = scenario_check.check(&mut row);
+        worst_exit = worst_exit.worst(result.unwrap_or_else(|error| out.report(error)));
         rows.push(row);
         if interrupt::is_requested() {
-            return Exit::Interrupted;
+            return Ok(Exit::Interrupted);
         }
     }
     if rows.len() > 1 {
@@ -227,7 +221,7 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Exit {
             "note: random faults rarely hit a specific order of events; event-triggered faults can, as in `{TRIGGER_EXAMPLE}`"
         ));
     }
-    worst_exit
+    Ok(worst_exit)
 }
 
 /// The search for one scenario.
@@ -243,16 +237,9 @@ struct ScenarioCheck<'c> {
 }
 
 impl ScenarioCheck<'_> {
-    fn check(&self) -> (Exit, SummaryRow) {
+    /// Runs the search, prints its report and records its results in `row`.
+    fn check(&self, row: &mut SummaryRow) -> Result<Exit, Error> {
         let (out, scenario) = (self.out, &self.planned_run.scenario);
-        let mut row = SummaryRow {
-            name: scenario.name.clone(),
-            runs: 0,
-            first_failing_run: None,
-            median_runs_to_failure: None,
-            failed_runs: 0,
-            smallest_failure: None,
-        };
         let chaos = self.chaos.as_ref();
         let mut chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
         if self.args.vary_settings {
@@ -273,11 +260,11 @@ impl ScenarioCheck<'_> {
             out.note(format_args!("{}: no {family}: {reason}", scenario.name));
         }
         if chaos.as_ref().is_some_and(Chaos::is_empty) {
-            out.eprintln(format_args!(
-                "error: {}: none of the selected faults applies to this scenario",
+            let message = format!(
+                "{}: none of the selected faults applies to this scenario",
                 scenario.name
-            ));
-            return (Exit::NothingToRun, row);
+            );
+            return Err(Error::new(Exit::NothingToRun, message));
         }
         let search = Search {
             loader: self.loader,
@@ -286,10 +273,10 @@ impl ScenarioCheck<'_> {
             requested: &self.args.overriding.expect,
         };
         if let Some(number) = self.args.only {
-            return (self.show_run(&search, number), row);
+            return self.show_run(&search, number);
         }
         if !self.is_deterministic(&search) {
-            return (Exit::Nondeterminism, row);
+            return Ok(Exit::Nondeterminism);
         }
         self.note_skipped_assertions(&search);
         let mut dir = failures_dir(&self.planned_run.file, &scenario.name);
@@ -302,7 +289,7 @@ impl ScenarioCheck<'_> {
             dir = output_dir;
         }
         if interrupt::is_requested() {
-            return (known_failures.exit, row);
+            return Ok(known_failures.exit);
         }
         let stats = self.run_search(&search, Instant::now());
         row.runs = stats.runs;
@@ -321,13 +308,10 @@ impl ScenarioCheck<'_> {
             ));
         }
         if stats.failures.is_empty() {
-            return (
-                self.report_no_failure(&search, &stats, &known_failures),
-                row,
-            );
+            return Ok(self.report_no_failure(&search, &stats, &known_failures));
         }
-        let exit = self.report_failures(&search, stats, &dir, &mut row);
-        (exit.worst(known_failures.exit), row)
+        let exit = self.report_failures(&search, stats, &dir, row);
+        Ok(exit.worst(known_failures.exit))
     }
 
     /// Executes the first run twice and returns whether the executions match. Prints an error if they differ.
@@ -398,7 +382,8 @@ impl ScenarioCheck<'_> {
                 has_more_runs: self.has_more_scenarios || index < all,
                 ..RunArgs::with_runs_dir(self.runs_dir())
             };
-            exit = exit.worst(save_and_run(out, self.loader, dir, &shrunk, &args));
+            let result = save_and_run(out, self.loader, dir, &shrunk, &args);
+            exit = exit.worst(result.unwrap_or_else(|error| out.report(error)));
             self.report_related_failures(&group, stats.runs);
             row.smallest_failure
                 .get_or_insert((shrunk.failure.property, shrunk.deliveries));
@@ -434,33 +419,25 @@ impl ScenarioCheck<'_> {
     }
 
     /// Repeats one run of the search, with a full report and a run directory.
-    fn show_run(&self, search: &Search<'_>, number: u64) -> Exit {
+    fn show_run(&self, search: &Search<'_>, number: u64) -> Result<Exit, Error> {
         let Some(scenario) = search.scenario(number) else {
-            self.out.eprintln(format_args!(
-                "error: run {number} does not exist: its faults conflict"
-            ));
-            return Exit::Usage;
+            let message = format!("run {number} does not exist: its faults conflict");
+            return Err(Error::usage(message));
         };
         let mut sources = self.loader.sources.clone();
         let (path, registry) = (self.loader.path, self.loader.registry);
         let Some(mut planned) =
             PlannedRun::from_text(&mut sources, path, scenario.resolved_text(), registry)
         else {
-            self.out.eprintln(format_args!(
-                "error: cannot parse the scenario of run {number}"
-            ));
-            return Exit::Internal;
+            let message = format!("cannot parse the scenario of run {number}");
+            return Err(Error::new(Exit::Internal, message));
         };
         let reproduce = self.reproduce_line(number);
         planned.reproduce_command = reproduce
             .strip_prefix("reproduce  ")
             .map(|reproduce| reproduce.trim_end().to_owned());
-        run_all(
-            self.out,
-            &RunArgs::with_runs_dir(self.runs_dir()),
-            &sources,
-            &[planned],
-        )
+        let args = RunArgs::with_runs_dir(self.runs_dir());
+        Ok(run_all(self.out, &args, &sources, &[planned]))
     }
 
     /// Returns the directory in which runs are saved.

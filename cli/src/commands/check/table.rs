@@ -3,6 +3,7 @@
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 
 /// One row of the table.
+#[derive(Default)]
 pub(super) struct SummaryRow {
     pub(super) name: String,
     pub(super) runs: u64,

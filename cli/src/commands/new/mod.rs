@@ -6,6 +6,7 @@ mod scenario;
 use clap::Subcommand;
 use scenarios::registry::Registry;
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 
@@ -35,7 +36,7 @@ pub enum NewCommand {
 }
 
 /// Creates the files. Never overwrites an existing file.
-pub fn new(out: Console, registry: &Registry, command: &NewCommand) -> Exit {
+pub fn new(out: Console, registry: &Registry, command: &NewCommand) -> Result<Exit, Error> {
     match command {
         NewCommand::Scenario {
             name,

@@ -6,8 +6,10 @@ use std::path::{Path, PathBuf};
 
 use scenarios::registry::Registry;
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+use crate::output::write::already_exists;
 
 /// A file of the crate `cli/template`.
 macro_rules! template {
@@ -37,21 +39,21 @@ pub fn create_protocol_crate(
     registry: &Registry,
     name: &str,
     source: Option<&str>,
-) -> Exit {
+) -> Result<Exit, Error> {
     let Some(names) = CrateNames::new(name) else {
-        out.eprintln(format_args!(
-            "error: `{name}` is not a valid crate name: use lowercase letters, digits and `-`, starting with a \
+        let message = format!(
+            "`{name}` is not a valid crate name: use lowercase letters, digits and `-`, starting with a \
                 letter, such as `token-ring`"
-        ));
-        return Exit::Usage;
+        );
+        return Err(Error::usage(message));
     };
     let mut existing = registry.entries().iter().map(|entry| entry.info().name);
     if existing.any(|existing| existing == names.protocol_type) {
-        out.eprintln(format_args!(
-            "error: the protocol `{}` already exists; choose another name, such as `my-{name}`",
+        let message = format!(
+            "the protocol `{}` already exists; choose another name, such as `my-{name}`",
             names.protocol_type
-        ));
-        return Exit::Usage;
+        );
+        return Err(Error::usage(message));
     }
     let (dependency_source, reason) = match source {
         Some(location) => (
@@ -64,32 +66,19 @@ pub fn create_protocol_crate(
         }
     };
     let Some(source) = dependency_source else {
-        out.eprintln(format_args!(
-            "error: the new crate depends on Stormglass, but {reason}; pass `--stormglass PATH` or a Git URL"
-        ));
-        return Exit::Usage;
+        let message = format!(
+            "the new crate depends on Stormglass, but {reason}; pass `--stormglass PATH` or a Git URL"
+        );
+        return Err(Error::usage(message));
     };
-    match names.write(&source) {
-        Ok(()) => {
-            out.print(format_args!(
-                "created  {name}/   (a protocol, a scenario, a test)\n\
+    names.write(&source)?;
+    out.print(format_args!(
+        "created  {name}/   (a protocol, a scenario, a test)\n\
                  run      cd {name} && cargo run -- run scenarios/{name}.ron\n\
                  test     cargo test\n\
                  edit     src/lib.rs\n"
-            ));
-            Exit::Success
-        }
-        Err(CreateError::Exists) => {
-            out.eprintln(format_args!(
-                "error: {name} already exists; nothing was changed"
-            ));
-            Exit::Usage
-        }
-        Err(CreateError::Io(path, error)) => {
-            out.eprintln(format_args!("error: {}: {error}", path.display()));
-            Exit::Io
-        }
-    }
+    ));
+    Ok(Exit::Success)
 }
 
 /// The location of the Stormglass dependency.
@@ -138,11 +127,6 @@ fn find_checkout() -> Option<DependencySource> {
 fn is_checkout(dir: &Path) -> bool {
     fs::read_to_string(dir.join("cli/Cargo.toml"))
         .is_ok_and(|manifest| manifest.contains("name = \"stormglass\""))
-}
-
-enum CreateError {
-    Exists,
-    Io(PathBuf, std::io::Error),
 }
 
 /// Reserved crate names: the dependencies and Rust's keywords.
@@ -235,10 +219,10 @@ impl CrateNames {
         })
     }
 
-    fn write(&self, source: &DependencySource) -> Result<(), CreateError> {
+    fn write(&self, source: &DependencySource) -> Result<(), Error> {
         let dir = Path::new(&self.package);
         if dir.exists() {
-            return Err(CreateError::Exists);
+            return Err(already_exists(&self.package));
         }
         let write_file = |path: PathBuf, text: &str| {
             let parent = path
@@ -246,7 +230,7 @@ impl CrateNames {
                 .expect("the path should be inside the new directory");
             fs::create_dir_all(parent)
                 .and_then(|()| fs::write(&path, text))
-                .map_err(|error| CreateError::Io(path.clone(), error))
+                .map_err(|error| Error::file(&path, error))
         };
         for (path, text) in FILES {
             // The scenario and its snapshot are named after the package.

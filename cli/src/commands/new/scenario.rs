@@ -17,36 +17,38 @@ use scenarios::run::{AssertionResult, AssertionStatus, RunOptions, run};
 use sim_core::kernel::property::{PropertyKind, Quiescence};
 use sim_core::sim::StopReason;
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::reference::Reference;
+use crate::output::write::already_exists;
 
 /// Writes `NAME.ron` with a scenario for `protocol`.
-pub fn create_from_template(out: Console, registry: &Registry, name: &str, protocol: &str) -> Exit {
+pub fn create_from_template(
+    out: Console,
+    registry: &Registry,
+    name: &str,
+    protocol: &str,
+) -> Result<Exit, Error> {
     let names = || registry.entries().iter().map(|entry| entry.info().name);
     let mut entries = registry.entries().iter();
     let Some(entry) = entries.find(|entry| entry.info().name == protocol) else {
         let suggestion = closest_match(protocol, names())
             .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
-        out.eprintln(format_args!(
-            "error: unknown protocol `{protocol}`{suggestion}; see `stormglass list protocols`"
-        ));
-        return Exit::Usage;
+        let message =
+            format!("unknown protocol `{protocol}`{suggestion}; see `stormglass list protocols`");
+        return Err(Error::usage(message));
     };
-    let Some(name) = validate_name(out, name) else {
-        return Exit::Usage;
-    };
+    let name = validate_name(name)?;
     let text = generate_scenario(registry, *entry, name);
-    let exit = create_file(out, &format!("{name}.ron"), &text);
-    if exit == Exit::Success {
-        out.print(format_args!(
-            "created  {name}.ron   ({} lines, commented)\nrun      stormglass run {name}.ron\n\
+    create_file(&format!("{name}.ron"), &text)?;
+    out.print(format_args!(
+        "created  {name}.ron   ({} lines, commented)\nrun      stormglass run {name}.ron\n\
              help     stormglass explain scenario   (all fields and their defaults)\n",
-            text.lines().count()
-        ));
-    }
-    exit
+        text.lines().count()
+    ));
+    Ok(Exit::Success)
 }
 
 /// Copies a built-in scenario and its data files.
@@ -55,7 +57,7 @@ pub fn copy_builtin(
     registry: &Registry,
     name: Option<&str>,
     source_name: &str,
-) -> Exit {
+) -> Result<Exit, Error> {
     let files = || registry.library().iter();
     let scenario = files().find_map(|file| {
         Some((file, file.scenario_name()?)).filter(|_| file.matches_name(source_name))
@@ -64,14 +66,12 @@ pub fn copy_builtin(
         let suggestion = closest_match(source_name, files().filter_map(LibraryFile::scenario_name))
             .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
-        out.eprintln(format_args!(
-            "error: unknown scenario `{source_name}`{suggestion}; see `stormglass list scenarios`"
-        ));
-        return Exit::Usage;
+        let message = format!(
+            "unknown scenario `{source_name}`{suggestion}; see `stormglass list scenarios`"
+        );
+        return Err(Error::usage(message));
     };
-    let Some(name) = validate_name(out, name.unwrap_or(original_name)) else {
-        return Exit::Usage;
-    };
+    let name = validate_name(name.unwrap_or(original_name))?;
     let name_field = |name: &str| format!("name: \"{name}\"");
     let mut copies = vec![(
         format!("{name}.ron"),
@@ -90,55 +90,38 @@ pub fn copy_builtin(
         }
     }
     if let Some((path, _)) = copies.iter().find(|(path, _)| Path::new(path).exists()) {
-        return report_exists(out, path);
+        return Err(already_exists(path));
     }
     for (path, text) in &copies {
-        match create_file(out, path, text) {
-            Exit::Success => out.print(format_args!("created  {path}\n")),
-            exit => return exit,
-        }
+        create_file(path, text)?;
+        out.print(format_args!("created  {path}\n"));
     }
     out.print(format_args!("run      stormglass run {name}.ron\n"));
-    Exit::Success
+    Ok(Exit::Success)
 }
 
-/// Returns `name` without the `.ron` extension. Prints an error and returns `None` unless `name` is valid both as a
-/// file name and as a scenario name.
-fn validate_name(out: Console, name: &str) -> Option<&str> {
+/// Returns `name` without the `.ron` extension. Fails unless `name` is valid both as a file name and as a scenario
+/// name.
+fn validate_name(name: &str) -> Result<&str, Error> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
         if !scenarios::storage::run_directory::is_portable_file_name(name) {
-            out.eprintln(format_args!(
-                "error: Windows does not allow `{name}` as a file name; choose another"
-            ));
-            return None;
+            let message = format!("Windows does not allow `{name}` as a file name; choose another");
+            return Err(Error::usage(message));
         }
-        return Some(name.strip_suffix(".ron").unwrap_or(name));
+        return Ok(name.strip_suffix(".ron").unwrap_or(name));
     }
-    out.eprintln(format_args!(
-        "error: `{name}` is not a valid scenario name: use letters, digits, `-`, `_` and `.`, starting with a letter or a digit"
-    ));
-    None
-}
-
-/// Reports that a file already exists.
-fn report_exists(out: Console, path: &str) -> Exit {
-    out.eprintln(format_args!(
-        "error: {path} already exists; nothing was changed"
-    ));
-    Exit::Usage
+    Err(Error::usage(format!(
+        "`{name}` is not a valid scenario name: use letters, digits, `-`, `_` and `.`, starting with a letter or a digit"
+    )))
 }
 
 /// Writes a new file.
-fn create_file(out: Console, path: &str, text: &str) -> Exit {
+fn create_file(path: &str, text: &str) -> Result<(), Error> {
     let file = OpenOptions::new().write(true).create_new(true).open(path);
     match file.and_then(|mut writer| writer.write_all(text.as_bytes())) {
-        Ok(()) => Exit::Success,
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => report_exists(out, path),
-        Err(error) => {
-            out.eprintln(format_args!("error: {path}: {error}"));
-            Exit::Io
-        }
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(already_exists(path)),
+        result => result.map_err(|error| Error::file(Path::new(path), error)),
     }
 }
 

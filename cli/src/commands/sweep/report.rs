@@ -6,9 +6,10 @@ use std::path::Path;
 use scenarios::sweep::{MergedSweep, RunRow};
 use viz::results::{ChartSpec, Results};
 
-use super::{Sweep, usage_error};
+use super::Sweep;
 use crate::commands::merge::write_and_print_results;
 use crate::commands::plot;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::sweep_table;
 
@@ -28,14 +29,13 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    pub(super) fn report_empty(&self) -> Exit {
+    pub(super) fn report_empty(&self) -> Result<Exit, Error> {
         if self.args.allow_empty {
             self.out.note("note: nothing to run");
-            return Exit::Success;
+            return Ok(Exit::Success);
         }
-        self.out
-            .eprintln("error: nothing to run (use --allow-empty to treat this as success)");
-        Exit::NothingToRun
+        let message = "nothing to run (use --allow-empty to treat this as success)";
+        Err(Error::new(Exit::NothingToRun, message))
     }
 
     pub(super) fn title(&self) -> String {
@@ -78,7 +78,7 @@ impl<'a> Sweep<'a> {
     ) -> Exit {
         if self.is_whole_sweep() {
             let reproduce = |row: &RunRow| self.reproduce_command(row);
-            let exit = write_and_print_results(
+            let result = write_and_print_results(
                 self.out,
                 &self.dir,
                 &self.args.runs_dir,
@@ -87,9 +87,12 @@ impl<'a> Sweep<'a> {
                 self.args.json,
                 &reproduce,
             );
+            let exit = result.unwrap_or_else(|error| self.out.report(error));
             self.save_examples(&merged.rows);
-            let plot_exit = self.args.plot.as_ref().map(|file| self.plot(file));
-            return exit.worst(plot_exit.unwrap_or(Exit::Success));
+            return match self.args.plot.as_ref().map(|file| self.plot(file)) {
+                Some(Err(error)) => exit.worst(self.out.report(error)),
+                _ => exit,
+            };
         }
         let ids: BTreeSet<&str> = indices
             .iter()
@@ -134,10 +137,10 @@ impl<'a> Sweep<'a> {
 
     /// Plots the message count against the first axis. Draws one series per variant, or per value of the second axis if
     /// the sweep has only one variant.
-    fn plot(&self, file: &Path) -> Exit {
+    fn plot(&self, file: &Path) -> Result<(), Error> {
         let mut axis_names = self.plan.description.axes.iter().map(|axis| &axis.name);
         let Some(x) = axis_names.next() else {
-            return usage_error(self.out, "--plot needs an axis: `-s n=4,8,16..=64`");
+            return Err(Error::usage("--plot needs an axis: `-s n=4,8,16..=64`"));
         };
         let by = match self.plan.description.variants.len() {
             1 => axis_names.next().map(String::as_str),
@@ -150,7 +153,7 @@ impl<'a> Sweep<'a> {
         };
         match Results::read(&self.dir).and_then(|results| results.chart(&spec)) {
             Ok(chart) => plot::write_chart(self.out, &chart, false, file, self.args.force),
-            Err(error) => plot::report_error(self.out, self.registry, &error),
+            Err(error) => Err(plot::results_error(self.registry, error)),
         }
     }
 }

@@ -9,6 +9,7 @@ use scenarios::registry::Registry;
 
 use super::signals::Signals;
 use crate::args::OverrideArgs;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::plan;
@@ -27,16 +28,8 @@ pub struct ChildArgs {
 }
 
 /// Runs one node under the control of the parent process. The parent reports the node's errors.
-pub fn child(out: Console, registry: &Registry, args: &ChildArgs) -> Exit {
-    let files = std::slice::from_ref(&args.file);
-    let planned = match plan::plan_runs(out, registry, files, &args.overrides) {
-        Ok((_, planned)) => planned,
-        Err(exit) => return exit,
-    };
-    let [planned] = planned.as_slice() else {
-        out.eprintln("error: a node runs one scenario or one variant");
-        return Exit::Usage;
-    };
+pub fn child(out: Console, registry: &Registry, args: &ChildArgs) -> Result<Exit, Error> {
+    let planned = plan::plan_node(out, registry, &args.file, &args.overrides)?;
     let result = run_child(
         &planned.scenario,
         &planned.file,
@@ -45,5 +38,5 @@ pub fn child(out: Console, registry: &Registry, args: &ChildArgs) -> Exit {
         BufReader::new(io::stdin()),
         io::stdout(),
     );
-    result.map_or(Exit::Io, |()| Exit::Success)
+    Ok(result.map_or(Exit::Io, |()| Exit::Success))
 }

@@ -13,9 +13,9 @@ use scenarios::storage::json;
 use sim_core::kernel::property::Moment;
 use sim_core::sim::StopReason;
 
-use super::exit_for_read_error;
 use super::key_args::KeyArgs;
 use super::report::{FinishedRun, simulate};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::plan::shell_quote;
@@ -38,20 +38,13 @@ pub struct CollectArgs {
 }
 
 /// Merges and checks the recordings.
-pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
+pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<Exit, Error> {
     let mut recordings: Vec<RecordingFile> = Vec::new();
     for path in &args.recordings {
-        match read_recordings(path) {
-            Ok((files, notes)) => {
-                recordings.extend(files);
-                for note in notes {
-                    out.note(format_args!("note: {note}"));
-                }
-            }
-            Err(error) => {
-                out.eprintln(format_args!("error: {error}"));
-                return exit_for_read_error(&error);
-            }
+        let (files, notes) = read_recordings(path).map_err(Error::read)?;
+        recordings.extend(files);
+        for note in notes {
+            out.note(format_args!("note: {note}"));
         }
     }
     let first = &recordings[0];
@@ -59,43 +52,25 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
         .iter()
         .find(|recording| recording.contents.header.scenario != first.contents.header.scenario);
     if let Some(mismatch) = mismatch {
-        out.eprintln(format_args!(
-            "error: {} and {} belong to different scenarios; collect one run at a time",
+        let message = format!(
+            "{} and {} belong to different scenarios; collect one run at a time",
             first.path.display(),
             mismatch.path.display()
-        ));
-        return Exit::Usage;
+        );
+        return Err(Error::usage(message));
     }
     let mut sources = Sources::new();
-    let scenario = match first.scenario(&mut sources, registry) {
-        Ok(scenario) => scenario,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Io;
-        }
-    };
+    let scenario = first.scenario(&mut sources, registry).map_err(Error::io)?;
     if let Some(message) = consistency_error(&scenario, &recordings) {
-        out.eprintln(format_args!("error: {message}"));
-        return Exit::Usage;
+        return Err(Error::usage(message));
     }
     let headers = recordings
         .iter()
         .map(|recording| &recording.contents.header);
     let keys = headers.map(|header| args.key_args.keys_for(&scenario, header));
-    let keys = match keys.collect::<Result<Vec<Keys>, String>>() {
-        Ok(keys) => keys,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Usage;
-        }
-    };
-    let outcome = match merge_recordings(&scenario, &recordings, &keys[0]) {
-        Ok(outcome) => outcome,
-        Err(divergence) => {
-            out.eprintln(format_args!("error: {divergence}"));
-            return Exit::Nondeterminism;
-        }
-    };
+    let keys = keys.collect::<Result<Vec<Keys>, Error>>()?;
+    let outcome = merge_recordings(&scenario, &recordings, &keys[0])
+        .map_err(|divergence| Error::new(Exit::Nondeterminism, divergence))?;
     let simulated = simulate(&scenario);
     let end = Moment {
         at: outcome.end_time,
@@ -112,13 +87,7 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
     for key in &args.key_args.key {
         arguments.extend(["--key".to_owned(), path(key)]);
     }
-    let (id, dir) = match create_run_directory(&args.runs_dir, &scenario.name) {
-        Ok(dir) => dir,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Io;
-        }
-    };
+    let (id, dir) = create_run_directory(&args.runs_dir, &scenario.name).map_err(Error::io)?;
     let finished_run = FinishedRun {
         sources: &sources,
         scenario: &scenario,
@@ -136,10 +105,7 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
         runs_dir: &args.runs_dir,
     };
     let document = finished_run.to_json();
-    if let Err(error) = finished_run.save(out, &document, 0) {
-        out.eprintln(format_args!("error: {error}"));
-        return Exit::Io;
-    }
+    finished_run.save(out, &document, 0).map_err(Error::io)?;
     if args.json {
         let text = json::document(vec![document]);
         let text = serde_json::to_string_pretty(&text).unwrap_or_default();
@@ -148,5 +114,5 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Exit {
         out.print(finished_run.render(out, None));
         out.print(format_args!("saved      {}\n", dir.display()));
     }
-    run.verdict.into()
+    Ok(run.verdict.into())
 }

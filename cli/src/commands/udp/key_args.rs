@@ -8,6 +8,8 @@ use scenarios::format::Scenario;
 use scenarios::run::Keys;
 use udp::recording::Header;
 
+use crate::error::Error;
+
 /// Key options for a run whose keys were not derived from the seed.
 #[derive(Clone, Debug, Args)]
 pub struct KeyArgs {
@@ -20,20 +22,19 @@ pub struct KeyArgs {
 }
 
 impl KeyArgs {
-    /// Returns the keys for replaying a recording, or an error message.
-    pub fn keys_for(&self, scenario: &Scenario, header: &Header) -> Result<Keys, String> {
-        keys_for_recording(scenario, &self.key, self.peers.as_deref(), header)
-            .map_err(key_error_message)
+    /// Returns the keys for replaying a recording.
+    pub fn keys_for(&self, scenario: &Scenario, header: &Header) -> Result<Keys, Error> {
+        keys_for_recording(scenario, &self.key, self.peers.as_deref(), header).map_err(key_error)
     }
 }
 
 /// Describes a key error and its fix.
-pub fn key_error_message(error: KeysError) -> String {
-    match error {
+pub fn key_error(error: KeysError) -> Error {
+    Error::usage(match error {
         KeysError::NoSecretKey => format!("{error}, with --key FILE"),
         KeysError::Missing(..) => {
             format!("{error}; pass its file with --key and the peer list with --peers")
         }
         KeysError::InvalidFile(message) => message,
-    }
+    })
 }

@@ -10,6 +10,7 @@ use udp::keys::{self, KeyError};
 use udp::peers::Peers;
 
 use crate::args::parse_integer;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::plan::shell_quote;
@@ -32,42 +33,25 @@ pub struct KeygenArgs {
 const BASE_PORT: u16 = 41_000;
 
 /// Writes the keys and the peer list.
-pub fn keygen(out: Console, args: &KeygenArgs) -> Exit {
+pub fn keygen(out: Console, args: &KeygenArgs) -> Result<Exit, Error> {
     let nodes: Vec<NodeId> = (0..args.nodes).map(NodeId).collect();
     if nodes.is_empty() || args.nodes > 10_000 {
-        out.eprintln("error: --count must be between 1 and 10000");
-        return Exit::Usage;
+        return Err(Error::usage("--count must be between 1 and 10000"));
     }
-    let node_keys = match keys::generate(&args.directory, &nodes) {
-        Ok(node_keys) => node_keys,
-        Err(error @ KeyError::Exists { .. }) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Usage;
-        }
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Io;
-        }
-    };
+    let node_keys = keys::generate(&args.directory, &nodes).map_err(|error| match error {
+        KeyError::Exists { .. } => Error::usage(error),
+        _ => Error::io(error),
+    })?;
     let node_keys: Vec<_> = node_keys
         .into_iter()
         .map(|(node, key)| (node, Some(key)))
         .collect();
-    let peers = match Peers::local(&args.cluster, BASE_PORT, &node_keys) {
-        Ok(peers) => peers,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            return Exit::Usage;
-        }
-    };
+    let peers = Peers::local(&args.cluster, BASE_PORT, &node_keys).map_err(Error::usage)?;
     let path = args.directory.join("peers.ron");
     let mut options = OpenOptions::new();
     let file = options.write(true).create_new(true).open(&path);
     let result = file.and_then(|mut file| file.write_all(peers.to_string().as_bytes()));
-    if let Err(error) = result {
-        out.eprintln(format_args!("error: {}: {error}", path.display()));
-        return Exit::Io;
-    }
+    result.map_err(|error| Error::file(&path, error))?;
     let dir = shell_quote(&args.directory.to_string_lossy());
     out.print(format_args!(
         "created  {} keys ({dir}/node-0.key, ...); copy each key only to its node's host\n\
@@ -75,5 +59,5 @@ pub fn keygen(out: Console, args: &KeygenArgs) -> Exit {
          run      stormglass udp node FILE --id 0 --peers {dir}/peers.ron --key {dir}/node-0.key --fresh\n",
         args.nodes
     ));
-    Exit::Success
+    Ok(Exit::Success)
 }

@@ -10,11 +10,10 @@ mod report;
 mod run;
 mod signals;
 
-use std::io;
-
 use clap::Subcommand;
 use scenarios::registry::Registry;
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 
@@ -39,20 +38,12 @@ pub enum UdpCommand {
 }
 
 /// Runs the subcommand.
-pub fn udp(out: Console, registry: &Registry, command: &UdpCommand) -> Exit {
+pub fn udp(out: Console, registry: &Registry, command: &UdpCommand) -> Result<Exit, Error> {
     udp::platform::raise_open_file_limit();
     match command {
         UdpCommand::Child(args) => child::child(out, registry, args),
         UdpCommand::Run(args) => run::run(out, registry, args),
         UdpCommand::Node(args) => node::node(out, registry, args),
         UdpCommand::Collect(args) => collect::collect(out, registry, args),
-    }
-}
-
-/// Returns the exit status for unreadable recordings. Missing recordings are a usage error.
-fn exit_for_read_error(error: &io::Error) -> Exit {
-    match error.kind() {
-        io::ErrorKind::NotFound => Exit::Usage,
-        _ => Exit::Io,
     }
 }

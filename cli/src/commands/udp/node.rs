@@ -16,9 +16,10 @@ use udp::peers::Peers;
 use udp::stats::LoopStats;
 use udp::store::OpenMode;
 
-use super::key_args::key_error_message;
+use super::key_args::key_error;
 use super::signals::Signals;
 use crate::args::{OverrideArgs, parse_duration, parse_integer};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::plan;
@@ -66,49 +67,31 @@ pub struct NodeArgs {
 }
 
 /// Runs one node.
-pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Exit {
-    let files = std::slice::from_ref(&args.file);
-    let planned = match plan::plan_runs(out, registry, files, &args.overrides) {
-        Ok((_, planned)) => planned,
-        Err(exit) => return exit,
-    };
-    let [planned] = planned.as_slice() else {
-        out.eprintln("error: a node runs one scenario or one variant");
-        return Exit::Usage;
-    };
-    let usage_error = |error: &dyn std::fmt::Display| {
-        out.eprintln(format_args!("error: {error}"));
-        Exit::Usage
-    };
-    let peers = match Peers::read(&args.peers) {
-        Ok(peers) => peers,
-        Err(error) => return usage_error(&error),
-    };
+pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, Error> {
+    let planned = plan::plan_node(out, registry, &args.file, &args.overrides)?;
+    let peers = Peers::read(&args.peers).map_err(Error::usage)?;
     let scenario = &planned.scenario;
     let nodes = scenario.nodes as usize;
     if peers.addresses().len() != nodes {
-        return usage_error(&format_args!(
+        return Err(Error::usage(format!(
             "{} lists {} peers, but the scenario has {nodes} nodes",
             args.peers.display(),
             peers.addresses().len()
-        ));
+        )));
     }
     if args.id >= scenario.nodes {
-        return usage_error(&format_args!(
+        return Err(Error::usage(format!(
             "--id {}: expected a node from 0 to {}",
             args.id,
             nodes - 1
-        ));
+        )));
     }
-    let keys = match keys_from_files(scenario, args.key.as_slice(), Some(&peers)) {
-        Ok(keys) => keys,
-        Err(error) => return usage_error(&key_error_message(error)),
-    };
+    let keys = keys_from_files(scenario, args.key.as_slice(), Some(&peers)).map_err(key_error)?;
     let is_authenticated = scenario.links.guarantee() == LinkGuarantee::Authenticated;
     if is_authenticated && keys.fingerprints.is_empty() {
-        return usage_error(
-            &"this scenario uses authenticated links, but the peers have no keys; generate them with `stormglass keygen`",
-        );
+        return Err(Error::usage(
+            "this scenario uses authenticated links, but the peers have no keys; generate them with `stormglass keygen`",
+        ));
     }
     if peers.multicast().is_some() && !keys.fingerprints.is_empty() {
         out.note(
@@ -117,17 +100,11 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Exit {
     }
     let id = NodeId(args.id);
     if let Some((key_owner, _)) = keys.fingerprints.iter().find(|(owner, _)| *owner != id) {
-        return usage_error(&format_args!(
+        return Err(Error::usage(format!(
             "--key belongs to {key_owner}, but this node is {id}"
-        ));
+        )));
     }
-    if let Err(error) = fs::create_dir_all(&args.output_dir) {
-        out.eprintln(format_args!(
-            "error: {}: {error}",
-            args.output_dir.display()
-        ));
-        return Exit::Io;
-    }
+    fs::create_dir_all(&args.output_dir).map_err(|error| Error::file(&args.output_dir, error))?;
     let state = args.state.clone();
     let deployment = Deployment {
         scenario,
@@ -150,13 +127,7 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Exit {
         own_network: args.own_network,
     };
     let signals = Signals::install();
-    match run_standalone(out, deployment, args, &signals) {
-        Ok(exit) => exit,
-        Err(failure) => {
-            out.eprintln(format_args!("error: {failure}"));
-            Exit::Io
-        }
-    }
+    run_standalone(out, deployment, args, &signals).map_err(Error::io)
 }
 
 /// Runs a standalone node.

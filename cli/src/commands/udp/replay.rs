@@ -1,5 +1,6 @@
 //! `stormglass replay`: feeds the recorded inputs of a UDP run to the same protocol in the simulator.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -8,10 +9,10 @@ use scenarios::format::Sources;
 use scenarios::registry::Registry;
 use scenarios::storage::bundle::{has_recordings, is_bundle, unpack};
 
-use super::exit_for_read_error;
 use super::key_args::KeyArgs;
 use crate::build_id::note_if_other_build;
 use crate::commands::bundle::{report_fingerprint_match, rerun_fingerprint};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 
@@ -41,76 +42,52 @@ fn replay_simulated(out: Console, registry: &Registry, dir: &Path) -> Exit {
 }
 
 /// Replays a run and compares every output.
-pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Exit {
+pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Result<Exit, Error> {
     let mut path = if args.run == "latest" {
         scenarios::storage::run_directory::latest(&args.runs_dir)
     } else {
         PathBuf::from(&args.run)
     };
     if is_bundle(&path) {
-        path = match unpack(&args.runs_dir, &path) {
-            Ok(dir) => dir,
-            Err(error) => {
-                out.eprintln(format_args!("error: {error}"));
-                return Exit::Io;
-            }
-        };
+        path = unpack(&args.runs_dir, &path).map_err(Error::io)?;
         // A simulated run needs no recording.
         if !has_recordings(&path) {
-            return replay_simulated(out, registry, &path);
+            return Ok(replay_simulated(out, registry, &path));
         }
     }
-    let (recordings, notes) = match read_recordings(&path) {
-        Ok(loaded) => loaded,
-        Err(error) => {
-            out.eprintln(format_args!("error: {error}"));
-            if error.kind() == std::io::ErrorKind::NotFound {
-                out.eprintln("use `stormglass udp run FILE` to record a run");
-            }
-            return exit_for_read_error(&error);
-        }
-    };
+    let (recordings, notes) = read_recordings(&path).map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound => Error::usage(format!(
+            "{error}\nuse `stormglass udp run FILE` to record a run"
+        )),
+        _ => Error::io(error),
+    })?;
     for note in notes {
         out.note(format_args!("note: {note}"));
     }
     let (mut inputs, mut outputs) = (0, 0);
     for recording in &recordings {
         let mut sources = Sources::new();
-        let scenario = match recording.scenario(&mut sources, registry) {
-            Ok(scenario) => scenario,
-            Err(error) => {
-                out.eprintln(format_args!("error: {error}"));
-                return Exit::Io;
-            }
-        };
+        let scenario = recording
+            .scenario(&mut sources, registry)
+            .map_err(Error::io)?;
         let part = &recording.contents.header.instance;
         if let Some(node) = part
             .local_nodes
             .iter()
             .find(|node| node.0 >= scenario.nodes)
         {
-            let path = recording.path.display();
-            out.eprintln(format_args!(
-                "error: {path}: the recorded scenario has no {node}"
-            ));
-            return Exit::Io;
+            let message = format!("the recorded scenario has no {node}");
+            return Err(Error::file(&recording.path, message));
         }
-        let keys = match args
+        let keys = args
             .key_args
-            .keys_for(&scenario, &recording.contents.header)
-        {
-            Ok(keys) => keys,
-            Err(error) => {
-                out.eprintln(format_args!("error: {error}"));
-                return Exit::Usage;
-            }
-        };
+            .keys_for(&scenario, &recording.contents.header)?;
         let replay_result = recording.replay(&scenario, keys, None);
         if let Some(divergence) = replay_result.divergence {
             note_if_other_build(out, &recording.path);
             out.print(format_args!("{}: {divergence}\n", recording.path.display()));
             out.print("NONDETERMINISM   the replay differs from the recording\n");
-            return Exit::Nondeterminism;
+            return Ok(Exit::Nondeterminism);
         }
         inputs += replay_result.inputs;
         outputs += replay_result.outputs;
@@ -130,5 +107,5 @@ pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Exit {
         "SAME   {} {noun}: {inputs} inputs gave the same {outputs} outputs, byte for byte\n",
         recordings.len()
     ));
-    Exit::Success
+    Ok(Exit::Success)
 }

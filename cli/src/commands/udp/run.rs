@@ -19,6 +19,7 @@ use super::report::{FinishedRun, simulate};
 use super::signals::Signals;
 use crate::args::{OverrideArgs, parse_duration};
 use crate::build_id::build_id;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
 use crate::output::console::Console;
@@ -68,11 +69,8 @@ pub struct UdpRunArgs {
 const LONG_RUN_SECONDS: u64 = 3;
 
 /// Runs scenarios on real sockets.
-pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
-    let (sources, planned) = match plan::plan_runs(out, registry, &args.files, &args.overrides) {
-        Ok(planned) => planned,
-        Err(exit) => return exit,
-    };
+pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Result<Exit, Error> {
+    let (sources, planned) = plan::plan_runs(out, registry, &args.files, &args.overrides)?;
     let has_scenarios = !planned.is_empty();
     let mut selected = Vec::new();
     for planned in planned {
@@ -106,14 +104,12 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
                 files::no_scenarios_message(&args.files)
             )
         };
-        out.eprintln(format_args!(
-            "{message} (use --allow-empty to treat this as success)"
-        ));
-        return if args.allow_empty {
-            Exit::Success
-        } else {
-            Exit::NothingToRun
-        };
+        let message = format!("{message} (use --allow-empty to treat this as success)");
+        if !args.allow_empty {
+            return Err(Error::unlabeled(Exit::NothingToRun, message));
+        }
+        out.eprintln(message);
+        return Ok(Exit::Success);
     }
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
@@ -151,11 +147,14 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
                 documents.push(document);
             }
             Err(failure) => {
-                progress.suspend(|| {
-                    out.eprintln(format_args!("error: {}: {failure}", planned.scenario.name));
-                });
-                let usage_error = matches!(&failure, LoopError::Io(error) if error.kind() == io::ErrorKind::InvalidInput);
-                worst_exit = worst_exit.worst(if usage_error { Exit::Usage } else { Exit::Io });
+                let exit = match &failure {
+                    LoopError::Io(error) if error.kind() == io::ErrorKind::InvalidInput => {
+                        Exit::Usage
+                    }
+                    _ => Exit::Io,
+                };
+                let error = Error::new(exit, format!("{}: {failure}", planned.scenario.name));
+                progress.suspend(|| worst_exit = worst_exit.worst(out.report(error)));
             }
         }
         progress.suspend(|| {
@@ -177,7 +176,7 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Exit {
     } else if name_width.is_some() {
         out.print(counts.summary_line(out));
     }
-    worst_exit
+    Ok(worst_exit)
 }
 
 /// The context that all runs of a command share.
