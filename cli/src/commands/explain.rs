@@ -15,7 +15,7 @@ use sim_core::kernel::property::PropertyKind;
 use sim_core::trace::causes;
 
 use crate::commands::list;
-use crate::commands::show::{self, ShowArgs};
+use crate::commands::show;
 use crate::commands::trace::{format_event, load_trace, missing_event};
 use crate::error::Error;
 use crate::exit::Exit;
@@ -42,7 +42,7 @@ pub fn explain(out: Console, registry: &Registry, args: &ExplainArgs) -> Result<
         || is_bundle(Path::new(query))
         || Path::new(query).join(run_directory::REPORT).exists()
     {
-        show::read_report(out, &show_args(args, query))?
+        show::read_report(out, &args.runs_dir, query)?
     } else if let Some(code) = explain_error_code(query) {
         code.map_err(Error::usage)?
     } else {
@@ -50,13 +50,6 @@ pub fn explain(out: Console, registry: &Registry, args: &ExplainArgs) -> Result<
     };
     out.print(explanation);
     Ok(Exit::Success)
-}
-
-fn show_args(args: &ExplainArgs, run: &str) -> ShowArgs {
-    ShowArgs {
-        run: run.to_owned(),
-        runs_dir: args.runs_dir.clone(),
-    }
 }
 
 /// Explains an error code. Returns `None` if the query does not look like one.
@@ -425,6 +418,6 @@ fn explain_event(
             format_event(out, &trace, trace_event)
         ));
     }
-    text.push_str(&show::violations_at_event(&show_args(args, run), event));
+    text.push_str(&show::violations_at_event(&args.runs_dir, run, event));
     Ok(text)
 }

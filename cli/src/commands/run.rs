@@ -39,6 +39,17 @@ pub struct RunArgs {
     /// Try these seeds in order, and stop at the first failure: `--seeds 1..100`, `--seeds 1,5,9`, `--seeds 100`
     #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "profile"])]
     pub seeds: Option<Seeds>,
+    /// Runner options
+    #[command(flatten)]
+    pub runner: RunnerArgs,
+    /// Succeed if there is nothing to run
+    #[arg(long)]
+    pub allow_empty: bool,
+}
+
+/// Options that control how runs are executed, reported and saved.
+#[derive(Clone, Debug, Args)]
+pub struct RunnerArgs {
     /// Run the scenario twice to detect nondeterminism, and report the first differing event
     #[arg(long = "check-determinism")]
     pub twice: bool,
@@ -57,28 +68,21 @@ pub struct RunArgs {
     /// Directory in which runs are saved
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs_dir: PathBuf,
-    /// Succeed if there is nothing to run
-    #[arg(long)]
-    pub allow_empty: bool,
     /// Whether more runs follow, in which case `latest` will not refer to this run
     #[arg(skip)]
     pub has_more_runs: bool,
 }
 
-impl RunArgs {
-    /// Returns the default arguments, saving runs in `dir`.
-    pub fn with_runs_dir(dir: &Path) -> RunArgs {
-        RunArgs {
-            files: Vec::new(),
-            overrides: OverrideArgs::default(),
-            seeds: None,
+impl RunnerArgs {
+    /// Returns the default options, saving runs in `dir`.
+    pub fn with_runs_dir(dir: &Path) -> RunnerArgs {
+        RunnerArgs {
             twice: false,
             strict: false,
             json: false,
             trace_limit: 2 << 30,
             profile: false,
             runs_dir: dir.to_owned(),
-            allow_empty: false,
             has_more_runs: false,
         }
     }
@@ -86,7 +90,7 @@ impl RunArgs {
 
 /// Runs scenarios.
 pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Error> {
-    let files = bundle::unpack_scenarios(&args.runs_dir, &args.files)?;
+    let files = bundle::unpack_scenarios(&args.runner.runs_dir, &args.files)?;
     let (mut sources, mut planned) = plan_runs(out, registry, &files, &args.overrides)?;
     if args.overrides == OverrideArgs::default() {
         let bundles = args
@@ -131,16 +135,22 @@ pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Er
         {
             out.note("note: only `stormglass check` injects faults for `Chaos`");
         }
-        let options = run_options(args);
+        let options = run_options(&args.runner);
         match find_failing_seed(out, registry, &mut sources, &planned, seeds, &options)? {
             SeedSearchResult::Found(failed_run) => planned = vec![*failed_run],
             SeedSearchResult::Finished(exit) => return Ok(exit),
         }
     }
-    Ok(run_all(out, args, &sources, &planned))
+    Ok(run_all(
+        out,
+        &args.runner,
+        &args.overrides,
+        &sources,
+        &planned,
+    ))
 }
 
-fn run_options(args: &RunArgs) -> RunOptions {
+fn run_options(args: &RunnerArgs) -> RunOptions {
     RunOptions {
         check_determinism: args.twice,
         strict: args.strict,
@@ -148,8 +158,15 @@ fn run_options(args: &RunArgs) -> RunOptions {
     }
 }
 
-/// Runs the scenarios, prints their reports and saves their run directories.
-pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[PlannedRun]) -> Exit {
+/// Runs the scenarios, prints their reports and saves their run directories. `overrides` appear in the commands that
+/// reproduce the runs.
+pub fn run_all(
+    out: Console,
+    args: &RunnerArgs,
+    overrides: &OverrideArgs,
+    sources: &Sources,
+    planned: &[PlannedRun],
+) -> Exit {
     let mut worst_exit = Exit::Success;
     let mut documents = Vec::new();
     let mut counts = run_report::VerdictCounts::default();
@@ -188,7 +205,7 @@ pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[Plann
             Some(profile) => profile.first_run_time,
             None => start_time.elapsed(),
         };
-        let command_line = reproduce_command(planned_run, args);
+        let command_line = reproduce_command(planned_run, overrides, &args.runs_dir);
         let display_name = run_name(scenario, many.is_some() || args.has_more_runs, args);
         let document = json::run_to_json(sources, scenario, &run, &command_line);
         let mut report = run_report::RunReport {
@@ -333,7 +350,7 @@ pub fn run_all(out: Console, args: &RunArgs, sources: &Sources, planned: &[Plann
 fn run_with_trace(
     scenario: &Scenario,
     options: RunOptions,
-    args: &RunArgs,
+    args: &RunnerArgs,
 ) -> (Run, io::Result<Option<TraceFile>>) {
     if matches!(scenario.trace, Level::Off | Level::Summary) {
         return (scenarios::run::run(scenario, options), Ok(None));
@@ -356,7 +373,7 @@ fn run_with_trace(
 }
 
 /// Returns the name of a run in suggested commands.
-fn run_name(scenario: &Scenario, many: bool, args: &RunArgs) -> RunName {
+fn run_name(scenario: &Scenario, many: bool, args: &RunnerArgs) -> RunName {
     if many {
         // Name the run by its directory, because `latest` will refer to a later run.
         let name = shell_quote(
@@ -379,14 +396,13 @@ fn run_name(scenario: &Scenario, many: bool, args: &RunArgs) -> RunName {
 }
 
 /// Returns the command that reproduces this run.
-fn reproduce_command(planned: &PlannedRun, args: &RunArgs) -> String {
+fn reproduce_command(planned: &PlannedRun, overrides: &OverrideArgs, runs_dir: &Path) -> String {
     if let Some(command_line) = &planned.reproduce_command {
         return command_line.clone();
     }
     if planned.file == "-" {
         // Standard input cannot be read again, so use the copy of the scenario in the run directory.
-        let resolved = args
-            .runs_dir
+        let resolved = runs_dir
             .join(run_directory::id(&planned.scenario))
             .join("scenario.resolved.ron");
         return format!(
@@ -395,7 +411,7 @@ fn reproduce_command(planned: &PlannedRun, args: &RunArgs) -> String {
             shell_quote(&resolved.to_string_lossy())
         );
     }
-    let arguments = plan::reproduce_arguments(planned, &args.overrides);
+    let arguments = plan::reproduce_arguments(planned, overrides);
     format!(
         "{} run {}",
         plan::program_name(),

@@ -26,7 +26,7 @@ pub struct ShowArgs {
 
 /// Prints the report of a run without explanations.
 pub fn show(out: Console, args: &ShowArgs) -> Result<Exit, Error> {
-    let report = read_report(out, args)?;
+    let report = read_report(out, &args.runs_dir, &args.run)?;
     let mut text = String::new();
     for section in split_sections(&report) {
         let is_assertion = is_assertion_line(section[0]);
@@ -43,19 +43,19 @@ pub fn show(out: Console, args: &ShowArgs) -> Result<Exit, Error> {
 }
 
 /// Returns the full report of a run.
-pub fn read_report(out: Console, args: &ShowArgs) -> Result<String, Error> {
-    let (report, path) = run_directory::read(&args.runs_dir, &args.run, run_directory::REPORT)
-        .map_err(Error::read)?;
+pub fn read_report(out: Console, root: &Path, run: &str) -> Result<String, Error> {
+    let (report, path) =
+        run_directory::read(root, run, run_directory::REPORT).map_err(Error::read)?;
     note_if_other_build(out, &path);
     // The saved report refers to the run as `latest`, which may now be another run. Substitute the name that the user
     // gave.
-    let command = format!("explain {}#", shell_quote(&args.run));
+    let command = format!("explain {}#", shell_quote(run));
     Ok(report.replace("explain latest#", &command))
 }
 
 /// Returns the sections of the report that describe violations caused by `event`.
-pub fn violations_at_event(args: &ShowArgs, event: u64) -> String {
-    let read = |name| run_directory::read(&args.runs_dir, &args.run, name).map(|(text, _)| text);
+pub fn violations_at_event(root: &Path, run: &str, event: u64) -> String {
+    let read = |name| run_directory::read(root, run, name).map(|(text, _)| text);
     let (Ok(report), Ok(result)) = (read(run_directory::REPORT), read(run_directory::RESULT))
     else {
         return String::new();

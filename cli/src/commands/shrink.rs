@@ -11,7 +11,8 @@ use scenarios::run::{RunOptions, Verdict, run};
 use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, shrink_to_smallest};
 use scenarios::storage::run_directory;
 
-use crate::commands::run::{RunArgs, run_all};
+use crate::args::OverrideArgs;
+use crate::commands::run::{RunnerArgs, run_all};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
@@ -95,7 +96,13 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Result<Ex
         return Ok(Exit::Internal);
     };
     out.note(format_args!("{} runs", minimized.runs));
-    let result = save_and_run(out, loader, &dir, &minimized, &RunArgs::with_runs_dir(runs));
+    let result = save_and_run(
+        out,
+        loader,
+        &dir,
+        &minimized,
+        &RunnerArgs::with_runs_dir(runs),
+    );
     let exit = result.unwrap_or_else(|error| out.report(error));
     match interrupt::is_requested() {
         true => Ok(Exit::Interrupted),
@@ -144,7 +151,7 @@ pub fn save_and_run(
     loader: ScenarioLoader<'_>,
     dir: &Path,
     minimized: &MinimizedScenario,
-    args: &RunArgs,
+    args: &RunnerArgs,
 ) -> Result<Exit, Error> {
     let words = failure_file_stem(&minimized.failure.property);
     // Add a number to the name if necessary, so that files from earlier searches are not overwritten.
@@ -174,7 +181,7 @@ pub fn save_and_run(
             plan::program_name(),
             shell_quote(&path_text)
         ));
-        let run_exit = run_all(out, args, &sources, &[planned]);
+        let run_exit = run_all(out, args, &OverrideArgs::default(), &sources, &[planned]);
         // A minimized scenario is expected to fail, so only I/O errors and nondeterminism affect the exit status.
         if matches!(run_exit, Exit::Io | Exit::Nondeterminism) {
             exit = run_exit;

@@ -23,7 +23,7 @@ use scenarios::sweep::Shard;
 use sim_core::kernel::time::SimDuration;
 
 use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive};
-use crate::commands::run::{RunArgs, run_all};
+use crate::commands::run::{RunnerArgs, run_all};
 use crate::commands::shrink::{failures_dir, minimize, save_and_run};
 use crate::commands::sweep::resolve_shard;
 use crate::error::Error;
@@ -378,9 +378,9 @@ impl ScenarioCheck<'_> {
                 false => "partly minimized",
             };
             out.print(format_args!("\n{reported}, {label}:\n"));
-            let args = RunArgs {
+            let args = RunnerArgs {
                 has_more_runs: self.has_more_scenarios || index < all,
-                ..RunArgs::with_runs_dir(self.runs_dir())
+                ..RunnerArgs::with_runs_dir(self.runs_dir())
             };
             let result = save_and_run(out, self.loader, dir, &shrunk, &args);
             exit = exit.worst(result.unwrap_or_else(|error| out.report(error)));
@@ -436,8 +436,14 @@ impl ScenarioCheck<'_> {
         planned.reproduce_command = reproduce
             .strip_prefix("reproduce  ")
             .map(|reproduce| reproduce.trim_end().to_owned());
-        let args = RunArgs::with_runs_dir(self.runs_dir());
-        Ok(run_all(self.out, &args, &sources, &[planned]))
+        let args = RunnerArgs::with_runs_dir(self.runs_dir());
+        Ok(run_all(
+            self.out,
+            &args,
+            &OverrideArgs::default(),
+            &sources,
+            &[planned],
+        ))
     }
 
     /// Returns the directory in which runs are saved.
