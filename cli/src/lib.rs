@@ -12,27 +12,23 @@
 
 mod args;
 mod build_id;
+mod command_line;
 mod commands;
 mod error;
-mod event_filter;
 mod exit;
 mod files;
 mod interrupt;
 mod output;
 mod panics;
 mod plan;
-mod profile;
+mod runner;
+mod saved;
+mod shell;
 
 use std::fmt;
-use std::path::Path;
-use std::process::exit;
 use std::thread;
 
-use args::{Cli, Command};
-use clap::{CommandFactory, Parser};
-use error::Error;
-use exit::Exit;
-use output::console::Console;
+use command_line::parse_and_run;
 use ron::Options;
 use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
@@ -107,71 +103,4 @@ pub fn main(registry: &Registry) -> ! {
         });
     }
     parse_and_run(registry)
-}
-
-fn parse_and_run(registry: &Registry) -> ! {
-    let cli = Cli::try_parse().unwrap_or_else(|error| args::exit_with_error(error));
-    let out = Console::new(cli.color, cli.quiet);
-    let code = panics::catch_internal_errors(out, || {
-        run_command(out, registry, &cli.command).unwrap_or_else(|error| out.report(error))
-    });
-    exit(code.code())
-}
-
-/// Returns the saved runs that a command reads, as pairs of `--runs-dir` and run name.
-fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
-    let (root, runs): (&Path, Vec<&str>) = match command {
-        Command::Show(args) => (&args.runs_dir, vec![&args.run]),
-        Command::Trace(args) => (&args.runs_dir, vec![&args.run]),
-        Command::Export(args) => (&args.runs, vec![&args.run]),
-        Command::Diff(args) => (&args.runs_dir, vec![&args.first, &args.second]),
-        Command::View(args) => (&args.runs, args.run.iter().map(String::as_str).collect()),
-        Command::Explain(args) => {
-            let run = args
-                .query
-                .rsplit_once('#')
-                .map_or(&*args.query, |(run, _)| run);
-            (&args.runs_dir, vec![run])
-        }
-        _ => return Vec::new(),
-    };
-    runs.into_iter().map(|run| (root, run)).collect()
-}
-
-fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<Exit, Error> {
-    for (root, run) in stored_runs(command) {
-        commands::bundle::verify_bundle(out, registry, root, run);
-    }
-    match command {
-        Command::Run(args) => commands::run::run(out, registry, args),
-        Command::Check(args) => commands::check::check(out, registry, args),
-        Command::Shrink(args) => commands::shrink::shrink(out, registry, args),
-        Command::Sweep(args) => commands::sweep::sweep(out, registry, args),
-        Command::Merge(args) => commands::merge::merge(out, args),
-        Command::Compare(args) => commands::compare::compare(out, registry, args),
-        Command::Plot(args) => commands::plot::plot(out, registry, args),
-        Command::Report(args) => commands::report::report(out, registry, args),
-        Command::Validate(args) => commands::validate::validate(out, registry, args),
-        Command::List(args) => commands::list::list(out, registry, args),
-        Command::Explain(args) => commands::explain::explain(out, registry, args),
-        Command::Show(args) => commands::show::show(out, args),
-        Command::CheckHistory(args) => commands::check_history::check_history(out, args),
-        Command::View(args) => commands::view::view(out, registry, args),
-        Command::Diff(args) => commands::diff::diff(out, registry, args),
-        Command::Bundle(args) => commands::bundle::bundle(out, registry, args),
-        Command::Export(args) => {
-            commands::export::export(out.exiting_on_closed_pipe(), registry, args)
-        }
-        Command::Trace(args) => commands::trace::trace(out.exiting_on_closed_pipe(), args),
-        Command::Udp(command) => commands::udp::udp(out, registry, command),
-        Command::Replay(args) => commands::udp::replay(out, registry, args),
-        Command::Keygen(args) => commands::udp::keygen(out, args),
-        Command::New(kind) => commands::new::new(out, registry, kind),
-        Command::Completions { shell } => {
-            let mut script = Vec::new();
-            clap_complete::generate(*shell, &mut Cli::command(), "stormglass", &mut script);
-            out.print(String::from_utf8_lossy(&script));
-            Ok(Exit::Success)
-        }
-    }
 }

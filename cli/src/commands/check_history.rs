@@ -10,6 +10,7 @@ use scenarios::history::{self, HistoryReport, InitialValue};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+use crate::shell::shell_quote;
 
 /// Arguments of `stormglass check-history`.
 #[derive(Clone, Debug, Args)]
@@ -124,7 +125,7 @@ fn format_verdict(result: &HistoryReport) -> (String, Exit) {
             violation.description
         );
         if let Some(value) = &violation.unwritten_value {
-            let option = crate::plan::shell_quote(value);
+            let option = shell_quote(value);
             text += &format!(
                 "  hint {value} was never written; if it is the initial value, add `--initial {option}`\n"
             );

@@ -15,14 +15,15 @@ use stats::Mean;
 use viz::results::{ChartSpec, Results};
 
 use crate::args::{OverrideArgs, parse_integer, parse_positive};
-use crate::commands::plot;
 use crate::commands::sweep::{CompletedSweep, SweepArgs, run_to_completion};
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::output::chart::write_chart;
 use crate::output::console::Console;
 use crate::output::sweep_table::{
     exit_for_sweep, format_assertion_results, format_fit, format_interval, format_number,
 };
+use crate::saved::results::{column_name, results_error};
 
 /// Arguments of `stormglass compare`.
 #[derive(Clone, Debug, Args)]
@@ -71,7 +72,7 @@ pub struct CompareArgs {
 /// Runs the sweeps, prints the comparison and writes the chart.
 pub fn compare(out: Console, registry: &Registry, args: &CompareArgs) -> Result<Exit, Error> {
     let args = &CompareArgs {
-        y: plot::column_name(registry, &args.y),
+        y: column_name(registry, &args.y),
         ..args.clone()
     };
 
@@ -103,9 +104,9 @@ pub fn compare(out: Console, registry: &Registry, args: &CompareArgs) -> Result<
     let loaded_results = sweeps.iter().map(|sweep| Results::read(&sweep.dir));
     let results: Vec<Results> = loaded_results
         .collect::<Result<_, _>>()
-        .map_err(|error| plot::results_error(registry, error))?;
-    let chart = viz::results::compare(&results, &spec)
-        .map_err(|error| plot::results_error(registry, error))?;
+        .map_err(|error| results_error(registry, error))?;
+    let chart =
+        viz::results::compare(&results, &spec).map_err(|error| results_error(registry, error))?;
     let names = viz::results::sweep_labels(&results);
     let protocols = sweeps.iter().zip(names);
     let protocols: Vec<ProtocolResults> = protocols
@@ -128,7 +129,7 @@ pub fn compare(out: Console, registry: &Registry, args: &CompareArgs) -> Result<
     for sweep in &sweeps {
         out.print(format_args!("saved      {}\n", sweep.dir.display()));
     }
-    let result = plot::write_chart(out, &chart, args.dark, &args.output, args.force);
+    let result = write_chart(out, &chart, args.dark, &args.output, args.force);
     let plot_exit = result.map_or_else(|error| out.report(error), |()| Exit::Success);
     let exits = sweeps
         .iter()

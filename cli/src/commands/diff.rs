@@ -7,11 +7,12 @@ use scenarios::registry::Registry;
 use sim_core::kernel::id::NodeId;
 use sim_core::trace::{Trace, TraceEvent, first_difference};
 
-use crate::commands::trace::format_event;
-use crate::commands::view::{LoadedRun, load_run};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::{Console, Style, sanitize};
+use crate::output::event::format_event;
+use crate::saved::viewer::{LoadedRun, load_run};
+use crate::shell::{program_name, shell_quote};
 
 /// Arguments of `stormglass diff`.
 #[derive(Clone, Debug, Args)]
@@ -86,8 +87,8 @@ fn format_difference(
         if let Some(event) = event {
             text.push_str(&format!(
                 "explain    {} explain {}#{}\n",
-                crate::plan::program_name(),
-                crate::plan::shell_quote(run),
+                program_name(),
+                shell_quote(run),
                 event.id
             ));
         }

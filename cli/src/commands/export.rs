@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use scenarios::registry::Registry;
 use scenarios::storage::bundle::is_bundle;
 use scenarios::storage::run_directory::{self, open_trace};
@@ -14,17 +14,19 @@ use sim_core::trace::{Trace, TraceEvent, causes};
 use viz::export::{csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz};
 use viz::space_time::{self, SpaceTimeDiagram};
 
+use crate::args::event_filter::EventFilter;
+use crate::args::export_format::ExportFormat;
 use crate::build_id::note_if_other_build;
-use crate::commands::bundle::default_file_stem;
-use crate::commands::plot::{PNG_SCALE, theme};
-use crate::commands::show::read_violations;
-use crate::commands::trace::{load_trace, missing_event, stream_trace};
-use crate::commands::view::{containing_run_dir, load_resolved_scenario, roles};
 use crate::error::Error;
-use crate::event_filter::EventFilter;
 use crate::exit::Exit;
+use crate::output::chart::{PNG_SCALE, theme};
 use crate::output::console::Console;
 use crate::output::write::check_overwrite;
+use crate::saved::directory::{
+    containing_run_dir, default_file_stem, load_resolved_scenario, roles,
+};
+use crate::saved::report::read_violations;
+use crate::saved::trace::{load_trace, missing_event, stream_trace};
 
 /// Arguments of `stormglass export`.
 #[derive(Clone, Debug, Args)]
@@ -52,61 +54,6 @@ pub struct ExportArgs {
     /// Overwrite a file that Stormglass did not create
     #[arg(long)]
     pub force: bool,
-}
-
-/// An export format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum ExportFormat {
-    /// A space-time diagram as a vector image
-    Svg,
-    /// A space-time diagram as a bitmap
-    Png,
-    /// A Mermaid sequence diagram, for Markdown
-    Mermaid,
-    /// A causality graph for Graphviz: `dot -Tsvg`
-    Dot,
-    /// A timeline for ui.perfetto.dev
-    Perfetto,
-    /// A log with vector clocks, for ShiViz
-    Shiviz,
-    /// A packet capture, for Wireshark
-    Pcapng,
-    /// OpenTelemetry traces with one span per message, for Jaeger and similar tools
-    Otlp,
-    /// One JSON object per event, with times in nanoseconds
-    Jsonl,
-    /// A table with one row per event
-    Csv,
-}
-
-impl ExportFormat {
-    /// Returns the file extension.
-    const fn extension(self) -> &'static str {
-        match self {
-            ExportFormat::Svg => "svg",
-            ExportFormat::Png => "png",
-            ExportFormat::Mermaid => "mmd",
-            ExportFormat::Dot => "dot",
-            ExportFormat::Perfetto => "perfetto.json",
-            ExportFormat::Shiviz => "shiviz.log",
-            ExportFormat::Pcapng => "pcapng",
-            ExportFormat::Otlp => "otlp.json",
-            ExportFormat::Jsonl => "jsonl",
-            ExportFormat::Csv => "csv",
-        }
-    }
-
-    /// Returns whether the format is a diagram, which can show only a few events.
-    const fn is_diagram(self) -> bool {
-        matches!(
-            self,
-            ExportFormat::Svg | ExportFormat::Png | ExportFormat::Mermaid | ExportFormat::Dot
-        )
-    }
-
-    const fn is_text(self) -> bool {
-        !matches!(self, ExportFormat::Png | ExportFormat::Pcapng)
-    }
 }
 
 /// Exports a run.

@@ -1,18 +1,16 @@
 //! `stormglass list`: tables of the protocols, properties, faults and other items that scenarios can use.
 
-use std::collections::BTreeMap;
 use std::iter::once;
 
 use clap::{Args, ValueEnum};
 use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width, presets};
-use scenarios::format::RegistryEntry;
 use scenarios::marks;
 use scenarios::registry::Registry;
-use sim_core::kernel::property::{PropertyInfo, PropertyKind};
 
-use crate::commands::export::ExportFormat;
+use crate::args::export_format::ExportFormat;
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::output::catalog::{PropertyListing, describe_protocol, property_listings};
 use crate::output::console::Console;
 use crate::output::reference::Reference;
 
@@ -197,75 +195,6 @@ fn format_faults(reference: &Reference, layout: TableLayout) -> String {
         text.push_str(&reference.describe_faults());
     }
     text
-}
-
-/// Describes one protocol: its layers, operations, marks and parameters.
-pub fn describe_protocol(entry: &dyn RegistryEntry, reference: &Reference) -> String {
-    let info = entry.info();
-    let path = format!("scenario.protocol.{}", info.name);
-    let signature = reference.signature("scenario.protocol", info.name);
-    let operations_path = format!("{path}.do");
-    let operations = reference
-        .get(&operations_path)
-        .map_or(&[][..], |doc| &doc.options);
-    let operations: Vec<String> = operations
-        .iter()
-        .map(|operation| reference.signature(&operations_path, operation))
-        .collect();
-    let marks: String = entry
-        .marks()
-        .iter()
-        .map(|mark| format!("  marks      {}: {}\n", mark.name, mark.description))
-        .collect();
-    format!(
-        "{signature}: {}   ({})\n  layers     {}\n  operations {}\n{marks}{}",
-        info.description,
-        info.source,
-        info.layers.join(" over "),
-        operations.join(", "),
-        reference.format_arguments(&path),
-    )
-}
-
-/// A property and the protocols that offer it.
-pub struct PropertyListing {
-    /// Name, kind and definition.
-    pub info: PropertyInfo,
-    /// The property's labels in the literature, such as `RB4`.
-    pub labels: Vec<&'static str>,
-    /// Names of the protocols that offer the property.
-    pub protocols: Vec<&'static str>,
-}
-
-impl PropertyListing {
-    /// Returns the temporal operator that asserts the property.
-    pub const fn operator(&self) -> &'static str {
-        match self.info.kind {
-            PropertyKind::Safety => "always",
-            PropertyKind::Liveness => "eventually",
-        }
-    }
-}
-
-/// Returns all properties, sorted by name. Properties with the same name and definition are merged.
-pub fn property_listings(registry: &Registry) -> Vec<PropertyListing> {
-    let mut listings: BTreeMap<(&str, &str), PropertyListing> = BTreeMap::new();
-    for entry in registry.entries() {
-        for info in entry.properties() {
-            let property = listings
-                .entry((info.name, info.description))
-                .or_insert_with(|| PropertyListing {
-                    info,
-                    labels: vec![],
-                    protocols: vec![],
-                });
-            if !info.number.is_empty() && !property.labels.contains(&info.number) {
-                property.labels.push(info.number);
-            }
-            property.protocols.push(entry.info().name);
-        }
-    }
-    listings.into_values().collect()
 }
 
 fn format_properties(registry: &Registry, layout: TableLayout) -> String {

@@ -1,4 +1,5 @@
-//! The subcommands. Each module declares its arguments and runs one command.
+//! The subcommands. Each module declares its arguments and runs one command. Code that several commands need
+//! lives outside this module, except that `compare` is built on `sweep`.
 
 pub(crate) mod bundle;
 pub(crate) mod check;
@@ -10,12 +11,9 @@ pub(crate) mod export;
 pub(crate) mod list;
 pub(crate) mod merge;
 pub(crate) mod new;
-pub(crate) mod over_time;
 pub(crate) mod plot;
 pub(crate) mod report;
 pub(crate) mod run;
-pub(crate) mod run_index;
-pub(crate) mod seeds;
 pub(crate) mod show;
 pub(crate) mod shrink;
 pub(crate) mod sweep;

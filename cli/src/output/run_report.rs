@@ -10,7 +10,7 @@ use sim_core::sim::StopReason;
 use sim_core::trace::format_fingerprint;
 
 use crate::output::console::{Console, Style, sanitize};
-use crate::plan::shell_quote;
+use crate::shell::{program_name, shell_quote};
 
 /// Maximum number of faults that are listed.
 const MAX_FAULTS: usize = 12;
@@ -469,7 +469,7 @@ impl RunReport<'_> {
                 writeln!(
                     text,
                     "explain    {} explain {}#{}{}",
-                    crate::plan::program_name(),
+                    program_name(),
                     self.run_name.name,
                     violation.since.event,
                     self.run_name.runs_flag

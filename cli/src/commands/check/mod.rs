@@ -22,10 +22,7 @@ use scenarios::search::{
 use scenarios::sweep::Shard;
 use sim_core::kernel::time::SimDuration;
 
-use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive};
-use crate::commands::run::{RunnerArgs, run_all};
-use crate::commands::shrink::{failures_dir, minimize, save_and_run};
-use crate::commands::sweep::resolve_shard;
+use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive, resolve_shard};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
@@ -34,6 +31,8 @@ use crate::output::console::{Console, Style};
 use crate::output::progress::Progress;
 use crate::output::run_report::NONDETERMINISM_CAUSES;
 use crate::plan::{PlannedRun, plan_runs};
+use crate::runner::minimize::{failures_dir, minimize, save_and_run};
+use crate::runner::{RunnerArgs, run_all};
 
 use stats::{FailureGroup, SearchStats, group_failures};
 use table::{SummaryRow, format_summary_table};

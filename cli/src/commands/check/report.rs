@@ -11,6 +11,7 @@ use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::console::Style;
 use crate::plan::{self, PlannedRun};
+use crate::shell::{program_name, shell_join};
 
 impl ScenarioCheck<'_> {
     /// Summarizes a search: the number of runs, the inconclusive runs, the marks that were never recorded and the
@@ -159,7 +160,7 @@ impl ScenarioCheck<'_> {
 
     /// Returns the footer line with the command that reproduces a run of the search.
     pub(super) fn reproduce_line(&self, run: u64) -> String {
-        let program = plan::program_name();
+        let program = program_name();
         let PlannedRun {
             file,
             variant,
@@ -169,10 +170,7 @@ impl ScenarioCheck<'_> {
         let overrides = &self.args.overriding;
         if self.chaos.is_none() {
             let arguments = plan::reproduce_arguments_for(file, variant.as_deref(), run, overrides);
-            return format!(
-                "reproduce  {program} run {}\n",
-                plan::shell_join(&arguments)
-            );
+            return format!("reproduce  {program} run {}\n", shell_join(&arguments));
         }
         let mut arguments =
             plan::reproduce_arguments_for(file, variant.as_deref(), scenario.seed, overrides);
@@ -196,10 +194,7 @@ impl ScenarioCheck<'_> {
             arguments.push("--vary-settings".to_owned());
         }
         arguments.extend(["--run".to_owned(), run.to_string()]);
-        format!(
-            "reproduce  {program} check {}\n",
-            plan::shell_join(&arguments)
-        )
+        format!("reproduce  {program} check {}\n", shell_join(&arguments))
     }
 
     /// Returns the protocol's marks that no run recorded.

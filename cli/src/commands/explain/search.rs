@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use scenarios::registry::Registry;
 
-use super::TERMS;
-use crate::commands::list;
+use super::terms::TERMS;
+use crate::output::catalog::property_listings;
 use crate::output::reference::Reference;
 
 /// Maximum number of results per category.
@@ -112,7 +112,7 @@ fn catalog(registry: &Registry, reference: &Reference) -> [(&'static str, Vec<It
             &format!("{} ({})", info.description, info.source),
         )
     });
-    let properties = list::property_listings(registry).into_iter();
+    let properties = property_listings(registry).into_iter();
     let properties =
         properties.map(|entry_info| item(entry_info.info.name, entry_info.info.description));
     let fields = reference

@@ -7,11 +7,12 @@ use scenarios::sweep::{MergedSweep, RunRow};
 use viz::results::{ChartSpec, Results};
 
 use super::Sweep;
-use crate::commands::merge::write_and_print_results;
-use crate::commands::plot;
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::output::chart::write_chart;
 use crate::output::sweep_table;
+use crate::saved::results::results_error;
+use crate::saved::shards::write_and_print_results;
 
 impl<'a> Sweep<'a> {
     /// Lists the id and parameters of each run.
@@ -152,8 +153,8 @@ impl<'a> Sweep<'a> {
             ..ChartSpec::new(x, "messages").log()
         };
         match Results::read(&self.dir).and_then(|results| results.chart(&spec)) {
-            Ok(chart) => plot::write_chart(self.out, &chart, false, file, self.args.force),
-            Err(error) => Err(plot::results_error(self.registry, error)),
+            Ok(chart) => write_chart(self.out, &chart, false, file, self.args.force),
+            Err(error) => Err(results_error(self.registry, error)),
         }
     }
 }

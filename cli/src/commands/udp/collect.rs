@@ -18,7 +18,7 @@ use super::report::{FinishedRun, simulate};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
-use crate::plan::shell_quote;
+use crate::shell::{program_name, shell_quote};
 
 /// Arguments of `stormglass udp collect`.
 #[derive(Clone, Debug, Args)]
@@ -96,11 +96,7 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
         loop_stats: &[],
         deployment: &format!("{} recordings merged", recordings.len()),
         separate_processes: true,
-        reproduce_command: &format!(
-            "{} udp collect {}",
-            crate::plan::program_name(),
-            arguments.join(" ")
-        ),
+        reproduce_command: &format!("{} udp collect {}", program_name(), arguments.join(" ")),
         id: &id,
         runs_dir: &args.runs_dir,
     };

@@ -13,7 +13,7 @@ use crate::args::parse_integer;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
-use crate::plan::shell_quote;
+use crate::shell::shell_quote;
 
 /// Arguments of `stormglass keygen`.
 #[derive(Clone, Debug, Args)]

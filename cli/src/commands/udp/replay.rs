@@ -11,10 +11,10 @@ use scenarios::storage::bundle::{has_recordings, is_bundle, unpack};
 
 use super::key_args::KeyArgs;
 use crate::build_id::note_if_other_build;
-use crate::commands::bundle::{report_fingerprint_match, rerun_fingerprint};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+use crate::saved::bundle::{report_fingerprint_match, rerun_fingerprint};
 
 /// Arguments of `stormglass replay`.
 #[derive(Clone, Debug, Args)]

@@ -19,7 +19,7 @@ use udp::stats::LoopStats;
 use crate::build_id::build_id;
 use crate::output::console::Console;
 use crate::output::run_report::{self, RunName, RunReport};
-use crate::plan;
+use crate::shell::shell_quote;
 
 /// A finished UDP run and the simulation of the same scenario.
 pub struct FinishedRun<'a> {
@@ -110,7 +110,7 @@ impl FinishedRun<'_> {
     /// Returns the report. If several runs are reported (`name_width` is set), a passing run is summarized in one line.
     pub fn render(&self, out: Console, name_width: Option<usize>) -> String {
         let name = if name_width.is_some() {
-            plan::shell_quote(&self.runs_dir.join(self.id).to_string_lossy())
+            shell_quote(&self.runs_dir.join(self.id).to_string_lossy())
         } else {
             "latest".to_owned()
         };

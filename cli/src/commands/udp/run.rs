@@ -26,6 +26,7 @@ use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::output::run_report;
 use crate::plan::{self, PlannedRun};
+use crate::shell::{program_name, shell_join};
 
 /// Arguments of `stormglass udp run`.
 #[derive(Clone, Debug, Args)]
@@ -255,11 +256,7 @@ impl RunCommand<'_> {
         if signals.requested_exit().is_some() && run.verdict == Verdict::Pass {
             run.verdict = Verdict::Inconclusive;
         }
-        let mut reproduce = format!(
-            "{} udp run {}",
-            plan::program_name(),
-            plan::shell_join(&arguments)
-        );
+        let mut reproduce = format!("{} udp run {}", program_name(), shell_join(&arguments));
         for (flag, is_set) in [
             (" --processes", args.processes),
             (" --real-network", args.own_network),
@@ -284,10 +281,7 @@ impl RunCommand<'_> {
         finished_run.save(out, &document, wall_ms)?;
         let mut text = finished_run.render(out, name_width);
         if name_width.is_none() {
-            let (flag, program) = (
-                run_report::runs_flag(&args.runs_dir),
-                crate::plan::program_name(),
-            );
+            let (flag, program) = (run_report::runs_flag(&args.runs_dir), program_name());
             text.push_str(&format!(
                 "view       {program} trace latest{flag}\n\
                  replay     {program} replay latest{flag}\n\

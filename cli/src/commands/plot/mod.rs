@@ -1,23 +1,22 @@
 //! `stormglass plot`: charts of sweep results and runs.
 
-use std::path::{Path, PathBuf};
+mod over_time;
+
+use std::path::PathBuf;
 
 use clap::Args;
-use scenarios::format::MetricKind;
 use scenarios::registry::Registry;
 use sim_core::kernel::time::SimDuration;
-use viz::results::{ChartSpec, Results, ResultsError, compare};
+use viz::results::{ChartSpec, Results, ResultsError};
 use viz::runs::{self, LabeledTrace};
-use viz::{Chart, Scale, Theme};
+use viz::{Chart, Scale};
 
-use crate::build_id::build_id;
-use crate::commands::over_time;
-use crate::commands::trace::load_trace;
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::output::chart::write_chart;
 use crate::output::console::Console;
-use crate::output::write::write_file;
-use crate::plan;
+use crate::saved::results::{column_name, combined_chart, read_results, results_error, x_column};
+use crate::saved::trace::load_trace;
 
 /// Arguments of `stormglass plot`.
 #[derive(Clone, Debug, Args)]
@@ -79,9 +78,6 @@ pub struct PlotArgs {
     pub force: bool,
 }
 
-/// Pixels per chart unit in a PNG, for high-density screens and print.
-pub const PNG_SCALE: u32 = 2;
-
 /// Draws one chart.
 pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Result<Exit, Error> {
     let chart = if !args.over_time.is_empty() {
@@ -102,79 +98,6 @@ pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Result<Exit, 
     Ok(Exit::Success)
 }
 
-/// Writes a chart in the format that the file extension selects.
-pub fn write_chart(
-    out: Console,
-    chart: &Chart,
-    dark: bool,
-    path: &Path,
-    force: bool,
-) -> Result<(), Error> {
-    let theme = theme(dark);
-    let bytes = if is_png(path) {
-        chart.png(theme, PNG_SCALE)
-    } else {
-        chart.svg(theme).into_bytes()
-    };
-    write_file(out, path, &bytes, force)
-}
-
-/// Returns the dark or light theme.
-pub const fn theme(dark: bool) -> Theme {
-    if dark { Theme::Dark } else { Theme::Light }
-}
-
-fn is_png(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "png")
-}
-
-/// Reads sweep results. Results from another build are accepted with a note, so that users can compare the results from
-/// before and after a code change.
-pub fn read_results(
-    out: Console,
-    dirs: &[PathBuf],
-    runs: &Path,
-) -> Result<Vec<Results>, ResultsError> {
-    let read_sweep = |dir: &PathBuf| {
-        let results = if dir.as_os_str() == "latest" {
-            Results::read(&scenarios::storage::run_directory::latest(runs))
-        } else {
-            Results::read(dir)
-        }?;
-        if results.info.builds != [build_id(out)] {
-            out.note(format_args!(
-                "note: {} has results of another build (repeat the `stormglass sweep` command to update them)",
-                dir.display()
-            ));
-        }
-        Ok(results)
-    };
-    dirs.iter().map(read_sweep).collect()
-}
-
-/// Returns the column name for a metric, such as `delivery_latency_ns_p99` for `p99(delivery_latency)`. A distribution
-/// without a statistic maps to its mean.
-pub fn column_name(registry: &Registry, requested: &str) -> String {
-    let is_distribution = |name: &str| {
-        registry
-            .metrics()
-            .iter()
-            .any(|info| info.kind == MetricKind::Distribution && info.name == name)
-    };
-    let requested = requested.trim();
-    let call = requested
-        .strip_suffix(')')
-        .and_then(|rest| rest.split_once('('));
-    match call {
-        Some((statistic, name)) if is_distribution(name.trim()) => {
-            format!("{}_ns_{}", name.trim(), statistic.trim())
-        }
-        None if is_distribution(requested) => format!("{requested}_ns_mean"),
-        None if requested == "virtual_time" => "virtual_time_ns".to_owned(),
-        _ => requested.to_owned(),
-    }
-}
-
 /// Builds a chart from the traces of runs.
 fn build_trace_chart(out: Console, args: &PlotArgs) -> Result<Chart, Error> {
     let mut traces = Vec::new();
@@ -193,23 +116,6 @@ fn build_trace_chart(out: Console, args: &PlotArgs) -> Result<Chart, Error> {
     } else {
         let message = "cannot plot latency: no request in these runs led to a delivery on another node";
         runs::latency_chart(&labeled_traces).ok_or_else(|| Error::usage(message))
-    }
-}
-
-/// Returns the column for the x-axis: `requested` if it is set, or else the single parameter that all sweeps vary.
-/// Falls back to `n`.
-pub fn x_column<'a>(results: &'a [Results], requested: Option<&'a str>) -> &'a str {
-    let mut axes = results.iter().map(Results::only_axis);
-    let first = axes.next().flatten();
-    let common_axis = first.filter(|first| axes.all(|other| other == Some(first)));
-    requested.or(common_axis).unwrap_or("n")
-}
-
-/// Combines the results of several sweeps.
-pub fn combined_chart(results: &[Results], spec: &ChartSpec) -> Result<Chart, ResultsError> {
-    match results {
-        [single] => single.chart(spec),
-        multiple => compare(multiple, spec),
     }
 }
 
@@ -241,35 +147,4 @@ fn build_chart(
         ..ChartSpec::new(x, y)
     };
     combined_chart(results, &spec)
-}
-
-/// Returns the error for results that cannot be plotted, with a hint if the cause is a common mistake.
-pub fn results_error(registry: &Registry, error: ResultsError) -> Error {
-    let program = plan::program_name();
-    match &error {
-        ResultsError::File { path, .. } if path.parent().is_some_and(Path::is_file) => {
-            let file = path.parent().unwrap_or(path).display();
-            Error::usage(format!(
-                "{file} is a file; expected the result directory of `{program} sweep {file}`"
-            ))
-        }
-        ResultsError::File { .. } => Error::io(error),
-        ResultsError::NoColumn { requested, .. } => match metric_of_column(registry, requested) {
-            Some(metric) => Error::usage(format!(
-                "`{metric}` was not measured in this sweep; use `{program} sweep .. --measure {metric}`"
-            )),
-            None => Error::usage(error),
-        },
-        _ => Error::usage(error),
-    }
-}
-
-/// Returns the metric that would produce `column`, so that the error can suggest `--measure`.
-fn metric_of_column(registry: &Registry, column: &str) -> Option<&'static str> {
-    let metrics = registry.metrics().into_iter();
-    let mut names = metrics.map(|info| info.name);
-    names.find(|name| {
-        let rest = column.strip_prefix(name);
-        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with("_ns_"))
-    })
 }

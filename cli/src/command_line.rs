@@ -1,16 +1,15 @@
-//! The subcommands, and the options that several of them share. Each subcommand defines its other options in its own
-//! module.
+//! Parses the command line and dispatches it to a subcommand.
 
+use std::path::Path;
 use std::process::exit;
-use std::str::FromStr;
 use std::sync::LazyLock;
 
 use clap::error::{ContextKind, ContextValue};
-use clap::{Args, Parser, Subcommand, ValueEnum};
-use scenarios::format::read_bytes;
-use sim_core::kernel::time::SimDuration;
+use clap::{CommandFactory, Parser, Subcommand};
+use scenarios::registry::Registry;
 use sim_core::trace::MODEL_VERSION;
 
+use crate::commands;
 use crate::commands::bundle::BundleArgs;
 use crate::commands::check::CheckArgs;
 use crate::commands::check_history::CheckHistoryArgs;
@@ -32,7 +31,10 @@ use crate::commands::udp::{KeygenArgs, ReplayArgs, UdpCommand};
 use crate::commands::validate::ValidateArgs;
 use crate::commands::view::ViewArgs;
 use crate::error::Error;
+use crate::exit::Exit;
 use crate::output::console::{ColorChoice, Console};
+use crate::panics;
+use crate::saved::bundle::verify_bundle;
 
 /// Deterministic simulation testing for distributed systems.
 #[derive(Debug, Parser)]
@@ -53,10 +55,10 @@ Exit codes:
   4  nothing to run               130  interrupted (143 for SIGTERM)
 
 To get started, run `stormglass new scenario NAME` and then `stormglass run NAME.ron`.")]
-pub struct Cli {
+struct Cli {
     /// Subcommand
     #[command(subcommand)]
-    pub command: Command,
+    command: Command,
     /// When to use colors: auto (on a terminal, unless `NO_COLOR` is set), always, never
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     #[arg(
@@ -64,10 +66,10 @@ pub struct Cli {
         hide_default_value = true,
         display_order = 900
     )]
-    pub color: ColorChoice,
+    color: ColorChoice,
     /// Suppress notes and progress on standard error
     #[arg(short, long, global = true, display_order = 901)]
-    pub quiet: bool,
+    quiet: bool,
 }
 
 /// Subcommand names that users may try by mistake, each with a hint about the correct command.
@@ -129,7 +131,7 @@ const FLAG_HINTS: [(&str, &str, &str); 4] = [
 ];
 
 /// Prints a usage error, with a hint if there is one, and exits.
-pub fn exit_with_error(error: clap::Error) -> ! {
+fn exit_with_error(error: clap::Error) -> ! {
     let command = match error.get(ContextKind::InvalidSubcommand) {
         Some(ContextValue::String(command)) => command.as_str(),
         _ => "",
@@ -170,7 +172,7 @@ fn exit_with_message(message: &str) -> ! {
 }
 
 /// Returns the program version and the model version. Builds with the same model version produce identical runs.
-fn version() -> &'static str {
+pub fn version() -> &'static str {
     static VERSION: LazyLock<String> = LazyLock::new(|| {
         format!(
             "{} (model version {MODEL_VERSION})",
@@ -182,7 +184,7 @@ fn version() -> &'static str {
 
 /// The subcommands.
 #[derive(Debug, Subcommand)]
-pub enum Command {
+enum Command {
     /// Run scenarios, check their assertions and explain any violation
     #[command(arg_required_else_help = true)]
     Run(RunArgs),
@@ -251,81 +253,70 @@ pub enum Command {
     },
 }
 
-/// Command-line overrides of a scenario file.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-pub struct OverrideArgs {
-    /// Set a parameter to a value or an expression: `-p n=10`, `-p k=n-1`
-    #[arg(short, long = "param", value_name = "NAME=VALUE")]
-    pub params: Vec<String>,
-    /// Set any field: `--set network.loss=0.2`, `--set 'faults[0].node=5'`
-    #[arg(long, value_name = "PATH=RON")]
-    pub set: Vec<String>,
-    /// Remove a fault or another list item: `--without 'faults[1]'`. The other items keep their indexes.
-    #[arg(long, value_name = "PATH")]
-    pub without: Vec<String>,
-    /// Override the seed
-    #[arg(long, value_name = "N", value_parser = parse_integer::<u64>)]
-    pub seed: Option<u64>,
-    /// Run this variant instead of the base scenario
-    #[arg(long, value_name = "NAME", conflicts_with = "all_variants")]
-    pub variant: Option<String>,
-    /// Run the scenario and every variant
-    #[arg(long)]
-    pub all_variants: bool,
-    /// Add an assertion: `--expect 'messages <= 20'`
-    #[arg(long, value_name = "ASSERTION")]
-    pub expect: Vec<String>,
-    /// Ignore `expect_violation`, so that expected violations fail the run
-    #[arg(long)]
-    pub no_expect_violation: bool,
-    /// Level of detail of the trace
-    #[arg(long, value_name = "LEVEL")]
-    pub trace: Option<TraceLevelArg>,
+/// Parses the arguments of the process, runs the command and exits.
+pub fn parse_and_run(registry: &Registry) -> ! {
+    let cli = Cli::try_parse().unwrap_or_else(|error| exit_with_error(error));
+    let out = Console::new(cli.color, cli.quiet);
+    let code = panics::catch_internal_errors(out, || {
+        run_command(out, registry, &cli.command).unwrap_or_else(|error| out.report(error))
+    });
+    exit(code.code())
 }
 
-/// Level of detail of a trace.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum TraceLevelArg {
-    /// No trace
-    Off,
-    /// Counters only
-    Summary,
-    /// Requests, messages, deliveries, faults and marks
-    Messages,
-    /// Everything in `messages`, plus timers and stable storage
-    Full,
+/// Returns the saved runs that a command reads, as pairs of `--runs-dir` and run name.
+fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
+    let (root, runs): (&Path, Vec<&str>) = match command {
+        Command::Show(args) => (&args.runs_dir, vec![&args.run]),
+        Command::Trace(args) => (&args.runs_dir, vec![&args.run]),
+        Command::Export(args) => (&args.runs, vec![&args.run]),
+        Command::Diff(args) => (&args.runs_dir, vec![&args.first, &args.second]),
+        Command::View(args) => (&args.runs, args.run.iter().map(String::as_str).collect()),
+        Command::Explain(args) => {
+            let run = args
+                .query
+                .rsplit_once('#')
+                .map_or(&*args.query, |(run, _)| run);
+            (&args.runs_dir, vec![run])
+        }
+        _ => return Vec::new(),
+    };
+    runs.into_iter().map(|run| (root, run)).collect()
 }
 
-impl TraceLevelArg {
-    /// Returns the keyword that scenario files use.
-    pub const fn keyword(self) -> &'static str {
-        match self {
-            TraceLevelArg::Off => "Off",
-            TraceLevelArg::Summary => "Summary",
-            TraceLevelArg::Messages => "Messages",
-            TraceLevelArg::Full => "Full",
+fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<Exit, Error> {
+    for (root, run) in stored_runs(command) {
+        verify_bundle(out, registry, root, run);
+    }
+    match command {
+        Command::Run(args) => commands::run::run(out, registry, args),
+        Command::Check(args) => commands::check::check(out, registry, args),
+        Command::Shrink(args) => commands::shrink::shrink(out, registry, args),
+        Command::Sweep(args) => commands::sweep::sweep(out, registry, args),
+        Command::Merge(args) => commands::merge::merge(out, args),
+        Command::Compare(args) => commands::compare::compare(out, registry, args),
+        Command::Plot(args) => commands::plot::plot(out, registry, args),
+        Command::Report(args) => commands::report::report(out, registry, args),
+        Command::Validate(args) => commands::validate::validate(out, registry, args),
+        Command::List(args) => commands::list::list(out, registry, args),
+        Command::Explain(args) => commands::explain::explain(out, registry, args),
+        Command::Show(args) => commands::show::show(out, args),
+        Command::CheckHistory(args) => commands::check_history::check_history(out, args),
+        Command::View(args) => commands::view::view(out, registry, args),
+        Command::Diff(args) => commands::diff::diff(out, registry, args),
+        Command::Bundle(args) => commands::bundle::bundle(out, registry, args),
+        Command::Export(args) => {
+            commands::export::export(out.exiting_on_closed_pipe(), registry, args)
+        }
+        Command::Trace(args) => commands::trace::trace(out.exiting_on_closed_pipe(), args),
+        Command::Udp(command) => commands::udp::udp(out, registry, command),
+        Command::Replay(args) => commands::udp::replay(out, registry, args),
+        Command::Keygen(args) => commands::udp::keygen(out, args),
+        Command::New(kind) => commands::new::new(out, registry, kind),
+        Command::Completions { shell } => {
+            let mut script = Vec::new();
+            clap_complete::generate(*shell, &mut Cli::command(), "stormglass", &mut script);
+            out.print(String::from_utf8_lossy(&script));
+            Ok(Exit::Success)
         }
     }
-}
-
-/// Parses a duration argument.
-pub fn parse_duration(text: &str) -> Result<SimDuration, String> {
-    text.parse::<SimDuration>()
-        .map_err(|error| format!("{error} (units: ns us ms s min h)"))
-}
-
-/// Parses a size argument.
-pub fn parse_size(text: &str) -> Result<u64, &'static str> {
-    read_bytes(text).ok_or("expected a size, such as 512MiB (units: B KiB MiB GiB TiB)")
-}
-
-/// Parses a positive integer.
-pub fn parse_positive(text: &str) -> Result<usize, &'static str> {
-    parse_integer(text)
-        .and_then(|number| (number > 0).then_some(number).ok_or("must be at least 1"))
-}
-
-/// Parses an integer.
-pub fn parse_integer<N: FromStr>(text: &str) -> Result<N, &'static str> {
-    text.parse().map_err(|_| "expected an integer")
 }

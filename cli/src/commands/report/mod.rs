@@ -1,5 +1,7 @@
 //! `stormglass report`: writes an HTML report for sweeps or for a directory of runs, with links to trace viewers.
 
+mod run_index;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,13 +12,14 @@ use scenarios::sweep::{RunRow, SweepPoint, example_path, group_by_point};
 use viz::report::{PointLinks, RunLinks, Section, render_html};
 use viz::results::{ChartSpec, Results, ResultsError};
 
-use crate::commands::plot::{column_name, combined_chart, read_results, results_error, x_column};
-use crate::commands::run_index::{self, is_runs_directory};
-use crate::commands::view::render_scenario;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::write::write_file;
+use crate::saved::results::{column_name, combined_chart, read_results, results_error, x_column};
+use crate::saved::viewer::render_scenario;
+
+use run_index::is_runs_directory;
 
 /// Arguments of `stormglass report`.
 #[derive(Clone, Debug, Args)]

@@ -15,9 +15,8 @@ use scenarios::sweep::{
     SweepAssertionResult,
 };
 
-use crate::args::{OverrideArgs, parse_integer, parse_positive};
+use crate::args::{OverrideArgs, parse_integer, parse_positive, resolve_shard};
 use crate::build_id::build_id;
-use crate::commands::merge::read_shard_files;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
@@ -26,6 +25,8 @@ use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::output::sweep_table;
 use crate::plan;
+use crate::saved::shards::read_shard_files;
+use crate::shell::{program_name, shell_join};
 
 /// Arguments of `stormglass sweep`.
 #[derive(Clone, Debug, Default, Args)]
@@ -228,7 +229,6 @@ impl<'a> Sweep<'a> {
             )),
         }
         let rows = self.execute(&mut shard_file, &pending_indices)?;
-
         // If this process has just executed every run, use the rows in memory instead of reading the shard files.
         // Parsing a row takes as long as a short run.
         let merged = match rows.len() == self.plan.runs.len() {
@@ -350,7 +350,6 @@ impl<'a> Sweep<'a> {
         } else {
             format!("part-{index}-of-{count}.jsonl")
         };
-
         let path = self.dir.join(name);
         let (shard_file, mut completed) = ShardFile::open(&path, &self.plan, build_id(self.out))?;
         if count == 1 {
@@ -444,11 +443,7 @@ impl<'a> Sweep<'a> {
         let variant = (!variant.is_empty()).then_some(variant.as_str());
         let file = self.args.file.display().to_string();
         let arguments = plan::reproduce_arguments_for(&file, variant, run.seed, &override_args);
-        format!(
-            "{} run {}",
-            plan::program_name(),
-            plan::shell_join(&arguments)
-        )
+        format!("{} run {}", program_name(), shell_join(&arguments))
     }
 }
 
@@ -462,23 +457,5 @@ fn check_set_and_varied(args: &SweepArgs) -> Result<(), Error> {
             "`{name}` is both set by -p and varied by -s; use only one"
         ))),
         None => Ok(()),
-    }
-}
-
-/// Returns the shard that `--shard` and `--shards` select.
-pub fn resolve_shard(shard: Option<&str>, shards: Option<u32>) -> Result<Shard, Error> {
-    let environment = |name: &str| std::env::var(name).ok();
-    match shard {
-        None => Ok(Shard::default()),
-        Some("auto") => Shard::detect(&environment, shards).map_err(Error::usage),
-        Some(text) => {
-            let shard: Shard = text.parse().map_err(Error::usage)?;
-            match shards {
-                Some(shards) if shards != shard.count => Err(Error::usage(format!(
-                    "--shard {shard} conflicts with --shards {shards}"
-                ))),
-                _ => Ok(shard),
-            }
-        }
     }
 }

@@ -1,6 +1,7 @@
 //! `stormglass explain`: describes a run, an event or a name, and searches the reference for anything else.
 
 mod search;
+mod terms;
 
 use std::path::{Path, PathBuf};
 
@@ -14,13 +15,16 @@ use scenarios::storage::run_directory;
 use sim_core::kernel::property::PropertyKind;
 use sim_core::trace::causes;
 
-use crate::commands::list;
-use crate::commands::show;
-use crate::commands::trace::{format_event, load_trace, missing_event};
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::output::catalog::{describe_protocol, property_listings};
 use crate::output::console::{Console, wrap_words};
+use crate::output::event::format_event;
 use crate::output::reference::Reference;
+use crate::saved::report::{read_report, violations_at_event};
+use crate::saved::trace::{load_trace, missing_event};
+
+use terms::explain_term;
 
 /// Arguments of `stormglass explain`.
 #[derive(Clone, Debug, Args)]
@@ -42,7 +46,7 @@ pub fn explain(out: Console, registry: &Registry, args: &ExplainArgs) -> Result<
         || is_bundle(Path::new(query))
         || Path::new(query).join(run_directory::REPORT).exists()
     {
-        show::read_report(out, &args.runs_dir, query)?
+        read_report(out, &args.runs_dir, query)?
     } else if let Some(code) = explain_error_code(query) {
         code.map_err(Error::usage)?
     } else {
@@ -79,82 +83,6 @@ fn explain_error_code(query: &str) -> Option<Result<String, String>> {
     )))
 }
 
-/// Keywords of assertions and node sets, and terms that appear in reports.
-const TERMS: [(&str, &str); 15] = [
-    (
-        "Marked",
-        "`Crash(node: Marked(\"leader_elected\"), at: \"1s\")`: the node that most recently recorded this mark \
-            when the fault fires. `stormglass list marks` lists all marks.",
-    ),
-    ("First", "`node: First(3)`: nodes 0, 1 and 2."),
-    (
-        "Random",
-        "`node: Random(count: 2)`: two nodes chosen by the seed. `Random(fraction: 0.1)`: a tenth of the nodes.",
-    ),
-    (
-        "always",
-        "`always no_duplication`: the safety property is never violated during the run.",
-    ),
-    (
-        "eventually",
-        "`eventually agreement within 1s`: the liveness property is satisfied before its deadline. See `within`.",
-    ),
-    (
-        "inconclusive",
-        "The result of an assertion that the run could not decide: an obligation was still pending when the run \
-            ended, or the property was never exercised. Extend the run (`stop: (at: ..)`) or the workload. `check` \
-            prints the first inconclusive run and the command that reproduces it.",
-    ),
-    (
-        "chaos",
-        "`stormglass check FILE --chaos` injects random faults into each run, within the protocol's fault model: \
-            crashes, restarts, partitions, pauses, delays, reordering, message loss, clock faults, disk faults and \
-            Byzantine nodes. `--run 7` repeats run 7. In a file, `faults: [Chaos()]` has the same effect.",
-    ),
-    (
-        "within",
-        "`eventually agreement within 1s`: the time limit for each obligation, counted from the event that creates \
-            the obligation, such as a broadcast. If a temporary fault occurs before the deadline, the time limit \
-            starts again when the fault ends. It also starts again at the global stabilization time. A fault does not \
-            extend the deadline if it never fires, fires after the deadline, or recurs forever. A partition fires when \
-            it blocks its first message. If an obligation was pending when the last fault ended, the report shows how \
-            much longer it remained pending.",
-    ),
-    (
-        "for",
-        "`for nodes [0, 2..=5]: always strong_accuracy` checks a property only for these nodes. `for 90% of nodes: \
-            ..` requires it for any 90% of the nodes.",
-    ),
-    (
-        "sometimes",
-        "`sometimes delivered_via_relay`: the mark is recorded, or the property is exercised, at least once. \
-            Otherwise the run is inconclusive.",
-    ),
-    (
-        "where",
-        "`messages <= 20 where n == 5`: the assertion applies only if the parameters satisfy this condition.",
-    ),
-    (
-        "after",
-        "`success_ratio after 20s >= 0.9`: the metric over the part of the run after this time. For a metric that \
-            describes a state, such as `residue`, this is the final value.",
-    ),
-    (
-        "before",
-        "`messages before 5s <= 100`: the metric over the part of the run before this time.",
-    ),
-    (
-        "between",
-        "`messages between 5s and 10s <= 100`: the metric over this interval.",
-    ),
-    (
-        "recovery",
-        "`recovery(success_ratio >= 0.9) <= 3s`: the condition holds again within this time after the last fault, \
-            and keeps holding. The condition is evaluated over windows of one tenth of that time. A window does not \
-            count as recovered if calls are pending and none completes.",
-    ),
-];
-
 /// Maximum number of fields with the same name that are explained in full.
 const MAX_FIELDS: usize = 3;
 
@@ -169,7 +97,7 @@ fn explain_name(registry: &Registry, query: &str) -> Result<String, String> {
             .entries()
             .iter()
             .find(|entry| entry.info().name == query)
-            .map(|entry| list::describe_protocol(*entry, &reference)),
+            .map(|entry| describe_protocol(*entry, &reference)),
         explain_properties(registry, query),
         explain_metric(registry, query),
         explain_mark(registry, query),
@@ -217,7 +145,7 @@ fn explain_name(registry: &Registry, query: &str) -> Result<String, String> {
     if let Some(results) = search::search(registry, &reference, query) {
         return Ok(results);
     }
-    let listings = list::property_listings(registry);
+    let listings = property_listings(registry);
     let names = registry
         .entries()
         .iter()
@@ -306,7 +234,7 @@ fn explain_properties(registry: &Registry, name: &str) -> Option<String> {
 }
 
 fn explain_properties_by_label(registry: &Registry, name: &str) -> Option<String> {
-    let text: Vec<String> = list::property_listings(registry)
+    let text: Vec<String> = property_listings(registry)
         .iter()
         .filter(|property| {
             let matches_label = |number: &&str| number.eq_ignore_ascii_case(name);
@@ -332,19 +260,6 @@ fn explain_properties_by_label(registry: &Registry, name: &str) -> Option<String
         })
         .collect();
     (!text.is_empty()).then(|| text.join("\n"))
-}
-
-/// Explains one of the [`TERMS`].
-fn explain_term(query: &str) -> Option<String> {
-    let (name, text) = TERMS.iter().find(|(name, _)| *name == query)?;
-    let text = wrap_words(text.split_whitespace(), 96).replace('\n', "\n  ");
-    let of = match *name {
-        "inconclusive" => "a result in reports",
-        "chaos" => "a flag of `check`",
-        "Marked" | "First" | "Random" => "a set of nodes",
-        _ => "a keyword of assertions",
-    };
-    Some(format!("{name}, {of}\n  {text}\n"))
 }
 
 /// Explains a mark and lists the protocols that record it.
@@ -418,6 +333,6 @@ fn explain_event(
             format_event(out, &trace, trace_event)
         ));
     }
-    text.push_str(&show::violations_at_event(&args.runs_dir, run, event));
+    text.push_str(&violations_at_event(&args.runs_dir, run, event));
     Ok(text)
 }

@@ -2,30 +2,23 @@
 //!
 //! The run is re-executed and sampled, so the metrics need not be chosen in advance.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use scenarios::format::{
-    AssertionKind, MetricExpr, MetricInfo, MetricKind, MetricUnit, Overrides, Scenario, TimeWindow,
-    TraceLevel as Level, read,
-};
-use scenarios::metrics::{self, MetricValue, Metrics};
+use scenarios::format::{MetricUnit, Overrides, Scenario, TraceLevel as Level, read};
+use scenarios::metrics::MetricValue;
 use scenarios::registry::Registry;
-use scenarios::run::{self, Run, RunOptions, fault_names};
+use scenarios::run::{self, RunOptions, fault_names};
 use scenarios::storage::run_directory;
-use sim_core::kernel::property::Windowing;
-use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::kernel::time::SimTime;
 use sim_core::trace::{TraceEvent, TraceEventKind, TraceSink};
-use viz::view;
 use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
 
 use crate::error::Error;
 use crate::files;
-
-/// Number of points per series.
-const POINTS: u64 = 120;
+use crate::saved::time_series::{chart_unit, parse_metrics, sample_points};
 
 /// File name of the table in a run directory.
 const CSV_FILE: &str = "over-time.csv";
@@ -113,121 +106,6 @@ pub fn build_chart(
         subtitle: names.join("; "),
         ..Chart::from_series(&title, time, y_axis, values)
     })
-}
-
-/// Parses metric names.
-fn parse_metrics(
-    scenario: &Scenario,
-    requested: &[String],
-) -> Result<Vec<(MetricExpr, MetricInfo)>, Error> {
-    let known: Vec<MetricInfo> = metrics::available_metrics(scenario.protocol.metrics()).collect();
-    let expression = |text: &String| MetricExpr::parse(text, &known).map_err(Error::usage);
-    requested.iter().map(expression).collect()
-}
-
-/// Returns time series for the trace viewer: the requested metrics, plus every metric that an assertion checks over
-/// time. Disables tracing in `scenario`.
-pub fn time_series(
-    scenario: &mut Scenario,
-    requested: &[String],
-) -> Result<Vec<view::MetricSeries>, Error> {
-    let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
-    let mut names = requested.to_vec();
-    names.extend(enabled.filter_map(|assertion| match &assertion.kind {
-        AssertionKind::Metric {
-            expr: expression,
-            window,
-            ..
-        } if *window != TimeWindow::WholeRun || expression.statistic.is_some() => {
-            Some(expression.to_string())
-        }
-        AssertionKind::Recovery {
-            expr: expression, ..
-        } => Some(expression.to_string()),
-        _ => None,
-    }));
-    let mut seen = BTreeSet::new();
-    names.retain(|name| seen.insert(name.clone()));
-    if names.is_empty() {
-        return Ok(Vec::new());
-    }
-    let expressions = parse_metrics(scenario, &names)?;
-    scenario.trace = Level::Off;
-    let metric_names = expressions
-        .iter()
-        .map(|(expression, _)| expression.metric.clone());
-    scenario.measure.extend(metric_names);
-    let options = RunOptions {
-        time_series: true,
-        skip_explanations: true,
-        ..RunOptions::default()
-    };
-    let run = run::run(scenario, options);
-    let series = |(name, (expression, info)): (String, (MetricExpr, MetricInfo))| {
-        let points = sample_points(&run, &expression, &info);
-        view::MetricSeries {
-            name,
-            unit: chart_unit(&info, &points),
-            points: points.into_iter().map(|point| (point.x, point.y)).collect(),
-        }
-    };
-    Ok(names.into_iter().zip(expressions).map(series).collect())
-}
-
-/// Returns one point per time interval, placed at the middle of the interval. The last interval is omitted if it is
-/// shorter than the others, because it would distort rates.
-fn sample_points(run: &Run, expression: &MetricExpr, info: &MetricInfo) -> Vec<Point> {
-    let length = SimDuration::from_nanos(run.metrics.virtual_time_ns / POINTS);
-    let mut start = SimTime::ZERO;
-    let mut values = Vec::new();
-    for (end, metrics) in run.time_series.windows(SimTime::ZERO, length) {
-        let (x, duration) = (midpoint(start, end), end.since(start));
-        start = end;
-        if duration >= length {
-            let y = window_value(&metrics, expression, info, duration);
-            values.push(Point::exact(x, y.unwrap_or(f64::NAN)));
-        }
-    }
-    values
-}
-
-/// Converts counts to rates per second, and leaves other values unchanged.
-fn window_value(
-    metrics: &Metrics,
-    expression: &MetricExpr,
-    info: &MetricInfo,
-    duration: SimDuration,
-) -> Option<f64> {
-    let metric_value = metrics.evaluate(expression)?;
-    Some(match metric_value {
-        MetricValue::Integer(_) if is_count(info) => {
-            metric_value.to_f64() * 1e9 / MetricValue::Integer(duration.as_nanos().max(1)).to_f64()
-        }
-        metric_value => metric_value.to_f64(),
-    })
-}
-
-fn is_count(info: &MetricInfo) -> bool {
-    info.kind == MetricKind::Scalar
-        && info.windowing == Windowing::Delta
-        && info.unit == MetricUnit::Number
-}
-
-fn midpoint(start: SimTime, end: SimTime) -> f64 {
-    MetricValue::Integer(start.as_nanos().midpoint(end.as_nanos())).to_f64()
-}
-
-fn chart_unit(info: &MetricInfo, points: &[Point]) -> Unit {
-    let is_ratio = |name: &str| name.ends_with("ratio") || name == "residue";
-    match info.unit {
-        MetricUnit::Time => Unit::Nanoseconds,
-        MetricUnit::Size => Unit::Bytes,
-        MetricUnit::Number if is_ratio(info.name) && !points.iter().any(|point| point.y > 1.0) => {
-            Unit::Fraction
-        }
-        MetricUnit::Number if is_count(info) => Unit::Named("per second".to_owned()),
-        MetricUnit::Number => Unit::None,
-    }
 }
 
 /// Formats one row per point, with times in milliseconds.

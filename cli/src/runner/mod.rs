@@ -1,4 +1,7 @@
-//! `stormglass run`: loads scenarios, runs them and reports the verdicts.
+//! Executes planned runs, prints their reports and saves them. Used by `run`, `check` and `shrink`.
+
+pub(crate) mod minimize;
+mod profile;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,7 +9,6 @@ use std::time::Instant;
 
 use clap::Args;
 use scenarios::format::{Scenario, Sources, TraceLevel as Level, format_size};
-use scenarios::registry::Registry;
 use scenarios::run::{Run, RunOptions, TooManyFaulty, Verdict};
 use scenarios::storage::json;
 use scenarios::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
@@ -15,37 +17,17 @@ use sim_core::trace::format_fingerprint;
 
 use crate::args::{OverrideArgs, parse_size};
 use crate::build_id::build_id;
-use crate::commands::bundle;
-use crate::commands::seeds::{SeedSearchResult, Seeds, find_failing_seed};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::files;
 use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::output::run_report::{self, RunName};
-use crate::plan::{self, PlannedRun, plan_runs, shell_quote};
-use crate::profile::Profile;
+use crate::plan::{self, PlannedRun};
+use crate::saved::bundle::report_fingerprint_match;
+use crate::shell::{program_name, shell_join, shell_quote};
 
-/// Arguments of `stormglass run`.
-#[derive(Clone, Debug, Args)]
-pub struct RunArgs {
-    /// Scenario files, directories, bundles, or `-` for standard input
-    #[arg(required = true, value_name = "PATH")]
-    pub files: Vec<PathBuf>,
-    /// Overrides
-    #[command(flatten)]
-    pub overrides: OverrideArgs,
-    /// Try these seeds in order, and stop at the first failure: `--seeds 1..100`, `--seeds 1,5,9`, `--seeds 100`
-    #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "profile"])]
-    pub seeds: Option<Seeds>,
-    /// Runner options
-    #[command(flatten)]
-    pub runner: RunnerArgs,
-    /// Succeed if there is nothing to run
-    #[arg(long)]
-    pub allow_empty: bool,
-}
+use profile::Profile;
 
 /// Options that control how runs are executed, reported and saved.
 #[derive(Clone, Debug, Args)]
@@ -88,69 +70,8 @@ impl RunnerArgs {
     }
 }
 
-/// Runs scenarios.
-pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Error> {
-    let files = bundle::unpack_scenarios(&args.runner.runs_dir, &args.files)?;
-    let (mut sources, mut planned) = plan_runs(out, registry, &files, &args.overrides)?;
-    if args.overrides == OverrideArgs::default() {
-        let bundles = args
-            .files
-            .iter()
-            .zip(&files)
-            .filter(|(zip, file)| zip != file);
-        for (zip, file) in bundles {
-            let name = file.display().to_string();
-            for planned_run in planned
-                .iter_mut()
-                .filter(|planned_run| planned_run.file == name)
-            {
-                planned_run.reproduce_command = Some(format!(
-                    "{} run {}",
-                    plan::program_name(),
-                    shell_quote(&zip.to_string_lossy())
-                ));
-                planned_run.bundle_dir = file.parent().map(Path::to_owned);
-            }
-        }
-    }
-    if planned.is_empty() {
-        let message = format!(
-            "nothing to run: {}",
-            files::no_scenarios_message(&args.files)
-        );
-        if !args.allow_empty {
-            let message = format!("{message} (use --allow-empty to treat this as success)");
-            return Err(Error::new(Exit::NothingToRun, message));
-        }
-        out.note(format_args!("note: {message}"));
-        return Ok(Exit::Success);
-    }
-    // Hash the executable now, because it may be replaced during the runs.
-    build_id(out);
-    interrupt::install_handler(!out.is_terminal());
-    if let Some(seeds) = &args.seeds {
-        if planned
-            .iter()
-            .any(|planned_run| planned_run.scenario.chaos().is_some())
-        {
-            out.note("note: only `stormglass check` injects faults for `Chaos`");
-        }
-        let options = run_options(&args.runner);
-        match find_failing_seed(out, registry, &mut sources, &planned, seeds, &options)? {
-            SeedSearchResult::Found(failed_run) => planned = vec![*failed_run],
-            SeedSearchResult::Finished(exit) => return Ok(exit),
-        }
-    }
-    Ok(run_all(
-        out,
-        &args.runner,
-        &args.overrides,
-        &sources,
-        &planned,
-    ))
-}
-
-fn run_options(args: &RunnerArgs) -> RunOptions {
+/// Returns the simulator options that the arguments select.
+pub fn run_options(args: &RunnerArgs) -> RunOptions {
     RunOptions {
         check_determinism: args.twice,
         strict: args.strict,
@@ -249,7 +170,7 @@ pub fn run_all(
             match &saved {
                 Ok(SavedRun { path, .. }) if !args.json && many.is_none() => {
                     if is_trace_saved {
-                        let (program, name, flag) = (plan::program_name(), &display_name.name, &display_name.runs_flag);
+                        let (program, name, flag) = (program_name(), &display_name.name, &display_name.runs_flag);
                         out.print(format_args!("view       {program} view {name}{flag}\n"));
                     }
                     out.print(format_args!("saved      {}\n", path.display()));
@@ -292,7 +213,7 @@ pub fn run_all(
                 ));
             }
             if let Some(dir) = &planned_run.bundle_dir {
-                bundle::report_fingerprint_match(out, dir, Some(&format_fingerprint(run.fingerprint)));
+                report_fingerprint_match(out, dir, Some(&format_fingerprint(run.fingerprint)));
             }
             if let Some(profile) = &profile {
                 out.print(format_args!("\n{profile}"));
@@ -407,14 +328,10 @@ fn reproduce_command(planned: &PlannedRun, overrides: &OverrideArgs, runs_dir: &
             .join("scenario.resolved.ron");
         return format!(
             "{} run {}",
-            plan::program_name(),
+            program_name(),
             shell_quote(&resolved.to_string_lossy())
         );
     }
     let arguments = plan::reproduce_arguments(planned, overrides);
-    format!(
-        "{} run {}",
-        plan::program_name(),
-        plan::shell_join(&arguments)
-    )
+    format!("{} run {}", program_name(), shell_join(&arguments))
 }

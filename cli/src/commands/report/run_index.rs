@@ -10,9 +10,9 @@ use scenarios::storage::run_directory::{INDEX, RESULT};
 use serde_json::Value;
 use viz::report::{PointLinks, RunLinks};
 
-use crate::commands::view::render_saved_run;
 use crate::error::Error;
 use crate::output::console::Console;
+use crate::saved::viewer::render_saved_run;
 
 /// Maximum number of rows. The latest runs are kept.
 const MAX_RUNS: usize = 200;

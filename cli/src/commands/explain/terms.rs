@@ -1,0 +1,92 @@
+//! The glossary that `explain` prints and searches.
+
+use crate::output::console::wrap_words;
+
+/// Keywords of assertions and node sets, and terms that appear in reports.
+pub(super) const TERMS: [(&str, &str); 15] = [
+    (
+        "Marked",
+        "`Crash(node: Marked(\"leader_elected\"), at: \"1s\")`: the node that most recently recorded this mark \
+            when the fault fires. `stormglass list marks` lists all marks.",
+    ),
+    ("First", "`node: First(3)`: nodes 0, 1 and 2."),
+    (
+        "Random",
+        "`node: Random(count: 2)`: two nodes chosen by the seed. `Random(fraction: 0.1)`: a tenth of the nodes.",
+    ),
+    (
+        "always",
+        "`always no_duplication`: the safety property is never violated during the run.",
+    ),
+    (
+        "eventually",
+        "`eventually agreement within 1s`: the liveness property is satisfied before its deadline. See `within`.",
+    ),
+    (
+        "inconclusive",
+        "The result of an assertion that the run could not decide: an obligation was still pending when the run \
+            ended, or the property was never exercised. Extend the run (`stop: (at: ..)`) or the workload. `check` \
+            prints the first inconclusive run and the command that reproduces it.",
+    ),
+    (
+        "chaos",
+        "`stormglass check FILE --chaos` injects random faults into each run, within the protocol's fault model: \
+            crashes, restarts, partitions, pauses, delays, reordering, message loss, clock faults, disk faults and \
+            Byzantine nodes. `--run 7` repeats run 7. In a file, `faults: [Chaos()]` has the same effect.",
+    ),
+    (
+        "within",
+        "`eventually agreement within 1s`: the time limit for each obligation, counted from the event that creates \
+            the obligation, such as a broadcast. If a temporary fault occurs before the deadline, the time limit \
+            starts again when the fault ends. It also starts again at the global stabilization time. A fault does not \
+            extend the deadline if it never fires, fires after the deadline, or recurs forever. A partition fires when \
+            it blocks its first message. If an obligation was pending when the last fault ended, the report shows how \
+            much longer it remained pending.",
+    ),
+    (
+        "for",
+        "`for nodes [0, 2..=5]: always strong_accuracy` checks a property only for these nodes. `for 90% of nodes: \
+            ..` requires it for any 90% of the nodes.",
+    ),
+    (
+        "sometimes",
+        "`sometimes delivered_via_relay`: the mark is recorded, or the property is exercised, at least once. \
+            Otherwise the run is inconclusive.",
+    ),
+    (
+        "where",
+        "`messages <= 20 where n == 5`: the assertion applies only if the parameters satisfy this condition.",
+    ),
+    (
+        "after",
+        "`success_ratio after 20s >= 0.9`: the metric over the part of the run after this time. For a metric that \
+            describes a state, such as `residue`, this is the final value.",
+    ),
+    (
+        "before",
+        "`messages before 5s <= 100`: the metric over the part of the run before this time.",
+    ),
+    (
+        "between",
+        "`messages between 5s and 10s <= 100`: the metric over this interval.",
+    ),
+    (
+        "recovery",
+        "`recovery(success_ratio >= 0.9) <= 3s`: the condition holds again within this time after the last fault, \
+            and keeps holding. The condition is evaluated over windows of one tenth of that time. A window does not \
+            count as recovered if calls are pending and none completes.",
+    ),
+];
+
+/// Explains one of the [`TERMS`].
+pub(super) fn explain_term(query: &str) -> Option<String> {
+    let (name, text) = TERMS.iter().find(|(name, _)| *name == query)?;
+    let text = wrap_words(text.split_whitespace(), 96).replace('\n', "\n  ");
+    let of = match *name {
+        "inconclusive" => "a result in reports",
+        "chaos" => "a flag of `check`",
+        "Marked" | "First" | "Random" => "a set of nodes",
+        _ => "a keyword of assertions",
+    };
+    Some(format!("{name}, {of}\n  {text}\n"))
+}

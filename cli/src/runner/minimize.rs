@@ -1,0 +1,129 @@
+//! Shrinks failures, and saves and runs the minimized scenarios.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use scenarios::format::Scenario;
+use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, shrink_to_smallest};
+use scenarios::storage::run_directory;
+
+use crate::args::OverrideArgs;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::files;
+use crate::interrupt;
+use crate::output::console::Console;
+use crate::output::progress::Progress;
+use crate::plan::PlannedRun;
+use crate::runner::{RunnerArgs, run_all};
+use crate::shell::{program_name, shell_quote};
+
+/// Maximum number of runs per minimization.
+const MAX_SHRINK_RUNS: u64 = 10_000;
+
+/// Shrinks each scenario and returns the smallest result. After Ctrl-C it returns the best result so far.
+pub fn minimize(
+    loader: ScenarioLoader<'_>,
+    scenarios: &[(Scenario, &Failure)],
+    jobs: usize,
+    out: Console,
+    message: &str,
+) -> Option<MinimizedScenario> {
+    let progress = Mutex::new(Progress::unbounded(out.is_quiet()));
+    let with_progress = |message: &dyn Fn(&mut Progress)| {
+        if let Ok(mut progress) = progress.lock() {
+            message(&mut progress);
+        }
+    };
+    with_progress(&|progress| progress.set_message(message));
+    let minimized = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
+        with_progress(&Progress::increment);
+        interrupt::poll()
+    });
+    with_progress(&|progress| progress.finish());
+    minimized
+}
+
+/// Returns the directory for the failures of the scenario `name`. The directory is next to `file` if that file exists,
+/// and in the current directory otherwise.
+pub fn failures_dir(file: &str, name: &str) -> PathBuf {
+    let path = Path::new(file);
+    let name = name.replace('/', "-");
+    let dir = PathBuf::from(format!("{name}.{}", files::FAILURES_EXTENSION));
+    match path.parent() {
+        Some(parent) if path.exists() => parent.join(dir),
+        _ => dir,
+    }
+}
+
+/// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`.
+pub fn save_and_run(
+    out: Console,
+    loader: ScenarioLoader<'_>,
+    dir: &Path,
+    minimized: &MinimizedScenario,
+    args: &RunnerArgs,
+) -> Result<Exit, Error> {
+    let words = failure_file_stem(&minimized.failure.property);
+    // Add a number to the name if necessary, so that files from earlier searches are not overwritten.
+    let names = (1..).map(|number| match number {
+        1 => format!("{words}.ron"),
+        _ => format!("{words}-{number}.ron"),
+    });
+    let create_result =
+        fs::create_dir_all(dir).map_err(|error| run_directory::error_with_path(dir, &error));
+    let text = minimized.text_in(dir);
+    let is_free = |path: &PathBuf| {
+        !path.exists()
+            || fs::read_to_string(path).is_ok_and(|existing| existing.lines().eq(text.lines()))
+    };
+    let mut paths = names.map(|name| dir.join(name));
+    let path = paths.find(is_free).unwrap_or_else(|| dir.to_owned());
+    let path_text = path.display().to_string();
+    out.print(format_args!("{text}\n"));
+    let write_result =
+        create_result.and_then(|()| run_directory::write_atomically(&path, text.as_bytes()));
+    let mut sources = loader.sources.clone();
+    let registry = loader.registry;
+    let mut exit = Exit::Success;
+    if let Some(mut planned) = PlannedRun::from_text(&mut sources, &path_text, text, registry) {
+        planned.reproduce_command = Some(format!(
+            "{} run {}",
+            program_name(),
+            shell_quote(&path_text)
+        ));
+        let run_exit = run_all(out, args, &OverrideArgs::default(), &sources, &[planned]);
+        // A minimized scenario is expected to fail, so only I/O errors and nondeterminism affect the exit status.
+        if matches!(run_exit, Exit::Io | Exit::Nondeterminism) {
+            exit = run_exit;
+        }
+    }
+    write_result.map_err(Error::io)?;
+    out.print(format_args!("minimized  {path_text}\n"));
+    Ok(exit)
+}
+
+/// Converts an assertion to a file name, such as `p99-commit-latency-200ms`.
+fn failure_file_stem(assertion: &str) -> String {
+    let words = assertion.split(|c: char| !c.is_ascii_alphanumeric());
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+    words.join("-")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_name_is_derived_from_assertion() {
+        assert_eq!(
+            failure_file_stem("p99(commit_latency) <= 200ms"),
+            "p99-commit-latency-200ms"
+        );
+        assert_eq!(
+            failure_file_stem("at_most_once_effect"),
+            "at-most-once-effect"
+        );
+    }
+}

@@ -1,0 +1,166 @@
+//! Reads the shard files of a sweep and saves their merged results.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use scenarios::storage::run_directory;
+use scenarios::sweep::{self, MergedSweep, RunRow, ShardError};
+
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::files::sorted_entries;
+use crate::output::console::Console;
+use crate::output::sweep_table;
+
+/// Reads shard files, and the shard files below directories. Returns the name and content of each.
+pub fn read_shards(paths: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Error> {
+    let mut shards = Vec::new();
+    for path in paths {
+        if path.is_dir() {
+            read_recursively(path, &mut shards)?;
+        } else {
+            shards.push(read_shard(path)?);
+        }
+    }
+    Ok(shards)
+}
+
+/// Finds shard files recursively, without following symbolic links.
+fn read_recursively(dir: &Path, shards: &mut Vec<(String, Vec<u8>)>) -> Result<(), Error> {
+    shards.extend(read_shard_files(dir)?);
+    for path in sorted_entries(dir)? {
+        if path.is_dir() && !path.is_symlink() {
+            read_recursively(&path, shards)?;
+        }
+    }
+    Ok(())
+}
+
+/// Reads the shard files of a directory, sorted by name.
+pub fn read_shard_files(dir: &Path) -> Result<Vec<(String, Vec<u8>)>, Error> {
+    let is_shard_file = |path: &PathBuf| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with("part-") && name.ends_with(".jsonl")
+    };
+    let paths = sorted_entries(dir)?.into_iter().filter(is_shard_file);
+    paths.map(|path| read_shard(&path)).collect()
+}
+
+/// Returns the name and content of a shard file.
+fn read_shard(path: &Path) -> Result<(String, Vec<u8>), Error> {
+    let bytes = fs::read(path).map_err(|error| Error::file(path, error))?;
+    Ok((path.display().to_string(), bytes))
+}
+
+/// Writes the result files of a complete sweep and prints its table.
+pub fn write_and_print_results(
+    out: Console,
+    dir: &Path,
+    root: &Path,
+    merged: &MergedSweep,
+    reused_runs: usize,
+    json: bool,
+    reproduce: &dyn Fn(&RunRow) -> String,
+) -> Result<Exit, Error> {
+    let MergedSweep {
+        description, rows, ..
+    } = merged;
+    let results = sweep::write_results(dir, merged)
+        .and_then(|results| run_directory::update_latest(root, dir).map(|()| results))
+        .map_err(Error::io)?;
+    if json {
+        let mut document = results.document;
+        document["schema"] = "stormglass.sweep/1".into();
+        document["results"] = sweep::point_summaries(description, rows);
+        let not_passed = |row: &&RunRow| row.get("verdict").as_deref() != Some("pass");
+        document["reproduce"] = rows.iter().find(not_passed).map(reproduce).into();
+        document["saved"] = dir.display().to_string().into();
+        let text = serde_json::to_string_pretty(&document).unwrap_or_default();
+        out.print(format_args!("{text}\n"));
+    } else {
+        out.print(sweep_table::format_table(description, rows, out));
+        out.print(sweep_table::format_unmet_assertions(
+            description,
+            rows,
+            out,
+            reproduce,
+        ));
+        out.print(sweep_table::format_assertion_results(
+            &results.assertions,
+            out,
+        ));
+        out.print(format_args!(
+            "saved      {}/runs.csv ({} rows)\n",
+            dir.display(),
+            rows.len()
+        ));
+        if reused_runs > 0 {
+            out.note(format_args!(
+                "note: {reused_runs} of these runs were reused from earlier results"
+            ));
+        }
+    }
+    Ok(sweep_table::exit_for_sweep(rows, &results.assertions))
+}
+
+impl From<ShardError> for Error {
+    fn from(error: ShardError) -> Error {
+        match error {
+            ShardError::Incompatible(text) => Error::usage(text),
+            ShardError::BuildMismatch(builds) => Error::usage(mixed_builds_message(&builds)),
+            ShardError::ConflictingResults(text) => Error::new(Exit::Nondeterminism, text),
+            ShardError::Io(text) => Error::io(text),
+        }
+    }
+}
+
+/// Maximum number of shards that are listed per build.
+const MAX_LISTED: usize = 4;
+
+/// Lists the shards of each build and suggests a fix.
+fn mixed_builds_message(builds: &[(String, Vec<String>)]) -> String {
+    let mut text = "these shards were made by different builds of the program\n".to_owned();
+    for (build, shard_paths) in builds {
+        let build = if build.is_empty() { "unknown" } else { build };
+        text.push_str(&format!("  build {build}\n"));
+        for file in shard_paths.iter().take(MAX_LISTED) {
+            text.push_str(&format!("    {file}\n"));
+        }
+        if let omitted @ 1.. = shard_paths.len().saturating_sub(MAX_LISTED) {
+            text.push_str(&format!("    and {omitted} more\n"));
+        }
+    }
+    text.push_str(
+        "rerun the shards with one build, pass only the shards of one build, or use --mixed-builds to accept them",
+    );
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shard_files_are_found_recursively() {
+        let root =
+            tempfile::TempDir::new().expect("creating the temporary directory should succeed");
+        for path in [
+            "part-1.jsonl",
+            "a/part-2.jsonl",
+            "b/c/part-3.jsonl",
+            "b/runs.csv",
+        ] {
+            let path = root.path().join(path);
+            fs::create_dir_all(path.parent().expect("the path should have a parent"))
+                .expect("creating the directory should succeed");
+            fs::write(path, "").expect("writing the file should succeed");
+        }
+        let found =
+            read_shards(&[root.path().to_owned()]).expect("the directory should be readable");
+        let names: Vec<_> = found
+            .iter()
+            .map(|(name, _)| &name[name.len() - 12..])
+            .collect();
+        assert_eq!(names, ["part-1.jsonl", "part-2.jsonl", "part-3.jsonl"]);
+    }
+}
