@@ -1,5 +1,7 @@
-//! Ctrl-C handling. The first Ctrl-C lets the current run finish, and the second exits immediately.
+//! Signal handling. The first signal asks the command to stop, and the second exits immediately.
 
+use std::ffi::c_int;
+use std::io;
 use std::ops::ControlFlow;
 use std::process::exit;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,7 +9,8 @@ use std::sync::{Arc, LazyLock, Once};
 use std::thread;
 use std::time::Duration;
 
-use signal_hook::consts::SIGINT;
+use cluster::StopFlag;
+use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
 use crate::exit::Exit;
@@ -17,22 +20,46 @@ use crate::output::console::{ColorChoice, Console};
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 static INSTALL_ONCE: Once = Once::new();
-static SIGNAL_RECEIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
+static SIGNAL_RECEIVED: LazyLock<StopFlag> = LazyLock::new(Arc::default);
+static SIGTERM_RECEIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 static STOP_REQUESTED: AtomicBool = AtomicBool::new(false);
 
-/// Installs the Ctrl-C handler. If `exit_immediately` is true, the first Ctrl-C exits.
+/// Installs the Ctrl-C handler for simulations, which lets the current run finish. If `exit_immediately` is true,
+/// the first Ctrl-C exits.
 pub fn install_handler(exit_immediately: bool) {
     INSTALL_ONCE.call_once(|| {
-        // Handlers run in order of registration. The shutdown handler runs before the one that sets the flag, so it
-        // exits only on the second signal.
-        let code = Exit::Interrupted.code();
-        let registered = flag::register_conditional_shutdown(SIGINT, code, SIGNAL_RECEIVED.clone())
-            .and_then(|_| flag::register(SIGINT, SIGNAL_RECEIVED.clone()));
         // Without a handler, Ctrl-C keeps its default behavior.
-        if registered.is_ok() {
+        if register(SIGINT).is_ok() {
             thread::spawn(move || wait_for_signal(exit_immediately));
         }
     });
+}
+
+/// Installs the Ctrl-C and SIGTERM handlers for UDP runs. Returns the flag that starts a graceful shutdown.
+pub fn install_shutdown_handler() -> &'static StopFlag {
+    // If registration fails, the signal keeps its default behavior.
+    let _ = flag::register(SIGTERM, SIGTERM_RECEIVED.clone());
+    let _ = register(SIGTERM);
+    let _ = register(SIGINT);
+    &SIGNAL_RECEIVED
+}
+
+fn register(signal: c_int) -> io::Result<()> {
+    // Handlers run in order of registration. The shutdown handler runs before the one that sets the flag, so it exits
+    // only on the second signal.
+    flag::register_conditional_shutdown(signal, 128 + signal, SIGNAL_RECEIVED.clone())?;
+    flag::register(signal, SIGNAL_RECEIVED.clone()).map(drop)
+}
+
+/// Returns the exit status if a signal has arrived.
+pub fn requested_exit() -> Option<Exit> {
+    if !SIGNAL_RECEIVED.load(Ordering::SeqCst) {
+        None
+    } else if SIGTERM_RECEIVED.load(Ordering::SeqCst) {
+        Some(Exit::Terminated)
+    } else {
+        Some(Exit::Interrupted)
+    }
 }
 
 fn wait_for_signal(exit_immediately: bool) {
@@ -48,7 +75,7 @@ fn wait_for_signal(exit_immediately: bool) {
     STOP_REQUESTED.store(true, Ordering::Relaxed);
 }
 
-/// Returns true once Ctrl-C has been pressed.
+/// Returns true once Ctrl-C has been pressed during a simulation.
 pub fn is_requested() -> bool {
     STOP_REQUESTED.load(Ordering::Relaxed)
 }

@@ -7,10 +7,10 @@ use clap::Args;
 use cluster::run_child;
 use scenarios::registry::Registry;
 
-use super::signals::Signals;
 use crate::args::OverrideArgs;
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::interrupt;
 use crate::output::console::Console;
 use crate::plan;
 
@@ -34,7 +34,7 @@ pub fn child(out: Console, registry: &Registry, args: &ChildArgs) -> Result<Exit
         &planned.scenario,
         &planned.file,
         &args.output_dir,
-        &Signals::install().stop,
+        interrupt::install_shutdown_handler(),
         BufReader::new(io::stdin()),
         io::stdout(),
     );

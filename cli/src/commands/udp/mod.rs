@@ -8,7 +8,6 @@ mod node;
 mod replay;
 mod report;
 mod run;
-mod signals;
 
 use clap::Subcommand;
 use scenarios::registry::Registry;

@@ -17,10 +17,10 @@ use udp::stats::LoopStats;
 use udp::store::OpenMode;
 
 use super::key_args::key_error;
-use super::signals::Signals;
 use crate::args::{OverrideArgs, parse_duration, parse_integer};
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::interrupt;
 use crate::output::console::Console;
 use crate::plan;
 
@@ -126,8 +126,7 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, 
         name: id.to_string(),
         own_network: args.own_network,
     };
-    let signals = Signals::install();
-    run_standalone(out, deployment, args, &signals).map_err(Error::io)
+    run_standalone(out, deployment, args).map_err(Error::io)
 }
 
 /// Runs a standalone node.
@@ -135,8 +134,8 @@ fn run_standalone(
     out: Console,
     deployment: Deployment<'_>,
     args: &NodeArgs,
-    signals: &Signals,
 ) -> Result<Exit, LoopError> {
+    let stop = interrupt::install_shutdown_handler();
     let (id, scenario) = (deployment.first_node, deployment.scenario);
     out.note(format_args!(
         "{id} of {} at {}, cluster {:?}; recording in {}",
@@ -155,7 +154,7 @@ fn run_standalone(
         StartConditions::restart(scenario, start_time)
     };
     let mut listener = StandaloneListener {
-        supervisor: Supervisor::new(&deployment, &signals.stop, args.drain)?,
+        supervisor: Supervisor::new(&deployment, stop, args.drain)?,
         out,
         now: start_time,
     };
@@ -171,7 +170,10 @@ fn run_standalone(
     ));
     listener.supervisor.finish()?;
     Ok(
-        match (signals.requested_exit(), outcome.loop_outcome.stop_reason) {
+        match (
+            interrupt::requested_exit(),
+            outcome.loop_outcome.stop_reason,
+        ) {
             (Some(exit), _) => exit,
             (None, StopReason::Panicked) => Exit::Panicked,
             (None, StopReason::Events | StopReason::Memory) => Exit::Inconclusive,

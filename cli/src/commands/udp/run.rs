@@ -7,7 +7,9 @@ use std::process::Command;
 use std::time::Instant;
 
 use clap::Args;
-use cluster::{NODES_MAX, RealRun, bind_addresses, create_run_directory, multicast_group};
+use cluster::{
+    NODES_MAX, RealRun, StopFlag, bind_addresses, create_run_directory, multicast_group,
+};
 use scenarios::format::Sources;
 use scenarios::registry::Registry;
 use scenarios::run::{Run, Verdict, evaluate_outcome};
@@ -16,12 +18,12 @@ use sim_core::kernel::time::SimDuration;
 use udp::event_loop::LoopError;
 
 use super::report::{FinishedRun, simulate};
-use super::signals::Signals;
 use crate::args::{OverrideArgs, parse_duration};
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
+use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::output::run_report;
@@ -114,7 +116,7 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Result<Exit,
     }
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
-    let signals = Signals::install();
+    let stop = interrupt::install_shutdown_handler();
     let mut worst_exit = Exit::Success;
     let mut documents = Vec::new();
     let mut counts = run_report::VerdictCounts::default();
@@ -134,7 +136,7 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Result<Exit,
             out,
             args,
             sources: &sources,
-            signals: &signals,
+            stop,
             name_width,
         };
         match udp_run.run(planned, simulated) {
@@ -164,7 +166,7 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Result<Exit,
             }
         });
         progress.increment();
-        if let Some(exit) = signals.requested_exit() {
+        if let Some(exit) = interrupt::requested_exit() {
             out.eprintln("interrupted: this run was stopped, and the rest were skipped");
             worst_exit = exit;
             break;
@@ -185,7 +187,7 @@ struct RunCommand<'a> {
     out: Console,
     args: &'a UdpRunArgs,
     sources: &'a Sources,
-    signals: &'a Signals,
+    stop: &'a StopFlag,
     name_width: Option<usize>,
 }
 
@@ -200,7 +202,7 @@ impl RunCommand<'_> {
             out,
             args,
             sources,
-            signals,
+            stop,
             name_width,
         } = *self;
         let scenario = &planned.scenario;
@@ -237,7 +239,7 @@ impl RunCommand<'_> {
             addresses,
             own_network: args.own_network,
             drain: args.drain,
-            stop: &signals.stop,
+            stop,
         };
         let arguments = plan::reproduce_arguments(planned, &args.overrides);
         let start_time = Instant::now();
@@ -253,7 +255,7 @@ impl RunCommand<'_> {
             result.panicked,
             simulated.metrics.steps,
         );
-        if signals.requested_exit().is_some() && run.verdict == Verdict::Pass {
+        if interrupt::requested_exit().is_some() && run.verdict == Verdict::Pass {
             run.verdict = Verdict::Inconclusive;
         }
         let mut reproduce = format!("{} udp run {}", program_name(), shell_join(&arguments));
