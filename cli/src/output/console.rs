@@ -34,14 +34,13 @@ pub struct Console {
 impl Console {
     /// Determines the color and verbosity settings.
     pub fn new(color: ColorChoice, quiet: bool) -> Console {
-        let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
         // A Windows console interprets escape sequences only after they have been enabled.
         let supports_ansi = anstyle_query::windows::enable_ansi_colors().unwrap_or(true);
         let use_color = |is_terminal: bool| match color {
             ColorChoice::Always => true,
             ColorChoice::Never => false,
-            ColorChoice::Auto if is_set("NO_COLOR") => false,
-            ColorChoice::Auto => (is_terminal && supports_ansi) || is_set("CLICOLOR_FORCE"),
+            ColorChoice::Auto if anstyle_query::no_color() => false,
+            ColorChoice::Auto => (is_terminal && supports_ansi) || anstyle_query::clicolor_force(),
         };
         Console {
             color: use_color(io::stdout().is_terminal()),
@@ -86,7 +85,7 @@ impl Console {
     /// Applies a style to `text` if colors are enabled.
     pub fn style(self, style: Style, text: impl Display) -> String {
         if self.color {
-            format!("{}{text}\u{1b}[0m", style.code())
+            format!("\u{1b}[{}m{text}\u{1b}[0m", style as u8)
         } else {
             text.to_string()
         }
@@ -181,37 +180,23 @@ pub fn sanitize(text: &str) -> Cow<'_, str> {
     Cow::Owned(text.chars().map(escape).collect())
 }
 
-/// The role of a piece of text, which determines its color.
+/// The role of a piece of text, which determines its color. The discriminant is the ANSI SGR parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
     /// A pass.
-    Success,
+    Success = 32,
     /// A failure.
-    Failure,
+    Failure = 31,
     /// An inconclusive result.
-    Warning,
+    Warning = 33,
     /// Secondary information.
-    Dim,
+    Dim = 2,
     /// Emphasis.
-    Bold,
+    Bold = 1,
     /// A send event.
-    Sent,
+    Sent = 34,
     /// A receive event.
-    Received,
-}
-
-impl Style {
-    const fn code(self) -> &'static str {
-        match self {
-            Style::Success => "\u{1b}[32m",
-            Style::Failure => "\u{1b}[31m",
-            Style::Warning => "\u{1b}[33m",
-            Style::Dim => "\u{1b}[2m",
-            Style::Bold => "\u{1b}[1m",
-            Style::Sent => "\u{1b}[34m",
-            Style::Received => "\u{1b}[36m",
-        }
-    }
+    Received = 36,
 }
 
 /// Joins `pieces` with spaces and wraps them at `width` characters.
