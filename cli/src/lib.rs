@@ -7,6 +7,9 @@
 //!
 //! `stormglass new protocol NAME` generates such a program, with a small protocol, a scenario and a test. This crate
 //! only parses arguments and prints results; the logic is in the other crates.
+//!
+//! The default feature `builtin` provides `builtin_registry` and the `protocols` module. The standard ports and their
+//! properties are in [`spec`], which is always available.
 
 #![forbid(unsafe_code)]
 
@@ -34,15 +37,15 @@ use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
 
 pub use viz::export;
-pub use {protocols, scenarios, serde, sim_core};
+pub use {scenarios, serde, sim_core, spec};
 
-#[cfg(feature = "builtin")]
-pub use builtin::builtin_registry;
 #[doc(hidden)]
 pub use derive_more;
 pub use macros::stormglass_payload as payload;
 pub use scenarios::registry::Registry;
 pub use scenarios::testing;
+#[cfg(feature = "builtin")]
+pub use {builtin::builtin_registry, protocols};
 
 /// Imports for a module that implements a protocol and its specification.
 pub mod prelude {

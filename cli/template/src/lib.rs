@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use stormglass::prelude::*;
-use stormglass::protocols::broadcast::{Broadcast, Deliver, Multicast, Reliable};
+use stormglass::spec::multicast::{Broadcast, Deliver, Multicast, Reliable};
 
 /// Returns a registry with this crate's protocol and the built-in protocols.
 pub fn registry() -> Registry {

@@ -1,5 +1,5 @@
 use stormglass::prelude::*;
-use stormglass::protocols::broadcast::{BestEffort, Broadcast, Deliver, Multicast};
+use stormglass::spec::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 
 struct Message(Text);
 
