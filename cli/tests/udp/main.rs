@@ -18,6 +18,8 @@ mod broker;
 #[cfg(unix)]
 mod cluster;
 #[cfg(unix)]
+mod demonstration;
+#[cfg(unix)]
 mod kill;
 #[cfg(unix)]
 mod leader;

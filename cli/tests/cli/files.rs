@@ -1,8 +1,5 @@
 //! Scenarios that reference data files: saved runs can still find the files, and changes to the files are detected.
 
-#[path = "files/verdicts.rs"]
-mod verdicts;
-
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -11,7 +8,7 @@ use scenarios::storage::run_directory::latest;
 use tempfile::TempDir;
 
 /// Runs the command in a directory and returns its output and exit code.
-fn stormglass(directory: &Path, arguments: &[&str]) -> (String, Option<i32>) {
+pub fn stormglass(directory: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     let command = env!("CARGO_BIN_EXE_stormglass");
     let output = Command::new(command)
         .args(arguments)

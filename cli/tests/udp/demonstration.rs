@@ -1,10 +1,5 @@
 //! Runs the guide's UDP examples exactly as written.
 
-// The demonstration ends with Ctrl-C, which a test can send only on Unix.
-#![cfg(unix)]
-
-mod common;
-
 use std::fs;
 use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
@@ -29,7 +24,7 @@ fn read_guide() -> String {
 /// Returns a temporary directory with the scenario library in `scenarios/`.
 fn sweep_dir() -> TempDir {
     let directory = TempDir::new().expect("the temporary directory should be created");
-    common::add_library(directory.path());
+    crate::common::add_library(directory.path());
     directory
 }
 

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::stormglass;
+use crate::files::stormglass;
 
 /// Returns a directory with a copy of `tests/inputs`.
 fn copy_inputs() -> TempDir {

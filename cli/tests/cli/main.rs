@@ -1,0 +1,11 @@
+//! End-to-end tests of the commands that simulate, save and present runs. They share one binary, because every test
+//! binary is compiled and linked separately.
+
+mod contract;
+mod engines;
+mod export;
+mod files;
+mod own_crate;
+mod pictures;
+mod sweep;
+mod verdicts;
