@@ -5,13 +5,9 @@ mod common;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tempfile::TempDir;
 use trycmd::TestCases;
 
-fn repository_root() -> PathBuf {
-    let parent = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    dunce::canonicalize(parent).expect("the repository root should exist")
-}
+use common::{add_library, repository_root, temp_dir};
 
 /// Reads a page, with LF line endings.
 fn read_page(page: &Path) -> String {
@@ -50,7 +46,7 @@ fn copy_guide(directory: &Path) -> Vec<PathBuf> {
         fs::write(&copy_path, read_page(page)).expect("copying the file should succeed");
         let working_dir = copy_path.with_extension("in");
         fs::create_dir(&working_dir).expect("creating the directory should succeed");
-        common::add_library(&working_dir);
+        add_library(&working_dir);
         *page = copy_path;
     }
     guide
@@ -72,7 +68,7 @@ fn run_cases(pages: &[PathBuf], extra_cases: &[&str]) {
 /// Runs the console blocks in the README, the guide and `commands/`.
 #[test]
 fn documented_commands_match_their_output() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let guide = copy_guide(directory.path());
     run_cases(&guide, &["tests/commands/*.md", "tests/commands/*.toml"]);
     if std::env::var_os("TRYCMD").is_some_and(|mode| mode == "overwrite") {
@@ -89,7 +85,7 @@ fn documented_commands_match_their_output() {
 #[test]
 #[ignore = "slow: simulates a million nodes; part of the release suite"]
 fn slow_documented_commands_match_their_output() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let guide = copy_guide(directory.path());
     for page in &guide {
         let text = read_page(page);

@@ -1,32 +1,24 @@
 //! The interface that scripts depend on: file names, the parameter `n`, JSON output, exit codes and output streams.
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::path::Path;
+use std::process::{Child, Output, Stdio};
 
 use serde_json::Value;
-use tempfile::TempDir;
+
+use crate::common::{output_of, repository_root, stormglass, temp_dir};
 
 /// Runs the command in the repository root, and saves its runs in a temporary directory.
-fn stormglass(arguments: &[&str]) -> Output {
-    let directory = TempDir::new().expect("the temporary directory should be created");
-    let command = env!("CARGO_BIN_EXE_stormglass");
-    let output = Command::new(command)
-        .args(arguments)
-        .arg("--runs-dir")
-        .arg(directory.path())
-        .current_dir(repository_root())
-        .output();
-    output.expect("the command should start")
-}
-
-fn repository_root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+fn run_in_repository(arguments: &[&str]) -> Output {
+    let directory = temp_dir();
+    let mut command = stormglass();
+    command.args(arguments).current_dir(repository_root());
+    output_of(command.arg("--runs-dir").arg(directory.path()))
 }
 
 /// Returns the output of `run --json`.
 fn run_json(arguments: &[&str]) -> Value {
-    let output = stormglass(&[&["run", "--json"], arguments].concat());
+    let output = run_in_repository(&[&["run", "--json"], arguments].concat());
     let text = String::from_utf8(output.stdout).expect("the output should be UTF-8");
     serde_json::from_str(&text).unwrap_or_else(|error| {
         panic!(
@@ -152,8 +144,8 @@ fn json_contains_documented_fields() {
     reason = "the test waits for another process"
 )]
 fn killed_run_leaves_a_partial_trace() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
-    let mut run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
+    let directory = temp_dir();
+    let mut run = stormglass()
         .args([
             "run",
             "scenarios/library/multicast/eager.ron",
@@ -196,7 +188,7 @@ fn killed_run_leaves_a_partial_trace() {
         .expect("the trace should be in a directory")
         .display()
         .to_string();
-    let output = stormglass(&["trace", &run_dir, "--numbers", "--after", "8190"]);
+    let output = run_in_repository(&["trace", &run_dir, "--numbers", "--after", "8190"]);
     assert_eq!(output.status.code(), Some(0));
     let text = String::from_utf8_lossy(&output.stdout);
     let first = text
@@ -221,21 +213,15 @@ fn killed_run_leaves_a_partial_trace() {
         "{warning}"
     );
     // Commands that need the whole trace also work on the partial one.
-    let output = stormglass(&["trace", &run_dir, "--causes-of", "8191"]);
+    let output = run_in_repository(&["trace", &run_dir, "--causes-of", "8191"]);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
 }
 
-/// Starts a long run that saves its results under `directory`.
-#[cfg(unix)]
-fn spawn_long_run(directory: &Path) -> Child {
-    let run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
-        .args([
-            "run",
-            "scenarios/library/multicast/eager.ron",
-            "-p",
-            "n=3000",
-            "--runs-dir",
-        ])
+/// Starts a run of `eager` with a parameter such as `n=30`. The run is saved under `directory`.
+fn spawn_run(directory: &Path, parameter: &str) -> Child {
+    let run = stormglass()
+        .args(["run", "scenarios/library/multicast/eager.ron"])
+        .args(["-p", parameter, "--runs-dir"])
         .arg(directory)
         .current_dir(repository_root())
         .stdout(Stdio::piped())
@@ -254,8 +240,8 @@ fn spawn_long_run(directory: &Path) -> Child {
 fn single_interrupt_stops_a_non_interactive_run() {
     use rustix::process::{Pid, Signal, kill_process};
 
-    let directory = TempDir::new().expect("the temporary directory should be created");
-    let run = spawn_long_run(directory.path());
+    let directory = temp_dir();
+    let run = spawn_run(directory.path(), "n=3000");
     while !directory.path().join("eager").exists() {
         std::thread::sleep(std::time::Duration::from_millis(5));
     }
@@ -275,23 +261,8 @@ fn single_interrupt_stops_a_non_interactive_run() {
 /// The processes write identical output and do not interfere with each other.
 #[test]
 fn concurrent_identical_runs_share_a_run_directory() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
-    let run = |_| {
-        let run = Command::new(env!("CARGO_BIN_EXE_stormglass"))
-            .args([
-                "run",
-                "scenarios/library/multicast/eager.ron",
-                "-p",
-                "n=30",
-                "--runs-dir",
-            ])
-            .arg(directory.path())
-            .current_dir(repository_root())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn();
-        run.expect("the command should start")
-    };
+    let directory = temp_dir();
+    let run = |_| spawn_run(directory.path(), "n=30");
     let runs: Vec<Child> = (0..8).map(run).collect();
     for run in runs {
         let output = run
@@ -323,6 +294,6 @@ fn concurrent_identical_runs_share_a_run_directory() {
         .expect("the index should be readable");
     let lines = index.lines().map(serde_json::from_str::<Value>);
     assert_eq!(lines.filter(Result::is_ok).count(), 8, "{index}");
-    let trace = stormglass(&["trace", &latest.display().to_string()]);
+    let trace = run_in_repository(&["trace", &latest.display().to_string()]);
     assert_eq!((trace.status.code(), trace.stderr), (Some(0), vec![]));
 }

@@ -7,11 +7,10 @@ use std::fmt::Write as _;
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 
-use tempfile::TempDir;
+use crate::common::{PROGRAM, assert_success, library_path, stormglass, temp_dir};
 
-const COMMAND: &str = env!("CARGO_BIN_EXE_stormglass");
 const FILES: [&str; 4] = ["runs.jsonl", "runs.csv", "points.csv", "sweep.json"];
 const SHARDS: u32 = 5;
 
@@ -23,24 +22,7 @@ fn print_skip_notice(check: &str, reason: &str) {
 }
 
 fn scenario_path() -> String {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../scenarios/library/sweeps/push-gossip-reach.ron");
-    file.display().to_string()
-}
-
-fn stormglass(arguments: &[&str]) -> Command {
-    let mut command = Command::new(COMMAND);
-    command.args(arguments).stdin(Stdio::null());
-    command
-}
-
-fn run_successfully(command: &mut Command) -> Output {
-    let output = command
-        .output()
-        .unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{command:?}: {stderr}");
-    output
+    library_path("sweeps/push-gossip-reach.ron")
 }
 
 /// Returns the directory of the only sweep under `out`.
@@ -56,15 +38,12 @@ fn sweep_dir(out: &Path) -> PathBuf {
 
 /// Asserts that the merged shards are byte-identical to a single-process sweep.
 fn assert_merge_matches_single_process(shards_dir: &Path) {
-    let (single_process, merged) = (
-        TempDir::new().expect("the temporary directory should be created"),
-        TempDir::new().expect("the temporary directory should be created"),
-    );
+    let (single_process, merged) = (temp_dir(), temp_dir());
     let (runs_dir, shard_source) = (
         single_process.path().display().to_string(),
         sweep_dir(shards_dir).display().to_string(),
     );
-    run_successfully(&mut stormglass(&[
+    assert_success(stormglass().args([
         "sweep",
         &scenario_path(),
         "--seeds",
@@ -73,12 +52,7 @@ fn assert_merge_matches_single_process(shards_dir: &Path) {
         &runs_dir,
     ]));
     let runs_dir = merged.path().display().to_string();
-    run_successfully(&mut stormglass(&[
-        "merge",
-        &shard_source,
-        "--runs-dir",
-        &runs_dir,
-    ]));
+    assert_success(stormglass().args(["merge", &shard_source, "--runs-dir", &runs_dir]));
     let (single_process, merged) = (sweep_dir(single_process.path()), sweep_dir(merged.path()));
     for name in FILES {
         let bytes =
@@ -102,13 +76,13 @@ fn gnu_parallel_runs_the_shards() {
     if !is_installed("parallel", &["--version"]) {
         return print_skip_notice("shards under GNU parallel", "`parallel` is not installed");
     }
-    let shards_dir = TempDir::new().expect("the temporary directory should be created");
+    let shards_dir = temp_dir();
     let mut command = Command::new("parallel");
     command
         .args([
             "--will-cite",
             "-j2",
-            COMMAND,
+            PROGRAM,
             "sweep",
             &scenario_path(),
             "--seeds",
@@ -119,7 +93,7 @@ fn gnu_parallel_runs_the_shards() {
         .args(["--shard", &format!("{{}}/{SHARDS}"), ":::"])
         .args((1..=SHARDS).map(|shard| shard.to_string()))
         .stdin(Stdio::null());
-    run_successfully(&mut command);
+    assert_success(&mut command);
     assert_merge_matches_single_process(shards_dir.path());
 }
 
@@ -150,18 +124,15 @@ fn hyperqueue_runs_the_shards() {
             "the Python package `hyperqueue` is not installed",
         );
     }
-    let (working_dir, shards_dir) = (
-        TempDir::new().expect("the temporary directory should be created"),
-        TempDir::new().expect("the temporary directory should be created"),
-    );
+    let (working_dir, shards_dir) = (temp_dir(), temp_dir());
     let mut command = Command::new(python);
     command
-        .args(["-c", HYPERQUEUE, COMMAND, &scenario_path()])
+        .args(["-c", HYPERQUEUE, PROGRAM, &scenario_path()])
         .arg(shards_dir.path())
         .arg(SHARDS.to_string())
         .current_dir(working_dir.path())
         .stdin(Stdio::null());
-    run_successfully(&mut command);
+    assert_success(&mut command);
     assert_merge_matches_single_process(shards_dir.path());
 }
 
@@ -195,9 +166,9 @@ for table in [pl.read_csv(directory + "/runs.csv", infer_schema_length=None), pl
 #[test]
 fn tables_load_in_pandas_and_polars() {
     let python = python();
-    let out = TempDir::new().expect("the temporary directory should be created");
+    let out = temp_dir();
     let runs_dir = out.path().display().to_string();
-    run_successfully(&mut stormglass(&[
+    assert_success(stormglass().args([
         "sweep",
         &scenario_path(),
         "--seeds",
@@ -215,6 +186,6 @@ fn tables_load_in_pandas_and_polars() {
         }
         let mut command = Command::new(&python);
         command.args(["-c", script]).arg(sweep_dir(out.path()));
-        run_successfully(&mut command);
+        assert_success(&mut command);
     }
 }

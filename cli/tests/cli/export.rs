@@ -6,20 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
-use tempfile::TempDir;
 
-fn stormglass(dir: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-    command
-        .args(arguments)
-        .current_dir(dir)
-        .stdin(Stdio::null());
-    command.output().expect("the command should start")
-}
+use crate::common::{run_in, run_successfully, temp_dir, to_text};
 
 /// Runs a library scenario and ignores its verdict.
 fn run_cases(dir: &Path, arguments: &[&str]) {
-    let output = stormglass(dir, &[&["run", "--trace", "full"], arguments].concat());
+    let output = run_in(dir, &[&["run", "--trace", "full"], arguments].concat());
     let code = output.status.code();
     assert!(matches!(code, Some(0 | 1)), "{arguments:?}: {output:?}");
 }
@@ -28,9 +20,7 @@ fn run_cases(dir: &Path, arguments: &[&str]) {
 fn export_bytes(dir: &Path, format_name: &str, extra_args: &[&str]) -> Vec<u8> {
     let file = format!("run.{format_name}");
     let arguments = ["export", "latest", "--to", format_name, "-o", &file];
-    let output = stormglass(dir, &[&arguments, extra_args].concat());
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{format_name}: {printed}");
+    run_successfully(dir, &[&arguments, extra_args].concat());
     fs::read(dir.join(file)).expect("the file should be readable")
 }
 
@@ -41,7 +31,7 @@ fn export_text(dir: &Path, format_name: &str, extra_args: &[&str]) -> String {
 
 #[test]
 fn each_format_contains_the_run() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     run_cases(dir, &["eager-sender-crash"]);
     let events: Vec<Value> = export_text(dir, "jsonl", &[])
@@ -111,7 +101,7 @@ fn each_format_contains_the_run() {
 
 #[test]
 fn failure_diagram_shows_causal_history() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     run_cases(dir, &["lost-reply", "--variant", "no-key"]);
     let causal_diagram = export_text(dir, "mermaid", &[]);
@@ -141,7 +131,7 @@ fn failure_diagram_shows_causal_history() {
 
 #[test]
 fn exports_are_named_after_the_run_and_keep_unrelated_files() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     run_cases(dir, &["eager-sender-crash"]);
     let formats = [
@@ -157,8 +147,8 @@ fn exports_are_named_after_the_run_and_keep_unrelated_files() {
         ("csv", "csv"),
     ];
     for (format_name, extension) in formats {
-        let first_export = stormglass(dir, &["export", "latest", "--to", format_name]);
-        let printed = String::from_utf8_lossy(&first_export.stdout).into_owned();
+        let first_export = run_in(dir, &["export", "latest", "--to", format_name]);
+        let printed = to_text(&first_export.stdout);
         let name = printed
             .trim()
             .strip_prefix("saved      ")
@@ -166,14 +156,14 @@ fn exports_are_named_after_the_run_and_keep_unrelated_files() {
         assert!(name.starts_with("eager-sender-crash-s42-"), "{name}");
         assert!(name.ends_with(&format!(".{extension}")), "{name}");
         // A file that Stormglass exported can be overwritten, whatever its name.
-        let second_export = stormglass(dir, &["export", "latest", "--to", format_name, "-o", name]);
+        let second_export = run_in(dir, &["export", "latest", "--to", format_name, "-o", name]);
         assert_eq!(second_export.status.code(), Some(0), "{second_export:?}");
     }
     fs::write(dir.join("notes.txt"), "made by Stormglass, I think")
         .expect("writing the file should succeed");
     let arguments = ["export", "latest", "--to", "csv", "-o", "notes.txt"];
-    assert_eq!(stormglass(dir, &arguments).status.code(), Some(2));
-    let rendered = stormglass(dir, &["export", "latest", "--to", "csv", "-o", "-"]);
+    assert_eq!(run_in(dir, &arguments).status.code(), Some(2));
+    let rendered = run_in(dir, &["export", "latest", "--to", "csv", "-o", "-"]);
     assert!(rendered.stdout.starts_with(b"id,cause,"), "{rendered:?}");
 }
 
@@ -211,7 +201,7 @@ const RUNS: [&[&str]; 10] = [
 fn external_tools_open_exported_files() {
     let mut missing = Vec::new();
     for arguments in RUNS {
-        let directory = TempDir::new().expect("the temporary directory should be created");
+        let directory = temp_dir();
         let dir = directory.path();
         run_cases(dir, arguments);
         let sent = export_text(dir, "jsonl", &["--kinds", "send,recv"])
@@ -243,7 +233,7 @@ fn external_tools_open_exported_files() {
 
         // A passing run may be too large for a diagram. In that case `export` exits with a usage error, and the test
         // exports only part of the run.
-        let is_large = stormglass(dir, &["export", "--to", "svg", "-o", "x.svg"])
+        let is_large = run_in(dir, &["export", "--to", "svg", "-o", "x.svg"])
             .status
             .code()
             == Some(2);

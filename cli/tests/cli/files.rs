@@ -1,26 +1,11 @@
 //! Scenarios that reference data files: saved runs can still find the files, and changes to the files are detected.
 
 use std::fs;
-use std::path::Path;
-use std::process::Command;
 
 use scenarios::storage::run_directory::latest;
 use tempfile::TempDir;
 
-/// Runs the command in a directory and returns its output and exit code.
-pub fn stormglass(directory: &Path, arguments: &[&str]) -> (String, Option<i32>) {
-    let command = env!("CARGO_BIN_EXE_stormglass");
-    let output = Command::new(command)
-        .args(arguments)
-        .current_dir(directory)
-        .output()
-        .expect("the command should start");
-    let text = [output.stdout, output.stderr].concat();
-    (
-        String::from_utf8(text).expect("the output should be UTF-8"),
-        output.status.code(),
-    )
-}
+use crate::common::{library_dir, run_combined, run_successfully, temp_dir};
 
 /// A multicast scenario with 50% message loss, defined by a data file next to it.
 const LOSSY: &str = r#"(
@@ -32,7 +17,7 @@ const LOSSY: &str = r#"(
 )"#;
 
 fn lossy_scenario_dir() -> TempDir {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let write_file = |name: &str, text: &str| fs::write(directory.path().join(name), text);
     write_file("lossy.ron", LOSSY).expect("writing the file should succeed");
     write_file("lossy.csv", "time_s,delay_ms,loss\n0,1,0.5\n")
@@ -43,15 +28,13 @@ fn lossy_scenario_dir() -> TempDir {
 #[test]
 fn run_with_data_files_can_be_plotted_and_minimized() {
     let directory = lossy_scenario_dir();
-    let run_output = stormglass(directory.path(), &["run", "lossy.ron"]);
+    let run_output = run_combined(directory.path(), &["run", "lossy.ron"]);
     assert_eq!(run_output.1, Some(1), "{}", run_output.0);
     let plot = ["plot", "latest", "--over-time", "messages", "-o", "p.svg"];
-    let plot_output = stormglass(directory.path(), &plot);
-    assert_eq!(plot_output.1, Some(0), "{}", plot_output.0);
-    let shrink_output = stormglass(directory.path(), &["shrink", "latest"]);
-    assert_eq!(shrink_output.1, Some(0), "{}", shrink_output.0);
+    run_successfully(directory.path(), &plot);
+    run_successfully(directory.path(), &["shrink", "latest"]);
     let minimized_path = "lossy.failures/agreement.ron";
-    let rerun_output = stormglass(directory.path(), &["run", minimized_path]);
+    let rerun_output = run_combined(directory.path(), &["run", minimized_path]);
     assert_eq!(rerun_output.1, Some(1), "{}", rerun_output.0);
     assert!(rerun_output.0.contains("agreement"), "{}", rerun_output.0);
 }
@@ -59,19 +42,17 @@ fn run_with_data_files_can_be_plotted_and_minimized() {
 /// The scenario library and its data files are embedded in the binary.
 #[test]
 fn library_run_with_data_files_can_be_plotted() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
-    let run_output = stormglass(directory.path(), &["run", "recorded-network"]);
-    assert_eq!(run_output.1, Some(0), "{}", run_output.0);
+    let directory = temp_dir();
+    run_successfully(directory.path(), &["run", "recorded-network"]);
     let plot = ["plot", "latest", "--over-time", "messages", "-o", "p.svg"];
-    let plot_output = stormglass(directory.path(), &plot);
-    assert_eq!(plot_output.1, Some(0), "{}", plot_output.0);
+    run_successfully(directory.path(), &plot);
 }
 
 #[test]
 fn sweep_reruns_when_a_data_file_changes() {
     let directory = lossy_scenario_dir();
     let sweep = || {
-        stormglass(
+        run_combined(
             directory.path(),
             &["sweep", "lossy.ron", "-s", "n=2,4", "--seeds", "2"],
         )
@@ -93,11 +74,11 @@ fn sweep_reruns_when_a_data_file_changes() {
 
 #[test]
 fn scenario_copy_is_all_or_nothing() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let table = directory.path().join("train.csv");
     fs::write(&table, "mine").expect("writing the file should succeed");
     let copy = |name| {
-        stormglass(
+        run_combined(
             directory.path(),
             &["new", "scenario", name, "--copy", "recorded-network"],
         )
@@ -119,12 +100,11 @@ fn scenario_copy_is_all_or_nothing() {
 /// On Windows, `runs/latest` is not a symbolic link but a regular file that contains a path.
 #[test]
 fn commands_follow_a_latest_pointer_file() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let runs = directory.path().join("runs");
     let assert_succeeds = |command: &str| {
         let arguments: Vec<&str> = command.split(' ').collect();
-        let (text, code) = stormglass(directory.path(), &arguments);
-        assert_eq!(code, Some(0), "{command}: {text}");
+        run_successfully(directory.path(), &arguments);
     };
     let cases: [(&str, &[&str]); 3] = [
         (
@@ -158,8 +138,8 @@ fn commands_follow_a_latest_pointer_file() {
 #[test]
 fn crlf_line_endings_give_the_same_results() {
     let results = |newline: &str| {
-        let directory = TempDir::new().expect("the temporary directory should be created");
-        let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library");
+        let directory = temp_dir();
+        let library = library_dir();
         for topic in ["links", "overlays"] {
             for entry in
                 fs::read_dir(library.join(topic)).expect("the directory should be readable")
@@ -181,7 +161,7 @@ fn crlf_line_endings_give_the_same_results() {
             "graph-file.ron",
         ];
         let arguments = [&["run", "--all-variants"][..], &scenarios].concat();
-        let (text, code) = stormglass(directory.path(), &arguments);
+        let (text, code) = run_combined(directory.path(), &arguments);
         assert_eq!(code, Some(0), "{text}");
         fs::read_to_string(directory.path().join("runs/index.jsonl"))
             .expect("the index should be readable")
@@ -191,14 +171,14 @@ fn crlf_line_endings_give_the_same_results() {
 
 #[test]
 fn a_name_that_windows_reserves_is_rejected_everywhere() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let commands: [&[&str]; 3] = [
         &["run", "eager", "--set", r#"name="aux""#],
         &["run", "eager", "--set", r#"name="draft.""#],
         &["new", "scenario", "nul", "--copy", "eager"],
     ];
     for arguments in commands {
-        let (text, code) = stormglass(directory.path(), arguments);
+        let (text, code) = run_combined(directory.path(), arguments);
         assert_eq!(code, Some(2), "{text}");
         assert!(text.contains("Windows does not allow"), "{text}");
     }

@@ -1,6 +1,8 @@
 //! End-to-end tests of the commands that simulate, save and present runs. They share one binary, because every test
 //! binary is compiled and linked separately.
 
+#[path = "../common/mod.rs"]
+mod common;
 mod contract;
 mod engines;
 mod export;

@@ -7,24 +7,16 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-fn repository_root() -> PathBuf {
-    dunce::canonicalize(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))
-        .expect("the repository root should exist")
-}
+use crate::common::{assert_success, repository_root, stormglass, temp_dir, to_text};
 
 /// Generates the crate `token-ring` in a temporary directory.
 fn new_crate() -> (TempDir, PathBuf) {
-    let directory = TempDir::new().expect("the temporary directory should be created");
-    let output = Command::new(env!("CARGO_BIN_EXE_stormglass"))
-        .args(["new", "protocol", "token-ring", "--stormglass"])
-        .arg(repository_root())
-        .current_dir(directory.path())
-        .output()
-        .expect("the command should start");
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
+    let directory = temp_dir();
+    assert_success(
+        stormglass()
+            .args(["new", "protocol", "token-ring", "--stormglass"])
+            .arg(repository_root())
+            .current_dir(directory.path()),
     );
     let crate_dir = directory.path().join("token-ring");
     (directory, crate_dir)
@@ -39,7 +31,7 @@ fn cargo(crate_dir: &Path, arguments: &[&str]) -> (bool, String) {
         .output()
         .expect("cargo should start");
     let printed = [output.stderr, output.stdout].concat();
-    let printed = String::from_utf8_lossy(&printed).into_owned();
+    let printed = to_text(&printed);
     (output.status.success(), printed)
 }
 

@@ -2,35 +2,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
 
-use tempfile::TempDir;
-
-fn stormglass(dir: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-    command
-        .args(arguments)
-        .current_dir(dir)
-        .stdin(Stdio::null());
-    command.output().expect("the command should start")
-}
-
-fn run_successfully(dir: &Path, arguments: &[&str]) -> String {
-    let output = stormglass(dir, arguments);
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{arguments:?}: {printed}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
+use crate::common::{library_path, repository_root, run_in, run_successfully, temp_dir, to_text};
 
 fn expect_usage_error(dir: &Path, arguments: &[&str]) -> String {
-    let output = stormglass(dir, arguments);
+    let output = run_in(dir, arguments);
     assert_eq!(output.status.code(), Some(2), "{arguments:?}");
-    String::from_utf8_lossy(&output.stderr).into_owned()
-}
-
-fn library_path(file: &str) -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library");
-    path.join(file).display().to_string()
+    to_text(&output.stderr)
 }
 
 /// Renders a file twice, asserts that the bytes are identical, and returns them.
@@ -49,7 +27,7 @@ fn render_twice(dir: &Path, arguments: &[&str], name: &str) -> Vec<u8> {
 
 #[test]
 fn sweep_chart_includes_theory_and_fit() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     let file = library_path("sweeps/eager-messages.ron");
     run_successfully(dir, &["sweep", &file, "-s", "n=16,32,64", "--seeds", "3"]);
@@ -98,7 +76,7 @@ fn sweep_chart_includes_theory_and_fit() {
     assert!(chart.contains("n−1") && chart.contains("best-effort-messages: messages vs. n"));
     let error = expect_usage_error(dir, &["plot", "latest", "-y", "mesages"]);
     assert!(error.contains("messages"), "{error}");
-    let error = stormglass(dir, &["plot", "nowhere"]);
+    let error = run_in(dir, &["plot", "nowhere"]);
     assert_eq!(error.status.code(), Some(2));
     let printed = String::from_utf8_lossy(&error.stderr);
     assert!(printed.contains("no completed sweep found"), "{printed}");
@@ -107,7 +85,7 @@ fn sweep_chart_includes_theory_and_fit() {
 /// The report links each point to its runs, even if the shards ran in separate directories and were merged afterward.
 #[test]
 fn merged_sweep_links_to_its_runs() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     let file = library_path("sweeps/eager-messages.ron");
     for shard in ["1", "2"] {
@@ -134,13 +112,13 @@ fn merged_sweep_links_to_its_runs() {
 /// Each run appears once in the table and has its own page.
 #[test]
 fn directory_of_runs_renders_as_a_report() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     let scenario = library_path("multicast/eager-sender-crash.ron");
     run_successfully(dir, &["run", &scenario]);
     let failing = ["--variant", "no-relay", "--no-expect-violation"];
     for _ in 0..2 {
-        stormglass(dir, &[&["run", &scenario][..], &failing].concat());
+        run_in(dir, &[&["run", &scenario][..], &failing].concat());
     }
     run_successfully(dir, &["report", "runs"]);
     let page = fs::read_to_string(dir.join("report.html")).expect("the report should be readable");
@@ -158,7 +136,7 @@ fn directory_of_runs_renders_as_a_report() {
 
 #[test]
 fn protocols_are_compared_on_the_same_seeds() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     let (eager, push) = (
         library_path("multicast/eager.ron"),
@@ -231,7 +209,7 @@ fn protocols_are_compared_on_the_same_seeds() {
         library_path("sweeps/eager-messages.ron"),
         library_path("sweeps/bracha-messages.ron"),
     );
-    let failing = stormglass(
+    let failing = run_in(
         dir,
         &["compare", &eager, &bracha, "-s", "n=4,5,6", "--seeds", "2"],
     );
@@ -245,7 +223,7 @@ fn protocols_are_compared_on_the_same_seeds() {
 
 #[test]
 fn runs_are_plotted_from_their_traces() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     run_successfully(
         dir,
@@ -279,9 +257,9 @@ fn runs_are_plotted_from_their_traces() {
 /// The images in the README and the guide match the output of the documented commands.
 #[test]
 fn guide_images_match_their_commands() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
-    let committed = Path::new(env!("CARGO_MANIFEST_DIR")).join("../viz/pictures");
+    let committed = repository_root().join("viz/pictures");
     let files = [
         "multicast/best-effort.ron",
         "multicast/eager.ron",
@@ -364,7 +342,7 @@ fn guide_images_match_their_commands() {
 /// The library's sweeps reproduce the values from the papers that they cite.
 #[test]
 fn published_values_appear_next_to_measured_values() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     let printed = run_successfully(
         dir,
@@ -400,7 +378,7 @@ fn published_values_appear_next_to_measured_values() {
 /// A generated chart can be overwritten, but other files cannot.
 #[test]
 fn chart_does_not_overwrite_unrelated_files() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let dir = directory.path();
     let file = library_path("sweeps/eager-messages.ron");
     run_successfully(dir, &["sweep", &file, "-s", "n=16,32,64", "--seeds", "1"]);

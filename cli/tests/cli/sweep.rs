@@ -2,10 +2,12 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use tempfile::TempDir;
+use crate::common::{
+    PROGRAM, assert_success, library_path, output_of, stormglass, temp_dir, to_text,
+};
 
 const FILES: [&str; 5] = [
     "runs.jsonl",
@@ -22,9 +24,8 @@ const EXPECT: [&str; 2] = [
 ];
 
 fn sweep_command(out: &Path, extra_args: &[&str]) -> Command {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../scenarios/library/sweeps/eager-messages.ron");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+    let file = library_path("sweeps/eager-messages.ron");
+    let mut command = stormglass();
     command
         .arg("sweep")
         .arg(file)
@@ -39,18 +40,8 @@ fn sweep_command(out: &Path, extra_args: &[&str]) -> Command {
         ])
         .arg(out)
         .args(extra_args);
+    command.stdout(Stdio::null()).stderr(Stdio::piped());
     command
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped());
-    command
-}
-
-fn run_successfully(mut command: Command) -> Output {
-    let output = command.output().expect("the command should start");
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{stderr}");
-    output
 }
 
 /// Returns the directory of the only sweep under `out`.
@@ -83,11 +74,8 @@ fn count_result_lines(out: &Path) -> usize {
 
 #[test]
 fn killed_sweep_resumes_with_identical_output() {
-    let (uninterrupted, interrupted) = (
-        TempDir::new().expect("the temporary directory should be created"),
-        TempDir::new().expect("the temporary directory should be created"),
-    );
-    run_successfully(sweep_command(uninterrupted.path(), &["-j1"]));
+    let (uninterrupted, interrupted) = (temp_dir(), temp_dir());
+    assert_success(&mut sweep_command(uninterrupted.path(), &["-j1"]));
     let mut killed = 0;
     for jobs in ["-j1", "-j2", "-j3"] {
         let before = count_result_lines(interrupted.path());
@@ -119,7 +107,7 @@ fn killed_sweep_resumes_with_identical_output() {
         killed += usize::from(running);
     }
     assert!(killed >= 2, "only {killed} kills hit a running sweep");
-    let last = run_successfully(sweep_command(interrupted.path(), &["-j2"]));
+    let last = assert_success(&mut sweep_command(interrupted.path(), &["-j2"]));
     let stderr = String::from_utf8_lossy(&last.stderr);
     assert!(stderr.contains("were reused"), "{stderr}");
     for ((name, a), b) in FILES
@@ -134,16 +122,11 @@ fn killed_sweep_resumes_with_identical_output() {
 /// The shards share a directory and are merged in another one. Each shard's file is truncated to simulate a kill.
 #[test]
 fn merged_shards_are_identical_and_missing_runs_are_reported() {
-    let (single_process, shards, merged) = (
-        TempDir::new().expect("the temporary directory should be created"),
-        TempDir::new().expect("the temporary directory should be created"),
-        TempDir::new().expect("the temporary directory should be created"),
-    );
+    let (single_process, shards, merged) = (temp_dir(), temp_dir(), temp_dir());
     let seed_args = ["--seeds", "7"];
     let sweep = |out: &Path, extra_args: &[&str]| {
-        let file = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("../scenarios/library/sweeps/eager-messages.ron");
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        let file = library_path("sweeps/eager-messages.ron");
+        let mut command = stormglass();
         command
             .arg("sweep")
             .arg(file)
@@ -152,8 +135,7 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
             .args(EXPECT)
             .arg("--runs-dir")
             .arg(out)
-            .args(extra_args)
-            .stdin(Stdio::null());
+            .args(extra_args);
         for (name, _) in
             std::env::vars().filter(|(name, _)| name.contains("SHARD") || name.contains("TASK"))
         {
@@ -162,20 +144,20 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
         command
     };
     let merge = |extra_args: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        let mut command = stormglass();
         command
             .arg("merge")
             .arg(sweep_dir(shards.path()).expect("the shard directory should exist"))
             .arg("--runs-dir")
             .arg(merged.path())
             .args(extra_args);
-        command.output().expect("the command should start")
+        output_of(&mut command)
     };
-    run_successfully(sweep(single_process.path(), &[]));
-    run_successfully(sweep(shards.path(), &["--shard", "2/3"]));
+    assert_success(&mut sweep(single_process.path(), &[]));
+    assert_success(&mut sweep(shards.path(), &["--shard", "2/3"]));
     let mut third = sweep(shards.path(), &["--shard", "auto", "--shards", "3"]);
     third.env("JOB_COMPLETION_INDEX", "2");
-    run_successfully(third);
+    assert_success(&mut third);
     let missing = merge(&["--missing"]);
     assert_eq!(missing.status.code(), Some(3));
     let list = merged.path().join("todo");
@@ -187,7 +169,7 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
     );
     assert_eq!(merge(&[]).status.code(), Some(3));
 
-    run_successfully(sweep(
+    assert_success(&mut sweep(
         shards.path(),
         &["--only", &list.display().to_string()],
     ));
@@ -214,33 +196,31 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
         "{table}"
     );
 
-    let contradiction = sweep(shards.path(), &["--shard", "2/3", "--shards", "4"])
-        .output()
-        .expect("the command should start");
+    let contradiction = output_of(&mut sweep(
+        shards.path(),
+        &["--shard", "2/3", "--shards", "4"],
+    ));
     assert_eq!(contradiction.status.code(), Some(2));
-    let empty_shard = sweep(shards.path(), &["--shard", "40/40"])
-        .output()
-        .expect("the command should start");
+    let empty_shard = output_of(&mut sweep(shards.path(), &["--shard", "40/40"]));
     assert_eq!(empty_shard.status.code(), Some(4));
 }
 
 #[test]
 fn list_matches_table_order_and_runs_execute_individually() {
-    let out = TempDir::new().expect("the temporary directory should be created");
-    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../scenarios/library/sweeps/eager-messages.ron");
+    let out = temp_dir();
+    let file = library_path("sweeps/eager-messages.ron");
     let command = |extra_args: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        let mut command = stormglass();
         command
             .arg("sweep")
             .arg(&file)
             .args(["-s", "n=4,5", "--seeds", "3", "--runs-dir"])
             .arg(out.path())
             .args(extra_args);
-        command.output().expect("the command should start")
+        output_of(&mut command)
     };
     let listing = command(&["--list"]);
-    let listing = String::from_utf8_lossy(&listing.stdout).into_owned();
+    let listing = to_text(&listing.stdout);
     let ids: Vec<&str> = listing
         .lines()
         .filter_map(|line| line.split(' ').next())
@@ -275,11 +255,8 @@ fn list_matches_table_order_and_runs_execute_individually() {
 #[test]
 #[cfg(target_os = "linux")] // appends to the executable, which would break its signature on macOS
 fn different_build_repeats_completed_runs() {
-    let (single_process, shards) = (
-        TempDir::new().expect("the temporary directory should be created"),
-        TempDir::new().expect("the temporary directory should be created"),
-    );
-    let this_build = Path::new(env!("CARGO_BIN_EXE_stormglass"));
+    let (single_process, shards) = (temp_dir(), temp_dir());
+    let this_build = Path::new(PROGRAM);
     let other_build = single_process.path().join("other");
     // Copy the file in a child process. An executable cannot run while it is open for writing, and a child of a
     // concurrent test could inherit our handle.
@@ -292,13 +269,12 @@ fn different_build_repeats_completed_runs() {
     let run = |program: &Path, args: &[&str]| {
         let mut command = Command::new(program);
         command.args(args).stdin(Stdio::null());
-        let output = command.output().expect("the command should start");
-        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        let output = output_of(&mut command);
+        let stderr = to_text(&output.stderr);
         (output.status.code(), stderr)
     };
-    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../scenarios/library/sweeps/eager-messages.ron");
-    let file = file.display().to_string();
+    let file = library_path("sweeps/eager-messages.ron");
+
     let sweep = |program: &Path, out: &Path, extra_args: &[&str]| {
         let out = out.display().to_string();
         let axis = ["-s", "n=4,8,16..=64", "--seeds", "2"];

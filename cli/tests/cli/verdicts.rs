@@ -1,22 +1,19 @@
 //! Regression tests for inputs on which a parser or report could easily give the wrong verdict.
 
 use std::fs;
-use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use tempfile::TempDir;
 
-use crate::files::stormglass;
+use crate::common::{copy_dir, repository_root, run_combined, stormglass, temp_dir};
 
 /// Returns a directory with a copy of `tests/inputs`.
 fn copy_inputs() -> TempDir {
-    let directory = TempDir::new().expect("the temporary directory should be created");
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/inputs");
-    for entry in fs::read_dir(source).expect("`tests/inputs` should be readable") {
-        let entry = entry.expect("the directory entry should be readable");
-        fs::copy(entry.path(), directory.path().join(entry.file_name()))
-            .expect("copying the file should succeed");
-    }
+    let directory = temp_dir();
+    copy_dir(
+        &repository_root().join("cli/tests/inputs"),
+        directory.path(),
+    );
     directory
 }
 
@@ -24,7 +21,7 @@ fn copy_inputs() -> TempDir {
 #[track_caller]
 fn assert_command(directory: &TempDir, command: &str, code: i32, fragment: &str) -> String {
     let arguments: Vec<&str> = command.split(' ').collect();
-    let (text, actual) = stormglass(directory.path(), &arguments);
+    let (text, actual) = run_combined(directory.path(), &arguments);
     assert!(
         actual == Some(code) && text.contains(fragment),
         "{command}: {actual:?}\n{text}"
@@ -136,7 +133,7 @@ fn a_bundle_cannot_read_files_outside_itself() {
 
 #[test]
 fn a_search_that_checks_too_little_does_not_pass() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let mostly_idle = "check best-effort --seeds 40 --chaos crashes";
     for (command, code, fragment) in [
         ("check eager --seeds 3", 0, "3 runs, 0 inconclusive (0%)"),
@@ -165,7 +162,7 @@ fn a_search_that_checks_too_little_does_not_pass() {
 
 #[test]
 fn explicit_restarts_apply_to_protocols_without_persistence() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     assert_command(&directory, "check eager --seeds 1 --chaos -q", 0, "PASS");
     assert_command(
         &directory,
@@ -177,10 +174,10 @@ fn explicit_restarts_apply_to_protocols_without_persistence() {
 
 #[test]
 fn a_failing_run_fails_even_if_standard_output_is_closed() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let (reader, writer) = std::io::pipe().expect("creating a pipe should succeed");
     drop(reader);
-    let status = Command::new(env!("CARGO_BIN_EXE_stormglass"))
+    let status = stormglass()
         .args([
             "run",
             "eager-sender-crash",
@@ -232,7 +229,7 @@ fn the_memory_limit_covers_checkers() {
 
 #[test]
 fn a_failure_keeps_the_sampled_settings_that_it_needs() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     // The default of 10 ms meets this deadline, and a sampled `hold_time` of 50 ms does not.
     let scenario = r#"Scenario(name: "s", nodes: 2, protocol: RicartAgrawala, links: Assumed(Reliable),
         workload: [(at: "0s", node: All, do: Enter)], expect: ["eventually eventual_grant within 45ms"])"#;
@@ -253,7 +250,7 @@ fn a_failure_keeps_the_sampled_settings_that_it_needs() {
 
 #[test]
 fn search_stays_within_fault_tolerance() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let scenario = r#"Scenario(name: "s", nodes: 3, protocol: LeaseManager(manager: 1),
         workload: [(at: "0s", node: 0, do: Acquire)], expect: ["always mutual_exclusion"])"#;
     fs::write(directory.path().join("s.ron"), scenario).expect("writing the file should succeed");
@@ -267,7 +264,7 @@ fn search_stays_within_fault_tolerance() {
 
 #[test]
 fn explain_finds_common_terms() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     for (term, fragment) in [
         ("consensus", "Paxos"),
         ("broadcast", "EagerMulticast"),
@@ -292,7 +289,7 @@ fn explain_finds_common_terms() {
 
 #[test]
 fn values_are_compared_exactly_or_rejected() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     for (function, written, read, code, fragment) in [
         ("write", "#{1 2}", "#{2 1}", 0, "PASS"),
         (
@@ -324,7 +321,7 @@ fn values_are_compared_exactly_or_rejected() {
 
 #[test]
 fn dot_weights_are_valid_or_rejected() {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let scenario = r#"Scenario(name: "g", nodes: 2, topology: File("g.dot", "1ms"), protocol: BestEffortMulticast,
         workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["deliveries == 2"])"#;
     fs::write(directory.path().join("g.ron"), scenario).expect("writing the file should succeed");

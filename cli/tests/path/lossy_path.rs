@@ -2,12 +2,12 @@
 
 use std::net::UdpSocket;
 
+use crate::common::{stormglass, temp_dir};
 use crate::pair::{
     LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
-    scenario_path, stormglass,
+    scenario_path,
 };
 use serde_json::Value;
-use tempfile::TempDir;
 
 /// Loss and duplication rates of the parameter grid.
 const LOSSES: [f64; 4] = [0.0, 0.1, 0.3, 0.5];
@@ -15,7 +15,7 @@ const DUPLICATIONS: [f64; 2] = [0.0, 0.1];
 
 /// Runs the pair on real sockets with this loss and duplication.
 fn run(loss: f64, duplication: f64, arguments: &[String], expected_code: i32) -> Value {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let output = stormglass()
         .args(["udp", "run", "--json", "-p"])
         .arg(format!("loss={loss}"))

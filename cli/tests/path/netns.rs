@@ -9,12 +9,12 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use crate::common::{PROGRAM, stormglass, temp_dir};
 use crate::pair::{
     LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
-    scenario_path, stormglass,
+    scenario_path,
 };
 use serde_json::Value;
-use tempfile::TempDir;
 
 /// Exit code of `path.sh` if it cannot set up the path.
 const EXIT_SETUP_FAILED: i32 = 77;
@@ -86,7 +86,7 @@ fn generate_peers(directory: &Path) -> PathBuf {
 /// Exchanges 10,000 messages in each direction over this path. Prints a notice and returns `None` if the path is
 /// unavailable.
 fn run_over_path(faulty_path: FaultyPath, arguments: &[String]) -> Option<PathResult> {
-    let directory = TempDir::new().expect("the temporary directory should be created");
+    let directory = temp_dir();
     let root = directory.path();
     let peers = generate_peers(root);
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/path/path.sh");
@@ -100,7 +100,7 @@ fn run_over_path(faulty_path: FaultyPath, arguments: &[String]) -> Option<PathRe
     let key = root.join("keys/node-{i}.key");
     let mut command = vec![script.as_os_str(), faulty_path.kind.as_ref()];
     command.extend([numbers[0].as_ref(), numbers[1].as_ref()] as [&std::ffi::OsStr; 2]);
-    command.extend([env!("CARGO_BIN_EXE_stormglass").as_ref(), root.as_os_str()]);
+    command.extend([PROGRAM.as_ref(), root.as_os_str()]);
     command.extend([numbers[2].as_ref(), scenario.as_os_str()]);
     command.extend(["--peers".as_ref(), peers.as_os_str()]);
     command.extend(["--key".as_ref(), key.as_os_str()]);

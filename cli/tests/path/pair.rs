@@ -20,13 +20,6 @@ pub fn scenario_path() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/path/pair.ron")
 }
 
-/// Returns a `stormglass` command.
-pub fn stormglass() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-    command.stdin(Stdio::null());
-    command
-}
-
 /// Returns the arguments that select this link.
 pub fn link_args((protocol, assertion): (&str, Option<&str>)) -> Vec<String> {
     let mut arguments = vec!["--set".to_owned(), format!("protocol={protocol}")];

@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
@@ -11,9 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
-fn repository_root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
-}
+use crate::common::{add_library, output_of, repository_root, stormglass, temp_dir, to_text};
 
 fn read_guide() -> String {
     let page = fs::read_to_string(repository_root().join("docs/udp.md"));
@@ -22,9 +20,9 @@ fn read_guide() -> String {
 }
 
 /// Returns a temporary directory with the scenario library in `scenarios/`.
-fn sweep_dir() -> TempDir {
-    let directory = TempDir::new().expect("the temporary directory should be created");
-    crate::common::add_library(directory.path());
+fn library_workspace() -> TempDir {
+    let directory = temp_dir();
+    add_library(directory.path());
     directory
 }
 
@@ -32,19 +30,13 @@ fn sweep_dir() -> TempDir {
 fn parse_command(directory: &Path, line: &str) -> Command {
     let mut words = line.split_whitespace();
     assert_eq!(words.next(), Some("stormglass"), "{line}");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+    let mut command = stormglass();
     command.args(words).current_dir(directory);
     command
 }
 
-fn run_cases(directory: &Path, line: &str) -> Output {
-    parse_command(directory, line)
-        .output()
-        .expect("the command should start")
-}
-
-fn export_text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
+fn run_line(directory: &Path, line: &str) -> Output {
+    output_of(&mut parse_command(directory, line))
 }
 
 /// Removes the numbers from command output, because they differ between real runs.
@@ -84,18 +76,18 @@ fn a_scenario_runs_on_real_sockets() {
     let (line, expected_output) = block
         .split_once('\n')
         .expect("the block should contain a command and its output");
-    let directory = sweep_dir();
-    let output = run_cases(directory.path(), line);
+    let directory = library_workspace();
+    let output = run_line(directory.path(), line);
     assert_eq!(
-        mask_numbers(&export_text(&output.stdout)),
+        mask_numbers(&to_text(&output.stdout)),
         mask_numbers(expected_output)
     );
-    let replayed = run_cases(directory.path(), "stormglass replay latest");
+    let replayed = run_line(directory.path(), "stormglass replay latest");
     assert_eq!(
         replayed.status.code(),
         Some(0),
         "{}",
-        export_text(&replayed.stdout)
+        to_text(&replayed.stdout)
     );
 }
 
@@ -154,9 +146,9 @@ fn two_terminal_demo_passes() {
     let [keygen, first, second, collect, replay] = &lines[..] else {
         panic!("the demo should have five commands: {lines:?}");
     };
-    let directory = sweep_dir();
+    let directory = library_workspace();
     let path = directory.path();
-    assert!(run_cases(path, keygen).status.success());
+    assert!(run_line(path, keygen).status.success());
     assign_free_ports(&path.join("keys/peers.ron"));
     let spawn = |line: &str| -> Child {
         let mut command = parse_command(path, line);
@@ -192,42 +184,42 @@ fn two_terminal_demo_passes() {
             output.status.code(),
             Some(130),
             "{}",
-            export_text(&output.stderr)
+            to_text(&output.stderr)
         );
     }
-    let collected = run_cases(path, collect);
-    let printed = export_text(&collected.stdout);
+    let collected = run_line(path, collect);
+    let printed = to_text(&collected.stdout);
     assert_eq!(
         collected.status.code(),
         Some(0),
         "{printed}{}",
-        export_text(&collected.stderr)
+        to_text(&collected.stderr)
     );
     assert!(printed.contains("deliveries == 40"), "{printed}");
-    let replayed = run_cases(path, replay);
-    let printed = export_text(&replayed.stdout);
+    let replayed = run_line(path, replay);
+    let printed = to_text(&replayed.stdout);
     assert_eq!(replayed.status.code(), Some(0), "{printed}");
     // Replay fails without the original keys.
-    let keyless_replay = run_cases(path, "stormglass replay runs/node");
+    let keyless_replay = run_line(path, "stormglass replay runs/node");
     assert_eq!(
         keyless_replay.status.code(),
         Some(2),
         "{}",
-        export_text(&keyless_replay.stdout)
+        to_text(&keyless_replay.stdout)
     );
 }
 
 /// A key file that other users can read is rejected, and the error explains the fix.
 #[test]
 fn key_readable_by_others_is_rejected() {
-    let directory = sweep_dir();
+    let directory = library_workspace();
     let (path, lines) = (directory.path(), demo_commands());
-    assert!(run_cases(path, &lines[0]).status.success());
+    assert!(run_line(path, &lines[0]).status.success());
     let key = path.join("keys/node-0.key");
     fs::set_permissions(&key, fs::Permissions::from_mode(0o644))
         .expect("changing the permissions should succeed");
-    let output = run_cases(path, &lines[1]);
-    let printed = export_text(&output.stderr);
+    let output = run_line(path, &lines[1]);
+    let printed = to_text(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{printed}");
     assert!(printed.contains("chmod 600"), "{printed}");
 }

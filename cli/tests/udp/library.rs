@@ -9,7 +9,8 @@ use builtin::builtin_registry;
 use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
 use scenarios::run::RunOptions;
 
-use crate::workspace::{CommandOutput, TestWorkspace, library_dir, parallel_map};
+use crate::common::library_dir;
+use crate::workspace::{CommandOutput, TestWorkspace, parallel_map};
 
 /// Maximum cluster size in these tests.
 const NODES_MAX: u32 = 10;

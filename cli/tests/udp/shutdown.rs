@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
+use crate::common::to_text;
 use crate::workspace::{COMMAND_TIMEOUT, RunningCommand, TestWorkspace, pause, wait_until};
 
 /// A scenario that retransmits forever and never becomes quiescent.
@@ -153,7 +154,7 @@ fn is_running(pattern: &str) -> bool {
     };
     let commands = processes.flatten().map(|entry| {
         let command = fs::read(entry.path().join("cmdline")).unwrap_or_default();
-        String::from_utf8_lossy(&command).into_owned()
+        to_text(&command)
     });
     commands
         .into_iter()

@@ -2,8 +2,8 @@
 
 use std::fs;
 use std::io::Read;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::PathBuf;
+use std::process::{Child, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
+
+use crate::common::{add_library, stormglass, temp_dir, to_text};
 
 /// Timeout for commands, far above the expected duration.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
@@ -40,8 +42,8 @@ pub struct RunningCommand {
 
 impl TestWorkspace {
     pub fn new() -> TestWorkspace {
-        let directory = TempDir::new().expect("the temporary directory should be created");
-        crate::common::add_library(directory.path());
+        let directory = temp_dir();
+        add_library(directory.path());
         TestWorkspace {
             directory,
             is_portable: false,
@@ -66,13 +68,13 @@ impl TestWorkspace {
 
     /// Starts the command.
     pub fn start<S: AsRef<str>>(&self, arguments: &[S]) -> RunningCommand {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        let mut command = stormglass();
         command.args(arguments.iter().map(AsRef::as_ref));
         command.current_dir(self.directory.path());
         if self.is_portable {
             command.env("STORMGLASS_PORTABLE", "1");
         }
-        command.stdin(Stdio::null());
+
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("the command should start");
         let out = read_in_background(child.stdout.take().expect("stdout should be piped"));
@@ -171,7 +173,7 @@ fn read_in_background(mut reader: impl Read + Send + 'static) -> thread::JoinHan
     thread::spawn(move || {
         let mut bytes = Vec::new();
         let _ = reader.read_to_end(&mut bytes);
-        String::from_utf8_lossy(&bytes).into_owned()
+        to_text(&bytes)
     })
 }
 
@@ -219,11 +221,6 @@ pub fn parallel_map<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync
         .expect("the mutex should not be poisoned");
     results.sort_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
-}
-
-/// Returns the directory of the scenario library.
-pub fn library_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library")
 }
 
 /// Returns a peers file for `nodes` nodes. No other test uses its local addresses, so no other process can take a
