@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use builtin::builtin_registry;
-use scenarios::format::{Overrides, RegistryEntry, Scenario, Sources, read};
+use scenarios::format::{Overrides, RegistryEntry, Scenario, Sources, Timing, read};
 use scenarios::run::{RunOptions, run};
 use scenarios::search::{Chaos, Failure, FaultFamily, ScenarioLoader, Search, SearchSeeds, shrink};
 
@@ -238,6 +238,43 @@ fn shrinking_removes_messages_that_only_reset_timers() {
         "{}",
         shrunk.text()
     );
+}
+
+/// Returns the minimized scenario for the first failure of a scenario.
+fn shrink_first_failure(text: &str) -> Scenario {
+    let (sources, original) = (Sources::new(), scenario(text));
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let failures = Failure::from_run(&run(&original, RunOptions::default()));
+    let failure = failures.first().expect("the scenario should fail");
+    scenario(&shrink(loader, &original, failure, 10_000, &never_cancel).text())
+}
+
+/// Correct Raft loses a vote if a disk is wiped. The scenario has no planted bug and no slow node, but Raft's safety does
+/// not depend on timing, so the shrinker may script the timers.
+#[test]
+fn shrinking_scripts_timers_without_planted_bug() {
+    let minimized = shrink_first_failure(
+        "(name: \"s\", nodes: 3, protocol: Raft, expect: [\"always log_agreement\"], stop: (at: \"4s\", when: Never),
+          workload: [(at: \"1s\", node: 0, do: Append(\"a\")), (at: \"3s\", node: 0, do: Append(\"b\"))],
+          faults: [Crash(node: All, at: \"2s\", for: \"10ms\", disk: Lost)])",
+    );
+    assert!(
+        matches!(minimized.timing, Timing::Scripted { .. }),
+        "{}",
+        minimized.resolved_text()
+    );
+}
+
+/// Dropping heartbeats would also make a perfect detector suspect a correct node, but only outside its fault model.
+#[test]
+fn shrinking_adds_no_faults_for_fault_free_only_property() {
+    let minimized = shrink_first_failure(
+        "(name: \"s\", nodes: 3, protocol: PerfectDetector, links: Assumed(Reliable), network: (latency: \"3s\"),
+          expect: [\"always strong_accuracy\"], stop: (at: \"20s\", when: Never))",
+    );
+    let faults = run(&minimized, RunOptions::default()).faults;
+    assert!(faults.iter().all(|fault| fault.fired == 0), "{faults:?}");
+    assert_eq!(minimized.timing, Timing::Asynchronous);
 }
 
 /// The links duplicate messages but never lose them. The failure needs only two arrivals of one message.

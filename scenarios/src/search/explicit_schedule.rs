@@ -148,14 +148,14 @@ impl Shrinker<'_> {
 
     /// Returns the scenario with explicit times for all deliveries, timers, requests and crashes.
     ///
-    /// Returns `None` if `allows_late_timers` is false or the failure disappears.
+    /// Returns `None` if timers must not fire late, or if the failure disappears.
     pub(super) fn with_explicit_schedule(
         &mut self,
         tree: &RonValue,
         min_steps: usize,
         stretches: &[u64],
     ) -> Option<RonValue> {
-        if !self.allows_late_timers {
+        if !self.constraints.allows_late_timers {
             return None;
         }
         let mut scenario = self.loader.read(tree)?;

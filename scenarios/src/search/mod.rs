@@ -9,6 +9,7 @@
 
 mod baseline;
 mod chaos;
+mod constraints;
 mod explicit_schedule;
 mod failure;
 mod generate;

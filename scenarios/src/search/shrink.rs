@@ -15,6 +15,7 @@ use sim_core::sim::StopReason;
 use sim_core::trace::TraceEventKind;
 
 use super::ScenarioLoader;
+use super::constraints::Constraints;
 use super::explicit_schedule::STRETCH_FACTOR;
 use super::failure::Failure;
 use super::reductions::reductions;
@@ -137,9 +138,7 @@ pub fn shrink(
         loader,
         failure,
         tested: BTreeMap::new(),
-        needs_bug: false,
-        exceeds_tolerance: true,
-        allows_late_timers: false,
+        constraints: Constraints::default(),
         runs: 0,
         runs_max,
         is_stopped: false,
@@ -157,9 +156,9 @@ pub fn shrink(
         let limit = (2 * run.metrics.events + 1_000).min(scenario.stop.events);
         stop.set("events", RonValue::Leaf(limit.to_string()));
     }
-    shrinker.exceeds_tolerance = first.is_none_or(|run| run.too_many_faulty.is_some());
-    shrinker.needs_bug = shrinker.holds_without_bug(&tree);
-    shrinker.allows_late_timers = shrinker.needs_bug || has_timing_faults(scenario);
+    if let Some(run) = first {
+        shrinker.constraints = Constraints::new(scenario, &run, failure);
+    }
     tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
     tree = shrinker.pin_fault_times(&tree).unwrap_or(tree);
     tree = shrinker.pin_fault_targets(&tree).unwrap_or(tree);
@@ -233,17 +232,7 @@ pub(super) struct Shrinker<'s> {
     /// The hash of each tested candidate, and whether it reproduced the failure. Hashes save memory, because scenarios
     /// can be large.
     tested: BTreeMap<u64, bool>,
-    /// Whether the failure depends on a deliberate bug in the protocol. If so, a candidate is accepted only if its
-    /// failure depends on the bug too. Any other candidate shows a different failure.
-    needs_bug: bool,
-    /// Whether timers may fire late.
-    ///
-    /// Many properties rely on timely timers. Late timers are therefore allowed only if the failure depends on a
-    /// deliberate bug, or if the original scenario already has timing faults.
-    pub(super) allows_late_timers: bool,
-    /// Whether the original run exceeded the protocol's fault tolerance. If it did not, candidates that exceed the
-    /// tolerance are rejected, because the protocol's guarantees do not apply to them.
-    exceeds_tolerance: bool,
+    pub(super) constraints: Constraints,
     runs: u64,
     runs_max: u64,
     is_stopped: bool,
@@ -355,27 +344,8 @@ impl Shrinker<'_> {
     fn test_uncached(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self.loader.read(tree)?;
         let run = self.run(&scenario, false)?;
-        if run.too_many_faulty.is_some() && !self.exceeds_tolerance {
-            return None;
-        }
         let is_match = Failure::from_run(&run).contains(self.failure);
-        let is_match = is_match && (!self.needs_bug || self.holds_without_bug(tree));
-        is_match.then_some(scenario.tree)
-    }
-
-    /// Returns the failures of a scenario, or `None` if the shrinker was stopped.
-    fn failures(&mut self, scenario: &Scenario) -> Option<Vec<Failure>> {
-        self.run(scenario, false).map(|run| Failure::from_run(&run))
-    }
-
-    /// Returns whether the protocol has a deliberate bug and the violated property holds once that bug is disabled.
-    fn holds_without_bug(&mut self, tree: &RonValue) -> bool {
-        let mut tree = tree.clone();
-        let had_bug = tree.field_mut("protocol").is_some_and(remove_bugs);
-        let correct = had_bug.then(|| self.loader.read(&tree)).flatten();
-        let failures = correct.and_then(|scenario| self.failures(&scenario));
-        let is_match = |other: &Failure| other.property == self.failure.property;
-        failures.is_some_and(|failures| !failures.iter().any(is_match))
+        (is_match && self.constraints.allow(&scenario, &run)).then_some(scenario.tree)
     }
 
     pub(super) fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
@@ -528,25 +498,4 @@ impl Shrinker<'_> {
         }
         changed.then(|| self.test_candidate(&tree)).flatten()
     }
-}
-
-/// Returns whether the scenario pauses or slows a node, or makes a clock drift.
-fn has_timing_faults(scenario: &Scenario) -> bool {
-    let timing_faults = ["Pause", "Slow", "BrownOut", "Drift"];
-    let mut texts = scenario.faults.iter().map(|fault| fault.text.as_str());
-    texts.any(|text| timing_faults.iter().any(|name| text.starts_with(name)))
-}
-
-/// Removes deliberate bugs from a protocol and its nested protocols. Returns whether there were any.
-fn remove_bugs(protocol: &mut RonValue) -> bool {
-    let RonValue::Struct(_, fields) = protocol else {
-        return false;
-    };
-    let all = fields.len();
-    fields.retain(|(name, value)| *name != "bug" || value.is_default());
-    let mut had_bug = fields.len() < all;
-    for (_, value) in fields {
-        had_bug |= remove_bugs(value);
-    }
-    had_bug
 }

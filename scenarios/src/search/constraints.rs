@@ -1,0 +1,72 @@
+//! Keeps the shrinker from replacing a failure with an unrelated violation of the same property.
+//!
+//! Almost any property can be violated outside the protocol's fault model. A candidate may therefore leave the fault
+//! model only in the ways in which the original run did.
+
+use std::collections::BTreeSet;
+
+use super::failure::Failure;
+use crate::format::{FaultFamily, Scenario, Timing};
+use crate::run::Run;
+
+/// The fault families that an explicit schedule imitates when it delays timers and messages.
+const TIMING_FAMILIES: [FaultFamily; 4] = [
+    FaultFamily::Pauses,
+    FaultFamily::Delays,
+    FaultFamily::TargetedDelays,
+    FaultFamily::Clocks,
+];
+
+/// The conditions that a candidate must meet in addition to reproducing the failure.
+#[derive(Default)]
+pub(super) struct Constraints {
+    /// Whether timers may fire late: either the protocol guarantees the property regardless of timing, or the original
+    /// scenario already delays timers.
+    pub(super) allows_late_timers: bool,
+    /// Whether the original run exceeded the protocol's fault tolerance.
+    allows_too_many_faulty: bool,
+    /// Whether the property is guaranteed only in fault-free runs, and the original run was one.
+    requires_fault_free_run: bool,
+    /// The marks of the original run. A new warning mark, such as an expired timeout, indicates a different cause.
+    marks: BTreeSet<&'static str>,
+}
+
+impl Constraints {
+    /// Derives the constraints from the original scenario, its run and its failure.
+    pub(super) fn new(scenario: &Scenario, run: &Run, failure: &Failure) -> Constraints {
+        let protocol = &scenario.protocol;
+        let is_fault_free_only = protocol
+            .fault_free_only()
+            .contains(&failure.property.as_str());
+        let is_excluded = |family| protocol.exclusion_reason(family).is_some();
+        let relies_on_timing = is_fault_free_only || TIMING_FAMILIES.into_iter().any(is_excluded);
+        Constraints {
+            allows_late_timers: !relies_on_timing || delays_timers(scenario),
+            allows_too_many_faulty: run.too_many_faulty.is_some(),
+            requires_fault_free_run: is_fault_free_only && is_fault_free(run),
+            marks: run.marks.keys().copied().collect(),
+        }
+    }
+
+    /// Returns whether the run of a candidate meets the constraints.
+    pub(super) fn allow(&self, candidate: &Scenario, run: &Run) -> bool {
+        let is_new_warning = |name: &&str| {
+            !self.marks.contains(*name) && candidate.protocol.warning_mark(name).is_some()
+        };
+        (self.allows_too_many_faulty || run.too_many_faulty.is_none())
+            && (!self.requires_fault_free_run || is_fault_free(run))
+            && !run.marks.keys().any(is_new_warning)
+    }
+}
+
+fn is_fault_free(run: &Run) -> bool {
+    run.faults.iter().all(|fault| fault.fired == 0)
+}
+
+/// Returns whether the scenario scripts its timers, pauses or slows a node, or makes a clock drift.
+fn delays_timers(scenario: &Scenario) -> bool {
+    let timing_faults = ["Pause", "Slow", "BrownOut", "Drift"];
+    let mut texts = scenario.faults.iter().map(|fault| fault.text.as_str());
+    matches!(scenario.timing, Timing::Scripted { .. })
+        || texts.any(|text| timing_faults.iter().any(|name| text.starts_with(name)))
+}
