@@ -194,6 +194,7 @@ fn not_found_message(registry: &Registry, path: &Path) -> String {
 
 /// Returns the error for a saved scenario that this program cannot parse.
 pub fn unreadable_scenario(path: &Path) -> Error {
-    let message = "cannot read this scenario (it may use a protocol that this build does not include)";
+    let message =
+        "cannot read this scenario (it may use a protocol that this build does not include)";
     Error::usage(format!("{}: {message}", path.display()))
 }

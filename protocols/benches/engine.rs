@@ -60,11 +60,10 @@ impl Protocol for RandomForwarder {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         if let Event::Request(hops_left) | Event::Indication(Arrival { msg: hops_left, .. }) = event
+            && hops_left.0 > 0
         {
-            if hops_left.0 > 0 {
-                let to = fx.pick("next", NODES);
-                fx.send(NodeId(to), HopsLeft(hops_left.0 - 1));
-            }
+            let to = fx.pick("next", NODES);
+            fx.send(NodeId(to), HopsLeft(hops_left.0 - 1));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Helpers for running two nodes that exchange 10,000 messages in each direction, and for checking the result.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::Output;
 
 use serde_json::Value;
 

@@ -106,7 +106,7 @@ impl fmt::Display for SimDuration {
         // Avoid fractions: print 90s rather than 1.5min.
         let (name, ns) = UNITS
             .into_iter()
-            .find(|(_, ns)| self.0 % ns == 0)
+            .find(|(_, ns)| self.0.is_multiple_of(*ns))
             .unwrap_or(("ns", 1));
         write!(f, "{}{}", self.0 / ns, name)
     }

@@ -51,7 +51,7 @@ impl SizeEstimator {
         let index = index as u64;
         let weight = match index {
             0..SAMPLE_STRIDE => 1,
-            _ if index % SAMPLE_STRIDE == 0 => SAMPLE_STRIDE,
+            _ if index.is_multiple_of(SAMPLE_STRIDE) => SAMPLE_STRIDE,
             _ => return false,
         };
         self.bytes = self.bytes.saturating_add(bytes().saturating_mul(weight));

@@ -114,7 +114,8 @@ fn build_trace_chart(out: Console, args: &PlotArgs) -> Result<Chart, Error> {
         runs::dissemination_chart(&labeled_traces, args.round.map(SimDuration::as_nanos))
             .ok_or_else(|| Error::usage("no delivery was recorded in these runs"))
     } else {
-        let message = "cannot plot latency: no request in these runs led to a delivery on another node";
+        let message =
+            "cannot plot latency: no request in these runs led to a delivery on another node";
         runs::latency_chart(&labeled_traces).ok_or_else(|| Error::usage(message))
     }
 }

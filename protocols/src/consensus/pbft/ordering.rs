@@ -286,7 +286,10 @@ impl<C: Payload> Pbft<C> {
                 let index = self.last_executed;
                 fx.indicate(LogIndication::Committed { index, command });
             }
-            if self.last_executed % self.settings.checkpoint_interval == 0 {
+            if self
+                .last_executed
+                .is_multiple_of(self.settings.checkpoint_interval)
+            {
                 self.take_checkpoint(fx);
             }
         }
@@ -329,7 +332,7 @@ impl<C: Payload> Pbft<C> {
         fx: &mut impl Effects<Self>,
     ) {
         let interval = self.settings.checkpoint_interval;
-        let is_well_formed = checkpoint.sequence_number % interval == 0
+        let is_well_formed = checkpoint.sequence_number.is_multiple_of(interval)
             && checkpoint.requests.len() as u64 == interval;
         if checkpoint.sequence_number <= self.low_watermark() {
             return;
@@ -443,8 +446,8 @@ impl<C: Payload> Pbft<C> {
             stable.checkpoint.requests.len(),
             self.settings.checkpoint_interval,
         );
-        let is_well_formed =
-            request_count as u64 == interval && stable.checkpoint.sequence_number % interval == 0;
+        let is_well_formed = request_count as u64 == interval
+            && stable.checkpoint.sequence_number.is_multiple_of(interval);
         is_well_formed && self.is_signed_by_quorum(&statement, &stable.proof, fx)
     }
 }

@@ -309,7 +309,7 @@ impl Wheel {
         let slot = digit(entry.at, level);
         let is_vacant = self.occupied[level as usize] & (1 << slot) == 0;
         let end = self.slots[level as usize][slot].end;
-        let position = if is_vacant || end % CHUNK == 0 {
+        let position = if is_vacant || end.is_multiple_of(CHUNK) {
             self.append_chunk(level, slot, is_vacant)
         } else {
             end

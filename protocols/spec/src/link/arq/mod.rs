@@ -377,10 +377,9 @@ impl<M: Payload> Arq<M> {
             .values()
             .map(|buffer| buffer.next_deadline)
             .min()
+            && self.unacked_count > 0
         {
-            if self.unacked_count > 0 {
-                self.arm_timer_by(now, deadline, fx);
-            }
+            self.arm_timer_by(now, deadline, fx);
         }
     }
 }

@@ -45,11 +45,11 @@ impl Property<PubSub> for NotificationLatency {
             Observation::Indicated(_, Indication::Published { id, .. }) => {
                 self.published.restart(*id, moment.at);
             }
-            Observation::Indicated(node, Indication::Notified { id, .. }) => {
-                if self.received.insert_from((*node, id.producer), id.seq) {
-                    self.notifications += 1;
-                    self.published.lap(id, moment);
-                }
+            Observation::Indicated(node, Indication::Notified { id, .. })
+                if self.received.insert_from((*node, id.producer), id.seq) =>
+            {
+                self.notifications += 1;
+                self.published.lap(id, moment);
             }
             _ => (),
         }
