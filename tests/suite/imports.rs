@@ -77,6 +77,7 @@ fn crates_depend_only_on_lower_layers() {
             "cli",
             &[
                 "sim-core",
+                "spec",
                 "protocols",
                 "stats",
                 "scenarios",

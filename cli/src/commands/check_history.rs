@@ -37,7 +37,7 @@ pub struct CheckHistoryArgs {
 pub enum Pairs {
     /// `[1 2]` is key 1 with value 2, as in `jepsen.independent`
     KeyValue,
-    /// `[1 2]` is a single two-element list
+    /// `[1 2]` is one value, with no key
     Value,
 }
 

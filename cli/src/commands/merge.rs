@@ -14,7 +14,7 @@ use crate::shell::program_name;
 /// Arguments of `stormglass merge`.
 #[derive(Clone, Debug, Args)]
 pub struct MergeArgs {
-    /// Shard files of one sweep, or directories to search for them recursively
+    /// The shard files of one sweep, or directories that contain them (searched recursively)
     #[arg(required = true, value_name = "SHARD|DIR")]
     pub shards: Vec<PathBuf>,
     /// Print the ids of the missing runs, for `sweep --only`

@@ -67,15 +67,14 @@ pub struct CheckArgs {
     /// `--fail-fast`.
     #[arg(long, value_name = "N", requires = "first", value_parser = parse_positive)]
     pub searches: Option<usize>,
-    /// Rerun only run number N from the search, check every assertion, and print the full report
+    /// Repeat only the Nth run of the search, check every assertion, and print the full report
     #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first"])]
     pub only: Option<u64>,
     /// Inject random faults within the protocol's fault model. Overrides `Chaos(..)` in the scenario. [possible values:
     /// all, crashes, restarts, partitions, pauses, delays, targeted-delays, losses, clocks, disks, byzantine]
     #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = parse_fault_families)]
     pub chaos: Option<FaultFamilies>,
-    /// Inject faults that the protocol is not designed to tolerate: up to N nodes in total may fail arbitrarily, lose
-    /// their disks or stay partitioned
+    /// Exceed the protocol's fault model: make up to N nodes Byzantine, wipe their disks or partition them permanently
     #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
     pub faulty: Option<u32>,
     /// Randomize the protocol settings that the scenario leaves unset, and add random operations to the workload.

@@ -39,7 +39,7 @@ pub struct ReportArgs {
     /// Directory in which runs are saved
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
-    /// Output file. The linked trace viewers are written to `report.runs` in the same directory.
+    /// Output file. The report links to trace viewers, which are written to a `report.runs/` directory next to it.
     #[arg(short, long, value_name = "FILE", default_value = "report.html")]
     pub output: PathBuf,
     /// Overwrite a file that Stormglass did not create
