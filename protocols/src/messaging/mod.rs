@@ -16,6 +16,7 @@ pub mod queue;
 mod tests;
 mod transaction;
 mod version;
+mod withheld;
 
 pub use message::{ConfirmStatus, ProducerMessage, TransactionMessage};
 pub use outbox::{LockTable, Outbox, OutboxWrite, PublishStrategy};

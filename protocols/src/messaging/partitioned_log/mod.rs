@@ -13,6 +13,7 @@ mod captured;
 mod consumer;
 mod counts;
 mod group;
+mod hosted;
 pub mod in_sync;
 mod message;
 mod offsets;

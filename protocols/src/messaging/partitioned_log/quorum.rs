@@ -16,18 +16,17 @@
 //! `LeaderChange` entry, in order and exactly once. They ignore all other entries, which is safe because the effects of
 //! those entries were never visible.
 
-use alloc::collections::VecDeque;
-
 use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::wire;
 
-use super::captured::CapturedEffects;
+use super::hosted::{BrokerHost, Confirms, HostedBroker};
 use super::in_sync::{LeaderAndIsr, Message, ReplicationMessage};
+use super::message::Message as ClientMessage;
 use super::store::{LogChange, LogStore};
 use super::{Broker, BrokerSettings, SessionTimer};
-use crate::messaging::{IndicationOnly, MessageEvent, Messaging};
+use crate::messaging::{IndicationOnly, Messaging};
 use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
 /// Number of replicated log entries between snapshots.
@@ -82,17 +81,8 @@ pub struct QuorumBroker<Q: AtLeast<FairLoss>> {
     snapshot_index: u64,
     /// Current term, if this node is the leader of the replicated log.
     leader_term: Option<u64>,
-    leader_state: Option<LeaderState<Q>>,
-}
-
-/// The volatile state of the leader while it serves as the broker.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct LeaderState<Q: AtLeast<FairLoss>> {
-    broker: Broker<Q>,
-    /// Number of changes appended in this term.
-    appended_changes: u64,
-    /// Withheld broker effects, each with the number of changes that must commit before it is released.
-    deferred: VecDeque<(u64, Effect<Broker<Q>>)>,
+    /// The broker, while this node serves as the leader.
+    broker: Option<HostedBroker<Q>>,
 }
 
 impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
@@ -104,7 +94,7 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
             committed: CommittedState::default(),
             snapshot_index: 0,
             leader_term: None,
-            leader_state: None,
+            broker: None,
         }
     }
 }
@@ -138,11 +128,21 @@ impl<Q: AtLeast<FairLoss>> Protocol for QuorumBroker<Q> {
             Event::Timer(QuorumTimer::ConsumerSession(timer)) => {
                 self.run_broker(Event::Timer(timer), fx)
             }
-            Event::Timer(QuorumTimer::AnnounceLeader) if self.leader_state.is_some() => {
+            Event::Timer(QuorumTimer::AnnounceLeader) if self.broker.is_some() => {
                 self.announce_leader(fx)
             }
             Event::Timer(QuorumTimer::AnnounceLeader) => (),
         }
+    }
+}
+
+impl<Q: AtLeast<FairLoss>> BrokerHost for QuorumBroker<Q> {
+    fn wrap_message(transmit: Transmit<ClientMessage>) -> Req<Self::Needs> {
+        Either::Right(transmit.map(Either::Left))
+    }
+
+    fn wrap_timer(timer: SessionTimer) -> QuorumTimer {
+        QuorumTimer::ConsumerSession(timer)
     }
 }
 
@@ -175,7 +175,9 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
             {
                 self.committed.applied_changes += 1;
                 self.committed.store.apply(change);
-                self.emit_committed(fx);
+                if let Some(broker) = &mut self.broker {
+                    broker.release(self.committed.applied_changes, fx);
+                }
             }
             // Ignore duplicate entries and entries from a deposed leader.
             QuorumCommand::LeaderChange(_) | QuorumCommand::Write { .. } => (),
@@ -200,11 +202,8 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
     /// Starts serving as the broker after this leader's `LeaderChange` entry has committed. The committed state is then
     /// complete, because brokers ignore any entry from an earlier term that follows the `LeaderChange`.
     fn become_leader(&mut self, fx: &mut impl Effects<Self>) {
-        self.leader_state = Some(LeaderState {
-            broker: Broker::new(self.settings.clone()),
-            appended_changes: 0,
-            deferred: VecDeque::new(),
-        });
+        let settings = self.settings.clone();
+        self.broker = Some(HostedBroker::new(settings, Confirms::AfterCommit, 0));
         let boot = Boot {
             disk: self.committed.store.clone(),
             incarnation: epoch(self.committed.term),
@@ -214,10 +213,8 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
     }
 
     fn step_down(&mut self, fx: &mut impl Effects<Self>) {
-        if let Some(leader_state) = self.leader_state.take() {
-            for member in leader_state.broker.members() {
-                fx.disarm(QuorumTimer::ConsumerSession(SessionTimer(member)));
-            }
+        if let Some(broker) = self.broker.take() {
+            broker.stop(fx);
             fx.disarm(QuorumTimer::AnnounceLeader);
             fx.gauge("lag", 0);
         }
@@ -234,7 +231,7 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
     }
 
     fn send_leader(&self, to: impl Into<Group>, fx: &mut impl Effects<Self>) {
-        if self.leader_state.is_some() {
+        if self.broker.is_some() {
             let (to, epoch) = (to.into(), epoch(self.committed.term));
             let msg = Either::Right(ReplicationMessage::LeaderAndIsr(LeaderAndIsr {
                 epoch,
@@ -245,62 +242,22 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
         }
     }
 
-    /// Passes an event to the broker, if this node is serving. Appends the broker's writes to the replicated log, and
-    /// defers its messages and indications until those writes commit.
+    /// Passes an event to the broker, if this node is serving, and appends the broker's writes to the replicated log.
     fn run_broker(&mut self, event: Event<Broker<Q>>, fx: &mut impl Effects<Self>) {
-        let Some(leader_state) = &mut self.leader_state else {
+        let Some(broker) = &mut self.broker else {
             return;
         };
-        let mut captured = CapturedEffects::new(fx.env());
-        leader_state.broker.on(event, &mut captured);
-        for effect in captured.effects {
-            match effect {
-                Effect::Persist(change) => {
-                    let command = QuorumCommand::Write {
-                        term: self.committed.term,
-                        sequence_number: leader_state.appended_changes,
-                        change,
-                    };
-                    leader_state.appended_changes += 1;
-                    fx.request(Either::Left(LogRequest::Append(command)));
-                }
-                Effect::Arm(timer, duration) => {
-                    fx.arm(QuorumTimer::ConsumerSession(timer), duration)
-                }
-                Effect::Disarm(timer) => fx.disarm(QuorumTimer::ConsumerSession(timer)),
-                Effect::Mark(name) => fx.mark(name),
-                Effect::Gauge(name, value) => fx.gauge(name, value),
-                // `Routed` makes no durability guarantee, so report it immediately. If it were deferred and this
-                // leader crashed, the write could survive without the report.
-                Effect::Indicate(indication @ MessageEvent::Routed { .. }) => {
-                    fx.indicate(indication)
-                }
-                output => leader_state
-                    .deferred
-                    .push_back((leader_state.appended_changes, output)),
-            }
-        }
-        self.emit_committed(fx);
-    }
-
-    /// Releases the deferred effects whose preceding changes have committed.
-    fn emit_committed(&mut self, fx: &mut impl Effects<Self>) {
-        let Some(leader_state) = &mut self.leader_state else {
-            return;
-        };
-        let committed = self.committed.applied_changes;
-        while leader_state
-            .deferred
-            .front()
-            .is_some_and(|deferred| deferred.0 <= committed)
-            && let Some((_, effect)) = leader_state.deferred.pop_front()
-        {
-            match effect {
-                Effect::Request(transmit) => fx.request(Either::Right(transmit.map(Either::Left))),
-                Effect::Indicate(indication) => fx.indicate(indication),
-                _ => unreachable!("only requests and indications are deferred"),
-            }
-        }
+        // Outputs wait for every write of this term, so that count is also the next sequence number.
+        broker.on(event, fx, |change, sequence_number, fx| {
+            let command = QuorumCommand::Write {
+                term: self.committed.term,
+                sequence_number,
+                change,
+            };
+            fx.request(Either::Left(LogRequest::Append(command)));
+            sequence_number + 1
+        });
+        broker.release(self.committed.applied_changes, fx);
     }
 }
 

@@ -1,7 +1,7 @@
 //! The leader role. The leader runs the log broker and withholds the effects of each write until all in-sync replicas
 //! have it.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -9,11 +9,11 @@ use sim_core::kernel::prelude::*;
 
 use super::journal::{Journal, JournalEntry, JournalWrite};
 use super::message::ReplicationMessage;
-use super::server::{Acks, IsrServer, ServerSettings, ServerTimer};
-use crate::messaging::partitioned_log::captured::CapturedEffects;
+use super::server::{Acks, IsrServer, ServerSettings};
+use crate::messaging::ProducerMessage;
+use crate::messaging::partitioned_log::Broker;
+use crate::messaging::partitioned_log::hosted::{Confirms, HostedBroker};
 use crate::messaging::partitioned_log::message::Message as ClientMessage;
-use crate::messaging::partitioned_log::{Broker, SessionTimer};
-use crate::messaging::{MessageEvent, ProducerMessage};
 
 /// Maximum number of changes in one `FetchResponse` message.
 const MAX_CHANGES_PER_APPEND: usize = 100;
@@ -21,12 +21,8 @@ const MAX_CHANGES_PER_APPEND: usize = 100;
 /// The volatile state of the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct LeaderState<Q: AtLeast<FairLoss>> {
-    broker: Broker<Q>,
+    broker: HostedBroker<Q>,
     followers: BTreeMap<NodeId, FollowerState>,
-    /// Withheld broker effects, each with the high watermark at which it is released.
-    deferred: VecDeque<(u64, Effect<Broker<Q>>)>,
-    /// Journal index that the high watermark must reach before the broker's next effect is released.
-    required_index: u64,
     /// ISR that the leader has proposed and the controller has not confirmed yet.
     proposed_isr: Option<Vec<NodeId>>,
 }
@@ -64,11 +60,13 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         let others = (1..=settings.brokers)
             .map(NodeId)
             .filter(|peer| *peer != me);
+        let confirms = match settings.acks {
+            Acks::All => Confirms::AfterCommit,
+            Acks::Leader | Acks::None => Confirms::Immediately,
+        };
         let mut leader = LeaderState {
-            broker: Broker::new(settings.broker.clone()),
+            broker: HostedBroker::new(settings.broker.clone(), confirms, journal.len()),
             followers: others.map(|peer| (peer, follower.clone())).collect(),
-            deferred: VecDeque::new(),
-            required_index: journal.len(),
             proposed_isr: None,
         };
         let boot = Boot {
@@ -80,11 +78,8 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         leader
     }
 
-    /// Steps down and cancels the consumers' session timers. The next leader starts new sessions.
     pub(super) fn step_down(self, fx: &mut impl Effects<IsrServer<Q>>) {
-        for member in self.broker.members() {
-            fx.disarm(ServerTimer::ConsumerSession(SessionTimer(member)));
-        }
+        self.broker.stop(fx);
         fx.gauge("lag", 0);
     }
 
@@ -111,8 +106,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         journal.leader_and_isr.in_sync.len() < settings.min_insync_replicas as usize
     }
 
-    /// Passes an event to the broker and intercepts its effects. Writes are appended to the journal for replication.
-    /// Messages and indications are deferred until the preceding writes are replicated.
+    /// Passes an event to the broker and appends its writes to the journal for replication.
     pub(super) fn run_broker(
         &mut self,
         event: Event<Broker<Q>>,
@@ -120,43 +114,20 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         settings: &ServerSettings,
         fx: &mut impl Effects<IsrServer<Q>>,
     ) {
-        let mut captured = CapturedEffects::new(fx.env());
-        self.broker.on(event, &mut captured);
-        for effect in captured.effects {
-            match effect {
-                Effect::Persist(change) => {
-                    let needs_replication =
-                        settings.offset_acks == Acks::All || !change.is_offset_commit();
-                    let epoch = journal.leader_and_isr.epoch;
-                    let entry = JournalWrite::Appended(vec![JournalEntry { epoch, change }]);
-                    if settings.flush_interval.is_none() {
-                        fx.persist(entry.clone());
-                    }
-                    journal.apply(entry);
-                    if needs_replication {
-                        self.required_index = journal.len();
-                    }
-                }
-                Effect::Arm(timer, duration) => {
-                    fx.arm(ServerTimer::ConsumerSession(timer), duration)
-                }
-                Effect::Disarm(timer) => fx.disarm(ServerTimer::ConsumerSession(timer)),
-                Effect::Mark(name) => fx.mark(name),
-                Effect::Gauge(name, value) => fx.gauge(name, value),
-                // `Routed` makes no durability guarantee, so report it immediately. If it were deferred and this
-                // leader crashed, the write could survive without the report.
-                Effect::Indicate(indication @ MessageEvent::Routed { .. }) => {
-                    fx.indicate(indication)
-                }
-                Effect::Request(_) | Effect::Indicate(_) => {
-                    if settings.acks != Acks::All && is_confirm(&effect) {
-                        Self::emit_deferred(effect, fx);
-                    } else {
-                        self.deferred.push_back((self.required_index, effect));
-                    }
-                }
+        self.broker.on(event, fx, |change, required, fx| {
+            let needs_replication = settings.offset_acks == Acks::All || !change.is_offset_commit();
+            let epoch = journal.leader_and_isr.epoch;
+            let entry = JournalWrite::Appended(vec![JournalEntry { epoch, change }]);
+            if settings.flush_interval.is_none() {
+                fx.persist(entry.clone());
             }
-        }
+            journal.apply(entry);
+            if needs_replication {
+                journal.len()
+            } else {
+                required
+            }
+        });
         self.advance(journal, fx);
     }
 
@@ -240,7 +211,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         // Do not confirm under-replicated records. Producers retransmit them and get a confirm once the ISR is large
         // enough.
         if settings.acks == Acks::All && self.is_under_min_isr(journal, settings) {
-            self.deferred.retain(|(_, effect)| !is_confirm(effect));
+            self.broker.discard_confirms();
         }
         fx.gauge("in_sync", journal.leader_and_isr.in_sync.len() as u64);
         self.advance(journal, fx);
@@ -271,7 +242,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         end_indices.min().unwrap_or(journal.len())
     }
 
-    /// Responds to pending fetches and releases the deferred effects up to the high watermark.
+    /// Responds to pending fetches and releases the broker's outputs up to the high watermark.
     fn advance(&mut self, journal: &Journal, fx: &mut impl Effects<IsrServer<Q>>) {
         for (node, follower) in &mut self.followers {
             let changes = journal.read(follower.end_index, MAX_CHANGES_PER_APPEND);
@@ -285,33 +256,6 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
                 follower.fetch_pending = false;
             }
         }
-        let high_watermark = self.high_watermark(journal);
-        while self
-            .deferred
-            .front()
-            .is_some_and(|deferred| deferred.0 <= high_watermark)
-            && let Some((_, effect)) = self.deferred.pop_front()
-        {
-            Self::emit_deferred(effect, fx);
-        }
+        self.broker.release(self.high_watermark(journal), fx);
     }
-
-    fn emit_deferred(effect: Effect<Broker<Q>>, fx: &mut impl Effects<IsrServer<Q>>) {
-        match effect {
-            Effect::Request(Transmit { to, msg }) => fx.send(to, Either::Left(msg)),
-            Effect::Indicate(indication) => fx.indicate(indication),
-            _ => unreachable!("only requests and indications are deferred"),
-        }
-    }
-}
-
-/// Returns `true` if the effect sends a publisher confirm.
-const fn is_confirm<Q: AtLeast<FairLoss>>(effect: &Effect<Broker<Q>>) -> bool {
-    matches!(
-        effect,
-        Effect::Request(Transmit {
-            msg: Either::Left(ProducerMessage::Confirm { .. }),
-            ..
-        })
-    )
 }

@@ -7,6 +7,8 @@ use super::controller::Controller;
 use super::journal::Journal;
 use super::message::{Message, ReplicationMessage};
 use super::replica::Replica;
+use crate::messaging::partitioned_log::hosted::BrokerHost;
+use crate::messaging::partitioned_log::message::Message as ClientMessage;
 use crate::messaging::partitioned_log::{BrokerSettings, SessionTimer};
 use crate::messaging::{IndicationOnly, Messaging};
 
@@ -135,6 +137,16 @@ impl<Q: AtLeast<FairLoss>> Protocol for IsrServer<Q> {
                 _ => (),
             },
         }
+    }
+}
+
+impl<Q: AtLeast<FairLoss>> BrokerHost for IsrServer<Q> {
+    fn wrap_message(transmit: Transmit<ClientMessage>) -> Transmit<Message> {
+        transmit.map(Either::Left)
+    }
+
+    fn wrap_timer(timer: SessionTimer) -> ServerTimer {
+        ServerTimer::ConsumerSession(timer)
     }
 }
 

@@ -98,18 +98,15 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if changes <= self.durable_change_count() {
             fx.send(id.producer.node, Either::Left(msg));
         } else {
-            self.unconfirmed.push_back((changes, id, msg));
+            self.unconfirmed.push(changes, (id.producer.node, msg));
         }
     }
 
     /// Sends the deferred responses whose preceding changes have become durable.
     pub(super) fn send_durable_confirms(&mut self, fx: &mut impl Effects<Self>) {
-        let durable_change_count = self.durable_change_count();
-        let count = self
-            .unconfirmed
-            .partition_point(|(changes, ..)| *changes <= durable_change_count);
-        for (_, id, msg) in self.unconfirmed.drain(..count) {
-            fx.send(id.producer.node, Either::Left(msg));
+        let durable = self.durable_change_count();
+        while let Some((producer, msg)) = self.unconfirmed.release(durable) {
+            fx.send(producer, Either::Left(msg));
         }
     }
 

@@ -14,6 +14,7 @@ use super::super::message::ConsumerMessage;
 use super::super::mirror::{MirrorMessage, MirrorSettings};
 use super::super::store::QueueChange;
 use super::{Broker, BrokerTimer, Role};
+use crate::messaging::withheld::Withheld;
 
 /// Number of consecutive pings that the primary can miss before the mirror takes over.
 const MAX_MISSED_PINGS: u32 = 3;
@@ -146,7 +147,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         offsets.for_each(|offset| fx.disarm(BrokerTimer::VisibilityTimeout(offset)));
         fx.disarm(BrokerTimer::Mirror);
         self.unmirrored.clear();
-        self.unconfirmed.clear();
+        self.unconfirmed = Withheld::new();
         self.role = Role::Deposed;
         fx.gauge("depth", 0);
         if self.has_byte_limit() {

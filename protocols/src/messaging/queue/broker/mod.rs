@@ -33,6 +33,7 @@ use super::message::{ConsumerMessage, Message};
 use super::queue_state::QueueState;
 use super::settings::{BrokerSettings, QueueSettings};
 use super::store::{QueueChange, QueueStore, StoredMessage};
+use crate::messaging::withheld::Withheld;
 use crate::messaging::{
     ConfirmStatus, IndicationOnly, MessageEvent, MessageId, Messaging, ProducerMessage, Publish,
 };
@@ -97,8 +98,8 @@ pub struct Broker<Q> {
     write_buffer: Vec<QueueChange>,
     /// Changes that the mirror has not acknowledged, with their sequence numbers.
     unmirrored: VecDeque<(u64, QueueChange)>,
-    /// Deferred responses to producers, each with the number of changes that must be persisted and mirrored first.
-    unconfirmed: VecDeque<(u64, MessageId, ProducerMessage)>,
+    /// Responses to producers that wait for changes to be persisted and mirrored.
+    unconfirmed: Withheld<(NodeId, ProducerMessage)>,
     role: Role,
     /// Whether the heartbeat timer is running.
     heartbeat_armed: bool,
@@ -150,7 +151,7 @@ impl<Q> Broker<Q> {
             fully_routed: BTreeSet::new(),
             write_buffer: Vec::new(),
             unmirrored: VecDeque::new(),
-            unconfirmed: VecDeque::new(),
+            unconfirmed: Withheld::new(),
             role: Role::Primary,
             heartbeat_armed: false,
             expiry_timer_at: None,
