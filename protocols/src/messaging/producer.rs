@@ -24,7 +24,7 @@ use spec::messaging::{
 
 use super::message::ProducerMessage;
 use super::outbox::{LockTable, Outbox, OutboxWrite, PublishStrategy};
-use super::transaction::TransactionState;
+use crate::coordination::atomic_commit::Coordinator;
 use crate::link::BatchConfig;
 
 /// The settings of a producer.
@@ -54,9 +54,11 @@ pub struct ProducerSettings {
 }
 
 impl ProducerSettings {
-    /// Returns the two participants of a transaction.
-    pub(super) fn participants(&self) -> [NodeId; 2] {
-        [self.database.unwrap_or(self.broker), self.broker]
+    /// Returns the participants of a transaction: the database, if it is a separate node, and the broker.
+    pub(super) fn participants(&self) -> impl ExactSizeIterator<Item = NodeId> + use<> {
+        let database = self.database.unwrap_or(self.broker);
+        let duplicates = usize::from(database == self.broker);
+        [database, self.broker].into_iter().skip(duplicates)
     }
 }
 
@@ -83,7 +85,7 @@ pub struct Producer<M, Q> {
     /// Requests that are waiting for a reply.
     pub(super) awaiting_reply: BTreeSet<MessageId>,
     /// Transactions that this producer coordinates.
-    pub(super) transactions: BTreeMap<MessageId, TransactionState>,
+    pub(super) transactions: BTreeMap<MessageId, Coordinator>,
     /// Locked keys, if this node is the database. Changes that wait for a lock are in `blocked`.
     pub(super) locks: LockTable,
     pub(super) blocked: VecDeque<(MessageId, Text)>,
@@ -157,7 +159,7 @@ where
             }) => {
                 if self.settings.database == Some(fx.me()) && id.producer.node == from {
                     self.on_coordinator_message(id, step, fx);
-                } else if self.settings.participants().contains(&from) {
+                } else if self.settings.participants().any(|node| node == from) {
                     self.on_participant_response(from, id, &step, fx);
                 }
             }

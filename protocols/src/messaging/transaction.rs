@@ -1,7 +1,7 @@
 //! Two-phase commit of a state change and its event: the database and the broker either both commit or both abort.
 //!
-//! Source: two-phase commit as in [`TwoPhase`](crate::coordination::atomic_commit::TwoPhase), with participants as in X/Open XA 1991.
-//! The producer is the coordinator. Requires fair-loss links.
+//! Source: two-phase commit as in [`TwoPhase`](crate::coordination::atomic_commit::TwoPhase), with participants as in
+//! X/Open XA 1991. The producer is the coordinator. Requires fair-loss links.
 //!
 //! Cost without failures: 8 messages and 8 disk writes per change.
 //!
@@ -11,7 +11,7 @@
 //! coordinator is down, the database keeps the key locked and the broker withholds the event. No change can commit
 //! while either participant is down.
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
@@ -20,16 +20,7 @@ use spec::messaging::{MessageEvent, MessageId, MessagingRequest, Publish};
 use super::message::{ConfirmStatus, ProducerMessage, TransactionMessage};
 use super::outbox::OutboxWrite;
 use super::producer::Producer;
-use crate::coordination::atomic_commit::TransactionOutcome;
-
-/// The coordinator's state for one transaction.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct TransactionState {
-    decision: Option<TransactionOutcome>,
-    /// Participants that have responded in the current phase, with a vote to commit or an acknowledgment of the
-    /// decision.
-    responders: BTreeSet<NodeId>,
-}
+use crate::coordination::atomic_commit::{Coordinator, TransactionOutcome};
 
 /// The coordinator role.
 impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
@@ -46,11 +37,9 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             if logged_decision.is_none() {
                 fx.persist(OutboxWrite::Decided(*id, TransactionOutcome::Abort));
             }
-            let transaction = TransactionState {
-                decision: Some(logged_decision.unwrap_or(TransactionOutcome::Abort)),
-                responders: BTreeSet::new(),
-            };
-            self.transactions.insert(*id, transaction);
+            let decision = logged_decision.unwrap_or(TransactionOutcome::Abort);
+            self.transactions
+                .insert(*id, Coordinator::decided(decision));
         }
     }
 
@@ -62,12 +51,12 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             return;
         };
         let transaction = self.transactions.entry(id).or_default();
-        let step = match transaction.decision {
+        let step = match transaction.decision() {
             Some(decision) => TransactionMessage::Decision(decision),
             None => TransactionMessage::Prepare(event.clone()),
         };
         for node in self.settings.participants() {
-            if !transaction.responders.contains(&node) {
+            if transaction.awaits(node) {
                 let step = step.clone();
                 fx.send(
                     node,
@@ -88,43 +77,21 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         let Some(transaction) = self.transactions.get_mut(&id) else {
             return;
         };
-        match (step, transaction.decision) {
-            (TransactionMessage::Vote(TransactionOutcome::Abort), None) => {
-                return self.decide(id, TransactionOutcome::Abort, fx);
-            }
-            (TransactionMessage::Vote(TransactionOutcome::Commit), None)
-            | (TransactionMessage::Ack, Some(_)) => {
-                transaction.responders.insert(from);
-            }
-            // Ignore duplicate and late responses.
-            _ => return,
-        }
         let participants = self.settings.participants();
-        if !participants
-            .into_iter()
-            .all(|node| transaction.responders.contains(&node))
-        {
-            return;
+        if let TransactionMessage::Vote(vote) = step {
+            if let Some(decision) = transaction.on_vote(from, *vote, participants) {
+                fx.persist(OutboxWrite::Decided(id, decision));
+                *transaction = Coordinator::decided(decision);
+                self.send(id, fx);
+            }
+        } else if *step == TransactionMessage::Ack && transaction.on_ack(from, participants) {
+            let status = match transaction.decision() {
+                Some(TransactionOutcome::Commit) => ConfirmStatus::Accepted,
+                _ => ConfirmStatus::Rejected,
+            };
+            self.transactions.remove(&id);
+            self.on_confirm(id, status, fx);
         }
-        let Some(decision) = transaction.decision else {
-            return self.decide(id, TransactionOutcome::Commit, fx);
-        };
-        self.transactions.remove(&id);
-        let status = match decision {
-            TransactionOutcome::Commit => ConfirmStatus::Accepted,
-            TransactionOutcome::Abort => ConfirmStatus::Rejected,
-        };
-        self.on_confirm(id, status, fx);
-    }
-
-    fn decide(&mut self, id: MessageId, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
-        fx.persist(OutboxWrite::Decided(id, decision));
-        let transaction = TransactionState {
-            decision: Some(decision),
-            responders: BTreeSet::new(),
-        };
-        self.transactions.insert(id, transaction);
-        self.send(id, fx);
     }
 }
 

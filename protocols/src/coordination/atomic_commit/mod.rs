@@ -4,9 +4,11 @@
 //! coordinator is down. [`ThreePhase`] never blocks, but assumes that a process that does not respond in time has
 //! crashed.
 
+mod coordinator;
 mod three_phase;
 mod two_phase;
 
+pub(crate) use coordinator::Coordinator;
 pub use spec::atomic_commit::*;
 pub use three_phase::{ThreePhase, ThreePhaseMessage, ThreePhaseSettings, ThreePhaseTimer};
 pub use two_phase::{

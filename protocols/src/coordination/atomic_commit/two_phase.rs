@@ -14,13 +14,12 @@
 
 use core::marker::PhantomData;
 
-use alloc::collections::BTreeSet;
-
 use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use spec::atomic_commit::{AtomicCommit, TransactionOutcome};
 
+use super::coordinator::Coordinator;
 use crate::consensus::{Decide, Propose};
 
 /// Two-phase commit settings. All processes must use the same values.
@@ -104,8 +103,8 @@ pub struct TwoPhase<Q> {
     proposal: Option<TransactionOutcome>,
     /// Whether the coordinator has requested a vote.
     vote_requested: bool,
-    /// The participants that have responded to the coordinator in the current phase, with `Vote` or `Ack`.
-    responders: BTreeSet<NodeId>,
+    /// State of the coordinator role. Unused by participants.
+    coordinator: Coordinator,
     link: PhantomData<fn() -> Q>,
 }
 
@@ -118,7 +117,7 @@ impl<Q> TwoPhase<Q> {
             log: TransactionLog::default(),
             proposal: None,
             vote_requested: false,
-            responders: BTreeSet::new(),
+            coordinator: Coordinator::default(),
             link: PhantomData,
         }
     }
@@ -157,6 +156,11 @@ impl<Q: AtLeast<FairLoss>> Protocol for TwoPhase<Q> {
             Event::Timer(TwoPhaseTimer::Timeout) => self.on_timeout(fx),
         }
     }
+}
+
+/// Returns all nodes except the coordinator, in ascending order.
+fn participants(coordinator: NodeId, nodes: u32) -> impl ExactSizeIterator<Item = NodeId> {
+    (1..nodes).map(move |node| NodeId(node - u32::from(node <= coordinator.0)))
 }
 
 /// Logic shared by all processes.
@@ -199,7 +203,14 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
             (TransactionOutcome::Commit, false) => self.vote(fx),
         }
         fx.arm(TwoPhaseTimer::Timeout, self.settings.timeout);
-        self.count_votes(fx);
+        // A coordinator without participants commits immediately.
+        if self.is_coordinator(fx)
+            && self
+                .coordinator
+                .all_responded(participants(fx.me(), fx.nodes()))
+        {
+            self.decide_and_broadcast(TransactionOutcome::Commit, fx);
+        }
     }
 
     fn is_coordinator(&self, fx: &mut impl Effects<Self>) -> bool {
@@ -255,24 +266,12 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
 /// Coordinator role.
 impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
     fn on_vote(&mut self, from: NodeId, vote: TransactionOutcome, fx: &mut impl Effects<Self>) {
-        if !self.is_coordinator(fx) || self.log.decision.is_some() {
-            return;
+        let participants = participants(fx.me(), fx.nodes());
+        if self.is_coordinator(fx)
+            && let Some(decision) = self.coordinator.on_vote(from, vote, participants)
+        {
+            self.decide_and_broadcast(decision, fx);
         }
-        if vote == TransactionOutcome::Abort {
-            return self.decide_and_broadcast(TransactionOutcome::Abort, fx);
-        }
-        self.responders.insert(from);
-        self.count_votes(fx);
-    }
-
-    fn count_votes(&mut self, fx: &mut impl Effects<Self>) {
-        if self.is_coordinator(fx) && self.all_responded(fx) {
-            self.decide_and_broadcast(TransactionOutcome::Commit, fx);
-        }
-    }
-
-    fn all_responded(&self, fx: &mut impl Effects<Self>) -> bool {
-        self.responders.len() + 1 >= fx.nodes() as usize
     }
 
     /// Decides and broadcasts the decision.
@@ -282,27 +281,27 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
     }
 
     fn broadcast_decision(&mut self, decision: TransactionOutcome, fx: &mut impl Effects<Self>) {
-        self.responders.clear();
+        self.coordinator = Coordinator::decided(decision);
         fx.send(Group::Others, TwoPhaseMessage::Decision(decision));
         fx.arm(TwoPhaseTimer::Retry, self.settings.retry_interval);
     }
 
     fn on_ack(&mut self, from: NodeId, fx: &mut impl Effects<Self>) {
-        if self.is_coordinator(fx) && self.log.decision.is_some() {
-            self.responders.insert(from);
-            if self.all_responded(fx) {
-                fx.disarm(TwoPhaseTimer::Retry);
-            }
+        if self
+            .coordinator
+            .on_ack(from, participants(fx.me(), fx.nodes()))
+        {
+            fx.disarm(TwoPhaseTimer::Retry);
         }
     }
 
     fn retransmit(&mut self, fx: &mut impl Effects<Self>) {
-        let msg = match self.log.decision {
+        let msg = match self.coordinator.decision() {
             Some(decision) => TwoPhaseMessage::Decision(decision),
             None => TwoPhaseMessage::Prepare,
         };
-        for node in (0..fx.nodes()).map(NodeId) {
-            if node != fx.me() && !self.responders.contains(&node) {
+        for node in participants(fx.me(), fx.nodes()) {
+            if self.coordinator.awaits(node) {
                 fx.send(node, msg);
             }
         }
