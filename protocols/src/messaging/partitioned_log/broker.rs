@@ -99,9 +99,9 @@ pub struct SessionTimer(pub NodeId);
 /// retention or compaction is configured.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Broker<Q> {
-    pub(super) settings: BrokerSettings,
+    settings: BrokerSettings,
     /// Contents of the log. If the log is durable, the disk holds the same state.
-    pub(super) store: LogStore,
+    store: LogStore,
     groups: BTreeMap<u8, GroupState>,
     /// Offsets of the fetches that are waiting for new records, by group and partition.
     pending_fetches: BTreeMap<(u8, u32), u64>,
@@ -190,7 +190,8 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
             },
             Event::Timer(SessionTimer(member)) => self.on_leave(member, fx),
         }
-        self.apply_retention(fx);
+        let retention = &self.settings.retention;
+        self.write(retention.clean(&self.store, self.settings.groups, fx), fx);
         let lag = self.store.lag(self.settings.groups);
         if self.reported_lag.replace(lag) != Some(lag) {
             fx.gauge("lag", lag);
@@ -332,7 +333,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     }
 
     /// Applies `changes` to the log atomically, and persists them if the log is durable.
-    pub(super) fn write(&mut self, mut changes: Vec<LogChange>, fx: &mut impl Effects<Self>) {
+    fn write(&mut self, mut changes: Vec<LogChange>, fx: &mut impl Effects<Self>) {
         let change = match changes.len() {
             0 => return,
             1 => changes.remove(0),

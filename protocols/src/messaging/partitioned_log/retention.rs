@@ -8,10 +8,10 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
-use super::broker::Broker;
+use super::group::ConsumerGroups;
 use super::partition::LogRecord;
-use super::store::LogChange;
-use crate::messaging::{MessageEvent, PartitionOffset, RemovalReason};
+use super::store::{LogChange, LogStore};
+use crate::messaging::{IndicationOnly, MessageEvent, Messaging, PartitionOffset, RemovalReason};
 
 /// The retention and compaction settings of a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -30,31 +30,32 @@ impl Retention {
     pub(super) const fn is_enabled(&self) -> bool {
         self.max_age.is_some() || self.max_bytes.is_some() || self.compact
     }
-}
 
-impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Deletes the records that exceed the retention limits, and compacts the partitions that need it.
-    pub(super) fn apply_retention(&mut self, fx: &mut impl Effects<Self>) {
-        let retention = self.settings.retention.clone();
-        if !retention.is_enabled() {
-            return;
+    /// Returns the changes that delete the records beyond the retention limits and compact the partitions that need it.
+    /// Reports the affected records as removed, so the caller must write the changes.
+    pub(super) fn clean<P: Protocol<Offers = IndicationOnly<Messaging>>>(
+        &self,
+        store: &LogStore,
+        groups: ConsumerGroups,
+        fx: &mut impl Effects<P>,
+    ) -> Vec<LogChange> {
+        if !self.is_enabled() {
+            return Vec::new();
         }
-        let cutoff = retention.max_age.map(|max_age| {
+        let cutoff = self.max_age.map(|max_age| {
             let max_age = i64::try_from(max_age.as_nanos()).unwrap_or(i64::MAX);
             LocalTime::from_nanos(fx.now().as_nanos().saturating_sub(max_age))
         });
         let mut removed: Vec<(LogRecord, RemovalReason)> = Vec::new();
         let mut changes = Vec::new();
-        for (number, partition) in self.store.partitions() {
+        for (number, partition) in store.partitions() {
             let position = |offset| PartitionOffset {
                 partition: number,
                 offset,
             };
-            let committed = self
-                .store
-                .min_committed_offset(self.settings.groups, number);
-            let mut delete_before = partition.retention_offset(cutoff, retention.max_bytes);
-            if retention.keep_unconsumed {
+            let committed = store.min_committed_offset(groups, number);
+            let mut delete_before = partition.retention_offset(cutoff, self.max_bytes);
+            if self.keep_unconsumed {
                 delete_before = delete_before.min(committed);
             }
             let deleted = partition.read(0, delete_before);
@@ -62,7 +63,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             removed.extend(deleted.map(|(_, record)| (record.clone(), RemovalReason::Deleted)));
             if removed.len() > previous_len {
                 changes.push(LogChange::Deleted(position(delete_before)));
-            } else if retention.compact && partition.needs_compaction(committed) {
+            } else if self.compact && partition.needs_compaction(committed) {
                 let superseded = partition.superseded_records(committed);
                 removed.extend(
                     superseded.map(|(_, record)| (record.clone(), RemovalReason::Compacted)),
@@ -79,6 +80,6 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 failures,
             });
         }
-        self.write(changes, fx);
+        changes
     }
 }

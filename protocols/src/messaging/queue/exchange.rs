@@ -12,8 +12,8 @@ use sim_core::kernel::canonical::digest;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::text::Text;
 use spec::messaging::HeaderCondition;
+use spec::publish_subscribe::matches;
 
-use crate::messaging::publish_subscribe::matches;
 use crate::messaging::{MessageProperties, Publish};
 
 /// The routing algorithm of an exchange.
