@@ -13,6 +13,8 @@ mod producer;
 pub mod publish_subscribe;
 pub mod queue;
 #[cfg(test)]
+mod test_support;
+#[cfg(test)]
 mod tests;
 mod transaction;
 mod version;

@@ -7,6 +7,7 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::test_harness::TestHarness;
 use sim_core::kernel::wire;
 
+use super::test_support::{Receive, booted, restarted, send, sent};
 use super::*;
 use crate::link::BatchConfig;
 
@@ -14,7 +15,7 @@ type TestProducer = Producer<u8, FairLoss>;
 
 const RETRY: SimDuration = SimDuration::from_millis(100);
 
-const SETTINGS: ProducerSettings = ProducerSettings {
+pub(super) const SETTINGS: ProducerSettings = ProducerSettings {
     broker: NodeId(1),
     mirror: None,
     await_confirms: true,
@@ -37,14 +38,8 @@ fn publish() -> Publish {
 
 fn send_effects(seq: u32) -> [Effect<TestProducer>; 2] {
     let (id, publish) = (id(seq), publish());
-    let (to, msg) = (
-        Group::One(NodeId(1)),
-        Either::Left(ProducerMessage::Publish { id, publish }),
-    );
-    [
-        Effect::Request(Transmit { to, msg }),
-        Effect::Arm(SendTimer(id), RETRY),
-    ]
+    let msg = Either::Left(ProducerMessage::Publish { id, publish });
+    [send(NodeId(1), msg), Effect::Arm(SendTimer(id), RETRY)]
 }
 
 fn receive_confirm(
@@ -52,20 +47,16 @@ fn receive_confirm(
     id: MessageId,
     status: ConfirmStatus,
 ) -> Vec<Effect<TestProducer>> {
-    let (from, msg) = (
-        NodeId(1),
-        Either::Left(ProducerMessage::Confirm { id, status }),
-    );
-    harness.indication(Arrival { from, msg }).effects()
+    let confirm = ProducerMessage::Confirm { id, status };
+    harness.receive(NodeId(1), Either::Left(confirm))
 }
 
 #[test]
 fn retransmits_until_confirmed_then_sends_next() {
-    let mut harness = TestHarness::new(TestProducer::new(ProducerSettings {
+    let mut harness = booted(TestProducer::new(ProducerSettings {
         max_in_flight: Some(1),
         ..SETTINGS
     }));
-    harness.boot();
     let first = harness
         .request(MessagingRequest::Publish(publish()))
         .effects();
@@ -111,14 +102,11 @@ fn batch_sizes(batching: BatchConfig, requests: u32) -> Vec<usize> {
     }
     let linger_timer = SendTimer(id(requests - 1));
     effects.extend(harness.timer(linger_timer).effects());
-    let size = |effect: &Effect<TestProducer>| match effect {
-        Effect::Request(Transmit {
-            msg: Either::Left(ProducerMessage::Batch { messages, .. }),
-            ..
-        }) => Some(messages.len()),
+    let size = |(_, msg)| match msg {
+        Either::Left(ProducerMessage::Batch { messages, .. }) => Some(messages.len()),
         _ => None,
     };
-    effects.iter().filter_map(size).collect()
+    sent(&effects).filter_map(size).collect()
 }
 
 #[test]
@@ -199,9 +187,7 @@ fn outbox_is_published_after_restart() {
     let mut disk = Outbox::default();
     let (id, event) = (id(0), Some(publish()));
     disk.apply(OutboxWrite::Changed { id, event });
-    let mut harness = TestHarness::new(TestProducer::new(SETTINGS));
-    let incarnation = 1;
-    let effects = harness.boot_with(Boot { disk, incarnation }).effects();
+    let effects = restarted(TestProducer::new(SETTINGS), disk).effects();
     assert_eq!(effects[0], Effect::Indicate(MessageEvent::Committed(id)));
     assert_eq!(effects[1..], send_effects(0));
 }

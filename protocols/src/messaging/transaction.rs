@@ -177,7 +177,9 @@ mod tests {
     use sim_core::kernel::test_harness::TestHarness;
 
     use super::*;
-    use crate::messaging::{MessageBody, Outbox, ProducerSettings, PublishStrategy};
+    use crate::messaging::test_support::{Receive, sent};
+    use crate::messaging::tests::SETTINGS;
+    use crate::messaging::{Outbox, ProducerSettings, PublishStrategy};
     use TransactionOutcome::{Abort, Commit};
 
     type P = Producer<u8, FairLoss>;
@@ -190,15 +192,9 @@ mod tests {
     fn boot_node(me: NodeId, disk: Outbox) -> (TestHarness<P>, Vec<Effect<P>>) {
         let mut harness = TestHarness::new(P::new(ProducerSettings {
             broker: BROKER,
-            mirror: None,
-            await_confirms: true,
-            retry_interval: SimDuration::from_millis(100),
-            max_in_flight: None,
-            batching: None,
             strategy: PublishStrategy::TwoPhaseCommit,
             database: Some(DATABASE),
-            persist_requests: true,
-            details_size: MessageBody(0),
+            ..SETTINGS
         }));
         let incarnation = u32::from(disk != Outbox::default());
         harness.as_node(me, 3);
@@ -217,20 +213,19 @@ mod tests {
         step: TransactionMessage,
     ) -> Vec<Effect<P>> {
         let id = id(seq);
-        let msg = Either::Left(ProducerMessage::Transaction { id, step });
-        harness.indication(Arrival { from, msg }).effects()
+        harness.receive(
+            from,
+            Either::Left(ProducerMessage::Transaction { id, step }),
+        )
     }
 
     /// Returns the two-phase commit messages in `effects`, with their receivers.
     fn sent_steps(effects: &[Effect<P>]) -> Vec<(NodeId, TransactionMessage)> {
-        let as_sent = |effect: &Effect<P>| match effect {
-            Effect::Request(Transmit {
-                to: Group::One(to),
-                msg: Either::Left(ProducerMessage::Transaction { step, .. }),
-            }) => Some((*to, step.clone())),
+        let as_step = |(to, msg)| match msg {
+            Either::Left(ProducerMessage::Transaction { step, .. }) => Some((to, step)),
             _ => None,
         };
-        effects.iter().filter_map(as_sent).collect()
+        sent(effects).filter_map(as_step).collect()
     }
 
     fn to_both_participants(step: &TransactionMessage) -> [(NodeId, TransactionMessage); 2] {

@@ -9,6 +9,7 @@ use sim_core::kernel::test_harness::TestHarness;
 use sim_core::kernel::text::Text;
 
 use super::*;
+use crate::messaging::test_support::{Receive, booted, send, sent};
 use crate::messaging::{
     Durability, MessageBody, MessageEvent, MessageId, ProducerMessage, Publish, Replay,
     UnknownVersionPolicy,
@@ -17,6 +18,7 @@ use crate::messaging::{
 type TestBroker = Broker<FairLoss>;
 type TestConsumer = LogConsumer<FairLoss>;
 
+const BROKER: NodeId = NodeId(0);
 const PRODUCER: NodeId = NodeId(3);
 
 const GROUPS: ConsumerGroups = ConsumerGroups {
@@ -51,12 +53,10 @@ fn record(number: u32) -> LogRecord {
 }
 
 fn broker(commit: CommitMode, idempotent: bool) -> TestHarness<TestBroker> {
-    let mut harness = TestHarness::new(Broker::new(settings(commit, idempotent)));
-    harness.boot();
-    harness
+    booted(Broker::new(settings(commit, idempotent)))
 }
 
-fn settings(commit_mode: CommitMode, idempotent: bool) -> BrokerSettings {
+pub(super) fn settings(commit_mode: CommitMode, idempotent: bool) -> BrokerSettings {
     BrokerSettings {
         partitions: 2,
         partitioner: Partitioner::ByKey,
@@ -80,15 +80,9 @@ fn receive(
     from: NodeId,
     msg: Message,
 ) -> Vec<(u32, GroupMessage)> {
-    let sent = |effect| match effect {
-        Effect::Request(Transmit {
-            to: Group::One(to),
-            msg: Either::Right(message),
-        }) => Some((to.0, message)),
-        _ => None,
-    };
-    let effects = harness.indication(Arrival { from, msg }).effects();
-    effects.into_iter().filter_map(sent).collect()
+    let effects = harness.receive(from, msg);
+    let to_consumer = |(NodeId(to), msg): (NodeId, Message)| Some((to, msg.right()?));
+    sent(&effects).filter_map(to_consumer).collect()
 }
 
 fn publish(
@@ -96,18 +90,9 @@ fn publish(
     number: u32,
     key: &str,
 ) -> Vec<(u32, GroupMessage)> {
-    let publish = Publish {
-        key: Text::from(key),
-        priority: 0,
-        poison: false,
-        properties: None,
-    };
-    let id = id(number);
-    receive(
-        harness,
-        PRODUCER,
-        Either::Left(ProducerMessage::Publish { id, publish }),
-    )
+    let (id, publish) = (id(number), Publish::with_key(key));
+    let msg = Either::Left(ProducerMessage::Publish { id, publish });
+    receive(harness, PRODUCER, msg)
 }
 
 fn poll(
@@ -197,12 +182,11 @@ fn session_timeout_reassigns_partitions() {
 #[test]
 fn group_without_offset_follows_reset_policy() {
     let join_with_policy = |offset_reset| {
-        let mut harness = TestHarness::new(TestBroker::new(BrokerSettings {
+        let mut harness = booted(TestBroker::new(BrokerSettings {
             partitions: 1,
             offset_reset,
             ..settings(CommitMode::AfterProcessing, true)
         }));
-        harness.boot();
         publish(&mut harness, 0, "ann");
         publish(&mut harness, 1, "ann");
         (poll(&mut harness, 1, 0, &[]), harness)
@@ -229,11 +213,10 @@ fn group_without_offset_follows_reset_policy() {
 #[test]
 fn every_group_reads_all_records() {
     let (commits, count) = (CommitMode::AfterProcessing, 2);
-    let mut harness = TestHarness::new(TestBroker::new(BrokerSettings {
+    let mut harness = booted(TestBroker::new(BrokerSettings {
         groups: ConsumerGroups { count, ..GROUPS },
         ..settings(commits, true)
     }));
-    harness.boot();
     let expected = |offset| assign(1, &[position(0, offset), position(1, 0)]);
     assert_eq!(poll(&mut harness, 1, 0, &[]), [(1, expected(0))]);
     assert_eq!(poll(&mut harness, 2, 0, &[]), [(2, expected(0))]);
@@ -313,8 +296,7 @@ fn poll_from_earlier_incarnation_is_ignored() {
     let expected = [position(0, 0), position(1, 0)];
     let join_response = receive(&mut harness, NodeId(1), poll(1));
     assert_eq!(join_response, [(1, assign(1, &expected))]);
-    let (from, msg) = (NodeId(1), poll(0));
-    assert_eq!(harness.indication(Arrival { from, msg }).effects(), []);
+    assert_eq!(harness.receive(NodeId(1), poll(0)), []);
     let repeat_response = receive(&mut harness, NodeId(1), poll(1));
     assert_eq!(
         repeat_response,
@@ -330,8 +312,7 @@ fn duplicate_commit_reports_result_once() {
     poll(&mut harness, 1, 0, &[]);
     publish(&mut harness, 0, "ann");
     let commit_effects = |harness: &mut TestHarness<TestBroker>| {
-        let (from, msg) = (NodeId(1), commit(1, position(0, 0), 1));
-        let effects = harness.indication(Arrival { from, msg }).effects();
+        let effects = harness.receive(NodeId(1), commit(1, position(0, 0), 1));
         let is_indication = |effect: &&Effect<TestBroker>| matches!(effect, Effect::Indicate(_));
         (effects.iter().filter(is_indication).count(), effects.len())
     };
@@ -350,16 +331,15 @@ fn duplicate_commit_reports_result_once() {
 /// A crash can occur between two writes, but a single write is atomic.
 #[test]
 fn counts_are_written_atomically_with_the_offset() {
-    let mut harness = TestHarness::new(Broker::new(BrokerSettings {
+    let mut harness = booted(Broker::new(BrokerSettings {
         count_by_key: true,
         ..settings(CommitMode::WithResult, true)
     }));
-    harness.boot();
     poll(&mut harness, 1, 0, &[]);
     publish(&mut harness, 0, "ann");
     publish(&mut harness, 1, "ann");
     let persisted_changes = |harness: &mut TestHarness<TestBroker>, from, msg| {
-        let effects = harness.indication(Arrival { from, msg }).effects();
+        let effects = harness.receive(from, msg);
         let Some(Effect::Persist(LogChange::Batch(changes))) = effects
             .into_iter()
             .find(|effect| matches!(effect, Effect::Persist(_)))
@@ -427,11 +407,10 @@ fn with_one_rewind(mut assignment: GroupMessage) -> GroupMessage {
 #[test]
 fn replay_can_target_a_single_group() {
     let (commits, count) = (CommitMode::AfterProcessing, 2);
-    let mut harness = TestHarness::new(TestBroker::new(BrokerSettings {
+    let mut harness = booted(TestBroker::new(BrokerSettings {
         groups: ConsumerGroups { count, ..GROUPS },
         ..settings(commits, true)
     }));
-    harness.boot();
     publish(&mut harness, 0, "ann");
     for member in [1, 2] {
         poll(&mut harness, member, 0, &[]);
@@ -455,15 +434,11 @@ fn replay_can_target_a_single_group() {
 /// Delivers three records to a consumer that understands only version 1. The second record has version 2. Returns the
 /// number of records processed and the committed offset.
 fn process_new_version(policy: UnknownVersionPolicy) -> (usize, Option<u64>) {
-    let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {
+    let mut harness = booted(TestConsumer::new(LogConsumerSettings {
         unknown_version: Some(policy),
         ..consumer_settings(CommitMode::AfterProcessing)
     }));
-    harness.boot();
-    let mut deliver = |message| {
-        let (from, msg) = (NodeId(0), Either::Right(message));
-        harness.indication(Arrival { from, msg }).effects()
-    };
+    let mut deliver = |message| harness.receive(BROKER, Either::Right(message));
     deliver(assign(1, &[position(0, 0)]));
     let mut records = [0, 1, 2].map(record);
     records[1].version = 2;
@@ -474,11 +449,8 @@ fn process_new_version(policy: UnknownVersionPolicy) -> (usize, Option<u64>) {
         records,
     });
     let is_processed = |effect: &&Effect<TestConsumer>| matches!(effect, Effect::Indicate(_));
-    let committed = effects.iter().find_map(|effect| match effect {
-        Effect::Request(Transmit {
-            msg: Either::Right(GroupMessage::Commit { end, .. }),
-            ..
-        }) => Some(*end),
+    let committed = sent(&effects).find_map(|(_, msg)| match msg {
+        Either::Right(GroupMessage::Commit { end, .. }) => Some(end),
         _ => None,
     });
     (effects.iter().filter(is_processed).count(), committed)
@@ -495,7 +467,7 @@ fn old_release_skips_new_version_or_stops() {
 
 fn consumer_settings(commit_mode: CommitMode) -> LogConsumerSettings {
     LogConsumerSettings {
-        broker: NodeId(0),
+        broker: BROKER,
         groups: GROUPS,
         commit_mode,
         count_by_key: false,
@@ -511,32 +483,26 @@ fn consumer_settings(commit_mode: CommitMode) -> LogConsumerSettings {
 
 /// Returns the order in which a consumer processes two records (`p`) and commits their offsets (`c`).
 fn effect_order(commit: CommitMode) -> Vec<char> {
-    let processing_time = Delay::Fixed(SimDuration::from_millis(10)).sampler();
     let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {
-        processing_time: Some(
-            processing_time.expect("the processing time distribution should be valid"),
-        ),
+        processing_time: Delay::Fixed(SimDuration::from_millis(10)).sampler().ok(),
         ..consumer_settings(commit)
     }));
     harness.boot().choices(&[10_000, 10_000]);
-    let deliver = |harness: &mut TestHarness<TestConsumer>, message| {
-        let (from, msg) = (NodeId(0), Either::Right(message));
-        harness.indication(Arrival { from, msg }).effects()
-    };
-    deliver(&mut harness, assign(1, &[position(0, 0)]));
+    let mut deliver = |message| harness.receive(BROKER, Either::Right(message));
+    deliver(assign(1, &[position(0, 0)]));
     let committed = GroupMessage::Committed {
         generation: generation(1),
         end: position(0, 2),
     };
-    let mut effects = deliver(&mut harness, records(1, position(0, 0), &[0, 1]));
+    let mut effects = deliver(records(1, position(0, 0), &[0, 1]));
     if commit == CommitMode::BeforeProcessing {
-        effects.extend(deliver(&mut harness, committed.clone()));
+        effects.extend(deliver(committed.clone()));
     }
     for _ in 0..2 {
         effects.extend(harness.timer(LogConsumerTimer::ProcessingDone).effects());
     }
     if commit != CommitMode::BeforeProcessing {
-        effects.extend(deliver(&mut harness, committed));
+        effects.extend(harness.receive(BROKER, Either::Right(committed)));
     }
     let Some(Effect::Request(Transmit { msg, .. })) = effects.last() else {
         panic!("expected a poll for the next batch");
@@ -567,41 +533,30 @@ fn commit_mode_determines_order_of_processing_and_commit() {
 
 #[test]
 fn consumer_fetches_details_of_thin_event() {
-    let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {
+    let mut harness = booted(TestConsumer::new(LogConsumerSettings {
         events: EventStyle::Thin,
         ..consumer_settings(CommitMode::AfterProcessing)
     }));
-    harness.boot();
-    let deliver = |harness: &mut TestHarness<TestConsumer>, from, msg| {
-        harness.indication(Arrival { from, msg }).effects()
-    };
-    let broker = NodeId(0);
-    deliver(
-        &mut harness,
-        broker,
-        Either::Right(assign(1, &[position(0, 0)])),
-    );
+    harness.receive(BROKER, Either::Right(assign(1, &[position(0, 0)])));
     let request_details = |number| {
-        Effect::Request(Transmit {
-            to: PRODUCER.into(),
-            msg: Either::Left(ProducerMessage::DetailsRequest(id(number))),
-        })
+        let request = ProducerMessage::DetailsRequest(id(number));
+        send(PRODUCER, Either::Left(request))
     };
     let two_records = records(1, position(0, 0), &[0, 1]);
     assert_eq!(
-        deliver(&mut harness, broker, Either::Right(two_records)),
+        harness.receive(BROKER, Either::Right(two_records)),
         [request_details(0)]
     );
     let details =
         |number| Either::Left(ProducerMessage::DetailsResponse(id(number), MessageBody(0)));
-    let details_effects = deliver(&mut harness, PRODUCER, details(0));
+    let details_effects = harness.receive(PRODUCER, details(0));
     assert!(matches!(
         details_effects[0],
         Effect::Indicate(MessageEvent::Read { .. })
     ));
     assert_eq!(details_effects[1..], [request_details(1)]);
     assert_eq!(
-        deliver(&mut harness, PRODUCER, details(0)),
+        harness.receive(PRODUCER, details(0)),
         [],
         "a duplicate response is ignored"
     );
@@ -609,36 +564,21 @@ fn consumer_fetches_details_of_thin_event() {
 
 /// Returns the group protocol messages that a consumer sends in `effects`.
 fn sent_messages(effects: Vec<Effect<TestConsumer>>) -> Vec<GroupMessage> {
-    let sent = |effect| match effect {
-        Effect::Request(Transmit {
-            msg: Either::Right(message),
-            ..
-        }) => Some(message),
-        _ => None,
-    };
-    effects.into_iter().filter_map(sent).collect()
+    sent(&effects).filter_map(|(_, msg)| msg.right()).collect()
 }
 
 /// The consumer still commits the overdue batch, although its partitions have been reassigned and the broker will
 /// reject the commit.
 #[test]
 fn slow_consumer_leaves_and_rejoins() {
-    let processing_time = Delay::Fixed(SimDuration::from_millis(10)).sampler();
     let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {
-        processing_time: Some(
-            processing_time.expect("the processing time distribution should be valid"),
-        ),
+        processing_time: Delay::Fixed(SimDuration::from_millis(10)).sampler().ok(),
         max_poll_interval: Some(SimDuration::from_millis(5)),
         ..consumer_settings(CommitMode::AfterProcessing)
     }));
     harness.boot().choices(&[10_000]);
-    for message in [
-        assign(1, &[position(0, 0)]),
-        records(1, position(0, 0), &[0]),
-    ] {
-        let (from, msg) = (NodeId(0), Either::Right(message));
-        harness.indication(Arrival { from, msg }).effects();
-    }
+    harness.receive(BROKER, Either::Right(assign(1, &[position(0, 0)])));
+    harness.receive(BROKER, Either::Right(records(1, position(0, 0), &[0])));
     let on_timeout = sent_messages(harness.timer(LogConsumerTimer::PollTimeout).effects());
     let generation = generation(1);
     assert_eq!(on_timeout, [GroupMessage::Leave { generation }]);

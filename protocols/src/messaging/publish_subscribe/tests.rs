@@ -10,6 +10,7 @@ use super::message::Published;
 use super::*;
 use crate::messaging::MessageId;
 use crate::messaging::queue::Overflow;
+use crate::messaging::test_support::{Receive, booted, restarted, sent};
 
 type TestBroker = Broker<FairLoss>;
 type TestClient = Client<FairLoss>;
@@ -29,9 +30,7 @@ const fn settings(qos: QoS, persistent_sessions: bool) -> BrokerSettings {
 }
 
 fn broker(qos: QoS, persistent_sessions: bool) -> TestHarness<TestBroker> {
-    let mut harness = TestHarness::new(Broker::new(settings(qos, persistent_sessions)));
-    harness.boot();
-    harness
+    booted(Broker::new(settings(qos, persistent_sessions)))
 }
 
 const fn id(node: u32, number: u32) -> MessageId {
@@ -45,19 +44,13 @@ fn receive(
     from: u32,
     msg: Message,
 ) -> Vec<(u32, Option<u64>)> {
-    let as_sent = |effect: &Effect<TestBroker>| match effect {
-        Effect::Request(Transmit {
-            to: Group::One(to),
-            msg,
-        }) => match msg {
-            Message::Notify { sequence, .. } => Some((to.0, Some(*sequence))),
-            _ => Some((to.0, None)),
-        },
-        _ => None,
+    let summarize = |(NodeId(to), msg)| match msg {
+        Message::Notify { sequence, .. } => (to, Some(sequence)),
+        _ => (to, None),
     };
-    let from = NodeId(from);
-    let effects = harness.indication(Arrival { from, msg }).effects();
-    effects.iter().filter_map(as_sent).collect()
+    sent(&harness.receive(NodeId(from), msg))
+        .map(summarize)
+        .collect()
 }
 
 fn receive_subscribe(
@@ -127,13 +120,12 @@ fn qos_0_notifies_once() {
 #[test]
 fn slow_subscriber_has_bounded_backlog() {
     for overflow in [Overflow::Reject, Overflow::DropOldest] {
-        let mut harness = TestHarness::new(Broker::new(BrokerSettings {
+        let mut harness = booted(Broker::new(BrokerSettings {
             prefetch: Some(1),
             max_backlog: Some(3),
             overflow,
             ..settings(QoS::AtLeastOnce, true)
         }));
-        harness.boot();
         receive_subscribe(&mut harness, 1, "a");
         let sent = [0, 1, 2, 3].map(|number| receive_publish(&mut harness, number, "a", false));
         let is_response_only = |sent: &Vec<(u32, Option<u64>)>| *sent == [(3, None)];
@@ -154,11 +146,10 @@ fn slow_subscriber_has_bounded_backlog() {
 /// A new subscriber receives the retained event of every matching topic, which can exceed its backlog limit.
 #[test]
 fn retained_events_respect_backlog_limit() {
-    let mut harness = TestHarness::new(Broker::new(BrokerSettings {
+    let mut harness = booted(Broker::new(BrokerSettings {
         max_backlog: Some(2),
         ..settings(QoS::AtLeastOnce, true)
     }));
-    harness.boot();
     for (topic, number) in ["a", "b", "c"].into_iter().zip(0..) {
         receive_publish(&mut harness, number, topic, true);
     }
@@ -219,21 +210,12 @@ fn stale_event_does_not_replace_retained_event() {
         id: id(1, 0),
         request,
     };
-    let from = NodeId(1);
-    let effects = harness
-        .indication(Arrival {
-            from,
-            msg: subscribe,
-        })
-        .effects();
-    let sent = effects.iter().find_map(|effect| match effect {
-        Effect::Request(Transmit {
-            msg: Message::Notify { event, .. },
-            ..
-        }) => Some(event.id),
+    let effects = harness.receive(NodeId(1), subscribe);
+    let notified = sent(&effects).find_map(|(_, msg)| match msg {
+        Message::Notify { event, .. } => Some(event.id),
         _ => None,
     });
-    assert_eq!(sent, Some(id(3, 1)));
+    assert_eq!(notified, Some(id(3, 1)));
 }
 
 /// Delivers one event to a client three times: the original, a duplicate, and a duplicate after a restart. Returns the
@@ -247,21 +229,16 @@ fn delivery_counts(qos: QoS) -> [(usize, usize); 3] {
     };
     let (id, topic, sequence) = (id(2, 0), Topic::from("a"), 7);
     let event = Published { id, topic };
-    let (mut harness, mut disk) = (
-        TestHarness::new(TestClient::new(settings)),
-        ReceivedEvents::default(),
-    );
-    harness.boot();
+    let mut harness = booted(TestClient::new(settings));
+    let mut disk = ReceivedEvents::default();
     [1, 2, 3].map(|delivery| {
         if delivery == 3 {
-            let (disk, incarnation) = (disk.clone(), 1);
-            harness = TestHarness::new(TestClient::new(settings));
-            harness.boot_with(Boot { disk, incarnation }).effects();
+            harness = restarted(TestClient::new(settings), disk.clone());
+            harness.effects();
         }
-        let (from, event) = (NodeId(3), event.clone());
-        let msg = Message::Notify { sequence, event };
+        let event = event.clone();
         let mut counts = (0, 0);
-        for effect in harness.indication(Arrival { from, msg }).effects() {
+        for effect in harness.receive(NodeId(3), Message::Notify { sequence, event }) {
             match effect {
                 Effect::Persist(write) => disk.apply(write),
                 Effect::Indicate(_) => counts.0 += 1,
@@ -280,31 +257,25 @@ fn qos_determines_duplicate_deliveries() {
 }
 
 fn client(max_in_flight: Option<u32>) -> TestHarness<TestClient> {
-    let mut harness = TestHarness::new(TestClient::new(ClientSettings {
+    booted(TestClient::new(ClientSettings {
         broker: NodeId(3),
         qos: QoS::AtLeastOnce,
         retry_interval: RETRY_INTERVAL,
         max_in_flight,
-    }));
-    harness.boot();
-    harness
+    }))
 }
 
 /// Acknowledges request `number` of node 0. Returns the sequence numbers of the requests that the client sends next.
 fn acknowledge(harness: &mut TestHarness<TestClient>, number: u32) -> Vec<u32> {
-    let (from, msg) = (NodeId(3), Message::Ack(id(0, number)));
-    sent_requests(harness.indication(Arrival { from, msg }).effects())
+    sent_requests(harness.receive(NodeId(3), Message::Ack(id(0, number))))
 }
 
 fn sent_requests(effects: Vec<Effect<TestClient>>) -> Vec<u32> {
-    let sequence_number = |effect: &Effect<TestClient>| match effect {
-        Effect::Request(Transmit {
-            msg: Message::Request { id, .. },
-            ..
-        }) => Some(id.seq),
+    let sequence_number = |(_, msg)| match msg {
+        Message::Request { id, .. } => Some(id.seq),
         _ => None,
     };
-    effects.iter().filter_map(sequence_number).collect()
+    sent(&effects).filter_map(sequence_number).collect()
 }
 
 fn subscribe() -> Request {

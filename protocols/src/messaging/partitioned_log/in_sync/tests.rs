@@ -8,12 +8,13 @@ use sim_core::kernel::test_harness::TestHarness;
 use sim_core::kernel::text::Text;
 
 use super::*;
+use crate::messaging::partitioned_log::tests::settings as log_settings;
 use crate::messaging::partitioned_log::{
-    BrokerSettings, CommitMode, ConsumerGroups, Generation, GroupMessage, LogChange, LogLimits,
-    LogRecord, OffsetReset, Partitioner, RebalanceProtocol, Retention,
+    BrokerSettings, CommitMode, ConsumerGroups, Generation, GroupMessage, LogChange, LogRecord,
 };
+use crate::messaging::test_support::{Receive, send, sent};
 use crate::messaging::{
-    ConfirmStatus, Durability, MessageBody, MessageId, PartitionOffset, ProducerMessage, Publish,
+    ConfirmStatus, MessageBody, MessageId, PartitionOffset, ProducerMessage, Publish,
 };
 
 type TestServer = IsrServer<FairLoss>;
@@ -24,17 +25,8 @@ const FOLLOWER: NodeId = NodeId(2);
 const CONSUMER: NodeId = NodeId(3);
 const PRODUCER: NodeId = NodeId(4);
 
-fn server(
-    me: NodeId,
-    acks: Acks,
-    min_in_sync: u32,
-    unclean_election: bool,
-) -> TestHarness<TestServer> {
-    let mut harness = TestHarness::new(IsrServer::new(settings(
-        acks,
-        min_in_sync,
-        unclean_election,
-    )));
+fn server(me: NodeId, settings: ServerSettings) -> TestHarness<TestServer> {
+    let mut harness = TestHarness::new(IsrServer::new(settings));
     harness.as_node(me, 5).boot().effects();
     harness
 }
@@ -51,32 +43,29 @@ fn settings(acks: Acks, min_insync_replicas: u32, unclean_leader_election: bool)
         flush_interval: None,
         broker: BrokerSettings {
             partitions: 1,
-            partitioner: Partitioner::ByKey,
-            idempotent: true,
-            durability: Durability::OnDisk,
             groups: ConsumerGroups {
                 count: 1,
                 first_consumer: CONSUMER,
             },
-            offset_reset: OffsetReset::Earliest,
-            commit_mode: CommitMode::AfterProcessing,
-            count_by_key: false,
-            max_poll_records: 10,
             session_timeout: SimDuration::from_secs(3),
-            rebalance: RebalanceProtocol::Eager,
-            retention: Retention::default(),
-            limits: LogLimits::default(),
+            ..log_settings(CommitMode::AfterProcessing, true)
         },
     }
 }
 
-fn leader_and_isr(epoch: u32, version: u32, leader: NodeId, in_sync: &[NodeId]) -> LeaderAndIsr {
-    LeaderAndIsr {
-        epoch,
+/// Delivers the controller's announcement that `LEADER` leads epoch 1. Returns the messages that the server sends.
+fn announce_isr(
+    harness: &mut TestHarness<TestServer>,
+    version: u32,
+    in_sync: &[NodeId],
+) -> Vec<(NodeId, Message)> {
+    let announcement = ReplicationMessage::LeaderAndIsr(LeaderAndIsr {
+        epoch: 1,
         version,
-        leader: Some((leader, 0)),
+        leader: Some((LEADER, 0)),
         in_sync: in_sync.to_vec(),
-    }
+    });
+    receive_replication(harness, CONTROLLER, announcement)
 }
 
 /// Delivers `msg` to the server and returns the unicast messages that it sends, with their receivers.
@@ -85,15 +74,7 @@ fn receive(
     from: NodeId,
     msg: Message,
 ) -> Vec<(NodeId, Message)> {
-    let sent = |effect| match effect {
-        Effect::Request(Transmit {
-            to: Group::One(to),
-            msg,
-        }) => Some((to, msg)),
-        _ => None,
-    };
-    let effects = harness.indication(Arrival { from, msg }).effects();
-    effects.into_iter().filter_map(sent).collect()
+    sent(&harness.receive(from, msg)).collect()
 }
 
 fn receive_replication(
@@ -144,10 +125,8 @@ const fn fetch(from: u64, last_epoch: u32) -> ReplicationMessage {
 
 #[test]
 fn record_is_confirmed_once_the_isr_has_it() {
-    let mut harness = server(LEADER, Acks::All, 2, false);
-    let announcement =
-        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    receive_replication(&mut harness, CONTROLLER, announcement);
+    let mut harness = server(LEADER, settings(Acks::All, 2, false));
+    announce_isr(&mut harness, 0, &[LEADER, FOLLOWER]);
     assert_eq!(receive_replication(&mut harness, FOLLOWER, fetch(0, 0)), []);
     let append = ReplicationMessage::FetchResponse {
         epoch: 1,
@@ -161,8 +140,7 @@ fn record_is_confirmed_once_the_isr_has_it() {
     let after_fetch = receive_replication(&mut harness, FOLLOWER, fetch(1, 1));
     assert_eq!(after_fetch, [accepted_confirm()]);
     // The follower drops out of the ISR, which is then smaller than `min_insync_replicas`.
-    let shrink_isr = ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 1, LEADER, &[LEADER]));
-    receive_replication(&mut harness, CONTROLLER, shrink_isr);
+    announce_isr(&mut harness, 1, &[LEADER]);
     assert_eq!(receive_publish(&mut harness), []);
     assert!(harness.marks().contains(&"not_enough_replicas"));
 }
@@ -171,10 +149,8 @@ fn record_is_confirmed_once_the_isr_has_it() {
 /// and the follower would wait for the next record.
 #[test]
 fn stale_fetch_is_ignored_unless_repeated() {
-    let mut harness = server(LEADER, Acks::All, 2, false);
-    let announcement =
-        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    receive_replication(&mut harness, CONTROLLER, announcement);
+    let mut harness = server(LEADER, settings(Acks::All, 2, false));
+    announce_isr(&mut harness, 0, &[LEADER, FOLLOWER]);
     receive_publish(&mut harness);
     receive_replication(&mut harness, FOLLOWER, fetch(1, 1));
     assert_eq!(receive_replication(&mut harness, FOLLOWER, fetch(0, 0)), []);
@@ -186,24 +162,18 @@ fn stale_fetch_is_ignored_unless_repeated() {
 
 #[test]
 fn acks_leader_confirms_immediately() {
-    let mut harness = server(LEADER, Acks::Leader, 2, false);
-    let announcement =
-        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    receive_replication(&mut harness, CONTROLLER, announcement);
+    let mut harness = server(LEADER, settings(Acks::Leader, 2, false));
+    announce_isr(&mut harness, 0, &[LEADER, FOLLOWER]);
     assert_eq!(receive_publish(&mut harness), [accepted_confirm()]);
 }
 
 /// Replicates one record, then commits its offset without a further fetch from the follower. Returns the messages that
 /// the leader sends in response to the commit.
 fn commit_offset(offset_acks: Acks) -> Vec<(NodeId, Message)> {
-    let mut harness = TestHarness::new(IsrServer::new(ServerSettings {
-        offset_acks,
-        ..settings(Acks::All, 1, false)
-    }));
-    harness.as_node(LEADER, 5).boot().effects();
-    let announcement =
-        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    receive_replication(&mut harness, CONTROLLER, announcement);
+    let mut settings = settings(Acks::All, 1, false);
+    settings.offset_acks = offset_acks;
+    let mut harness = server(LEADER, settings);
+    announce_isr(&mut harness, 0, &[LEADER, FOLLOWER]);
     let generation = Generation {
         rewinds: 0,
         incarnation: 1,
@@ -242,10 +212,8 @@ fn offset_commit_follows_offset_acks() {
 /// The follower has a record that the leader does not have.
 #[test]
 fn follower_truncates_diverged_changes() {
-    let mut harness = server(FOLLOWER, Acks::Leader, 1, false);
-    let announcement =
-        ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER, FOLLOWER]));
-    let fetches = receive_replication(&mut harness, CONTROLLER, announcement);
+    let mut harness = server(FOLLOWER, settings(Acks::Leader, 1, false));
+    let fetches = announce_isr(&mut harness, 0, &[LEADER, FOLLOWER]);
     assert_eq!(fetches, [(LEADER, Either::Right(fetch(0, 0)))]);
     let append = |from| ReplicationMessage::FetchResponse {
         epoch: 1,
@@ -304,7 +272,7 @@ fn divergence_point_follows_epoch_boundaries() {
 
 /// Shrinks the ISR to the leader alone, expires the leader's session, and returns the new leader.
 fn leader_after_failover(unclean_election: bool) -> Option<NodeId> {
-    let mut harness = server(CONTROLLER, Acks::All, 1, unclean_election);
+    let mut harness = server(CONTROLLER, settings(Acks::All, 1, unclean_election));
     let incarnation = 0;
     for broker in [LEADER, FOLLOWER] {
         receive_replication(
@@ -333,30 +301,24 @@ fn out_of_sync_broker_leads_only_after_unclean_election() {
 }
 
 fn flushing_server(me: NodeId) -> TestHarness<TestServer> {
-    let mut harness = TestHarness::new(IsrServer::new(ServerSettings {
-        flush_interval: Some(SimDuration::from_secs(1)),
-        ..settings(Acks::All, 1, false)
-    }));
-    harness.as_node(me, 5).boot().effects();
-    harness
+    let mut settings = settings(Acks::All, 1, false);
+    settings.flush_interval = Some(SimDuration::from_secs(1));
+    server(me, settings)
 }
 
 #[test]
 fn periodic_flush_confirms_before_writing() {
     let mut harness = flushing_server(LEADER);
-    let announcement = ReplicationMessage::LeaderAndIsr(leader_and_isr(1, 0, LEADER, &[LEADER]));
-    receive_replication(&mut harness, CONTROLLER, announcement);
+    announce_isr(&mut harness, 0, &[LEADER]);
     let count_writes = |effects: Vec<Effect<TestServer>>| {
         let is_write = |effect: &&Effect<TestServer>| matches!(effect, Effect::Persist(_));
         effects.iter().filter(is_write).count()
     };
     let (id, publish) = (ID, Publish::with_key("ann"));
     let msg = Either::Left(Either::Left(ProducerMessage::Publish { id, publish }));
-    let from = PRODUCER;
-    let effects = harness.indication(Arrival { from, msg }).effects();
-    let (to, msg) = accepted_confirm();
-    let confirm = Effect::Request(Transmit { to: to.into(), msg });
-    assert!(effects.contains(&confirm));
+    let effects = harness.receive(PRODUCER, msg);
+    let (to, confirm) = accepted_confirm();
+    assert!(effects.contains(&send(to, confirm)));
     assert_eq!(count_writes(effects), 0);
     assert_eq!(count_writes(harness.timer(ServerTimer::Flush).effects()), 1);
     assert_eq!(count_writes(harness.timer(ServerTimer::Flush).effects()), 0);
@@ -384,6 +346,6 @@ fn restarted_leader_is_reelected_only_with_synchronous_writes() {
         leader_after_restart(flushing_server(CONTROLLER)),
         Some(FOLLOWER)
     );
-    let synchronous = server(CONTROLLER, Acks::All, 1, false);
+    let synchronous = server(CONTROLLER, settings(Acks::All, 1, false));
     assert_eq!(leader_after_restart(synchronous), Some(LEADER));
 }

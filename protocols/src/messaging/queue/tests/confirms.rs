@@ -79,11 +79,7 @@ fn two_missed_heartbeats_requeue_all_unacked_messages() {
             "the broker should send two heartbeats and restart the timer"
         );
         assert_eq!(
-            receive(
-                &mut harness,
-                2,
-                Either::Right(ConsumerMessage::HeartbeatAck(0))
-            ),
+            harness.receive(NodeId(2), Either::Right(ConsumerMessage::HeartbeatAck(0))),
             []
         );
     }
@@ -96,12 +92,8 @@ fn two_missed_heartbeats_requeue_all_unacked_messages() {
         [],
         "the other consumer is at its prefetch limit"
     );
-    assert_eq!(deliveries(&receive(&mut harness, 2, ack(1))), [(2, 0, 2)]);
-    let on_recovery = receive(
-        &mut harness,
-        1,
-        Either::Right(ConsumerMessage::HeartbeatAck(1)),
-    );
+    assert_eq!(deliveries(&harness.receive(NodeId(2), ack(1))), [(2, 0, 2)]);
+    let on_recovery = harness.receive(NodeId(1), Either::Right(ConsumerMessage::HeartbeatAck(1)));
     assert_eq!(deliveries(&on_recovery), [(1, 2, 2)]);
 }
 
@@ -120,8 +112,8 @@ fn confirm_points(confirm_mode: ConfirmMode, transient: bool) -> [bool; 3] {
     let received = Either::Right(ConsumerMessage::Received { offset, id });
     [
         is_confirmed(receive_publish(&mut harness, 0, publish(""))),
-        is_confirmed(receive(&mut harness, 1, received)),
-        is_confirmed(receive(&mut harness, 1, ack(0))),
+        is_confirmed(harness.receive(NodeId(1), received)),
+        is_confirmed(harness.receive(NodeId(1), ack(0))),
     ]
 }
 
@@ -164,7 +156,7 @@ fn receive_mirror_message(
     from: u32,
     msg: MirrorMessage,
 ) -> Vec<Effect<TestBroker>> {
-    receive(harness, from, Either::Right(ConsumerMessage::Mirror(msg)))
+    harness.receive(NodeId(from), Either::Right(ConsumerMessage::Mirror(msg)))
 }
 
 #[test]
@@ -192,8 +184,7 @@ fn mirror_takes_over_after_three_missed_pings() {
     let on_stale_change =
         receive_mirror_message(&mut mirror, 0, MirrorMessage::Replicate { number, change });
     let msg = Either::Right(ConsumerMessage::Mirror(MirrorMessage::TakenOver));
-    let to = Group::One(NodeId(0));
-    assert_eq!(on_stale_change, [Effect::Request(Transmit { to, msg })]);
+    assert_eq!(on_stale_change, [send(NodeId(0), msg)]);
 }
 
 /// The queue has capacity for only two of the three messages in the batch, unless it drops an older message.
@@ -211,7 +202,7 @@ fn batch_is_accepted_atomically() {
         let messages = (2..5).map(|number| (id(number), publish(""))).collect();
         let id = id(2);
         let batch = Either::Left(ProducerMessage::Batch { id, messages });
-        let effects = receive(&mut harness, PRODUCER.0, batch);
+        let effects = harness.receive(PRODUCER, batch);
         (
             confirm_status(&effects),
             removals(&effects),
@@ -231,12 +222,11 @@ fn prepared_event_reserves_capacity_and_is_not_delivered() {
     let receive_step = |harness: &mut TestHarness<TestBroker>, number, step| {
         let id = id(number);
         let msg = Either::Left(ProducerMessage::Transaction { id, step });
-        receive(harness, PRODUCER.0, msg)
+        harness.receive(PRODUCER, msg)
     };
     let send_step = |step| {
         let msg = Either::Left(ProducerMessage::Transaction { id: id(0), step });
-        let to = PRODUCER.into();
-        Effect::Request(Transmit { to, msg })
+        send(PRODUCER, msg)
     };
     let mut settings = settings();
     settings.limit = message_limit(1);

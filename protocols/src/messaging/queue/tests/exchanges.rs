@@ -69,9 +69,8 @@ fn each_bound_queue_gets_a_copy() {
         (1, Some(ConfirmStatus::Accepted))
     );
     let (offset, id) = (0, id(0).in_queue(1));
-    receive(
-        &mut harness,
-        1,
+    harness.receive(
+        NodeId(1),
         Either::Right(ConsumerMessage::Ack { offset, id }),
     );
     assert_eq!(
@@ -127,9 +126,8 @@ fn dead_letters_go_to_the_configured_target() {
         let mut harness = broker(exchange_settings(Some(target)));
         receive_publish(&mut harness, 0, publish("a"));
         let (offset, id) = (0, id(0).in_queue(1));
-        let effects = receive(
-            &mut harness,
-            1,
+        let effects = harness.receive(
+            NodeId(1),
             Either::Right(ConsumerMessage::Nack { offset, id }),
         );
         assert_eq!(harness.layer.depth(), 1);
@@ -152,15 +150,14 @@ fn replay_returns_dead_letters_to_source_queue() {
     let mut harness = broker(exchange_settings(Some("c")));
     receive_publish(&mut harness, 0, publish("a"));
     let (offset, id) = (0, id(0).in_queue(1));
-    receive(
-        &mut harness,
-        1,
+    harness.receive(
+        NodeId(1),
         Either::Right(ConsumerMessage::Nack { offset, id }),
     );
     let mut request_replay = || {
         let (id, replay) = (super::id(1), Replay::for_all_groups(0));
         let replay = Either::Left(ProducerMessage::Replay { id, replay });
-        deliveries(&receive(&mut harness, PRODUCER.0, replay))
+        deliveries(&harness.receive(PRODUCER, replay))
     };
     assert_eq!(request_replay(), [(1, 0, 1)]);
     assert_eq!(
@@ -190,17 +187,15 @@ fn acknowledged_request_enqueues_a_reply() {
         offset,
         id: request,
     };
-    let on_ack = receive(&mut harness, 1, Either::Right(ack));
+    let on_ack = harness.receive(NodeId(1), Either::Right(ack));
     let queues = vec![(3, None)];
     let move_write = Effect::Persist(QueueChange::Moved { offset, queues });
     assert!(on_ack.contains(&move_write));
     let (offset, id) = (1, id(0).in_queue(3));
     let msg = Either::Left(ProducerMessage::Reply { offset, id });
-    let target = Group::One(PRODUCER);
-    assert!(on_ack.contains(&Effect::Request(Transmit { to: target, msg })));
-    receive(
-        &mut harness,
-        PRODUCER.0,
+    assert!(on_ack.contains(&send(PRODUCER, msg)));
+    harness.receive(
+        PRODUCER,
         Either::Left(ProducerMessage::ReplyAck { offset, id }),
     );
     assert_eq!(harness.layer.depth(), 0);

@@ -19,6 +19,7 @@ use super::consumer::ConsumerTimer::ProcessingDone;
 use super::*;
 use crate::coordination::atomic_commit::TransactionOutcome;
 use crate::messaging::partitioned_log::EventStyle;
+use crate::messaging::test_support::{Receive, booted, restarted, send, sent};
 use crate::messaging::{
     ConfirmStatus, Durability, MessageBody, MessageEvent, MessageId, MessageProperties,
     ProducerMessage, Publish, RemovalReason, Replay, TransactionMessage,
@@ -68,9 +69,7 @@ const fn message_limit(max: u32) -> QueueLimit {
 }
 
 fn broker(settings: BrokerSettings) -> TestHarness<TestBroker> {
-    let mut harness = TestHarness::new(Broker::new(settings));
-    harness.boot();
-    harness
+    booted(Broker::new(settings))
 }
 
 const fn id(number: u32) -> MessageId {
@@ -95,45 +94,26 @@ fn receive_publish(
     publish: Publish,
 ) -> Vec<Effect<TestBroker>> {
     let id = id(number);
-    let msg = Either::Left(ProducerMessage::Publish { id, publish });
-    harness
-        .indication(Arrival {
-            from: PRODUCER,
-            msg,
-        })
-        .effects()
-}
-
-fn receive(
-    harness: &mut TestHarness<TestBroker>,
-    from: u32,
-    msg: Message,
-) -> Vec<Effect<TestBroker>> {
-    let from = NodeId(from);
-    harness.indication(Arrival { from, msg }).effects()
+    harness.receive(
+        PRODUCER,
+        Either::Left(ProducerMessage::Publish { id, publish }),
+    )
 }
 
 /// Returns the consumer, the message's sequence number and the attempt number of each delivery in `effects`.
 fn deliveries(effects: &[Effect<TestBroker>]) -> Vec<(u32, u32, u32)> {
-    let delivery = |effect: &Effect<TestBroker>| match effect {
-        Effect::Request(Transmit {
-            to: Group::One(to),
-            msg: Either::Right(ConsumerMessage::Deliver(delivery)),
-        }) => Some((to.0, delivery.id.seq, delivery.attempt)),
+    let delivery = |(NodeId(to), msg)| match msg {
+        Either::Right(ConsumerMessage::Deliver(Delivery { id, attempt, .. })) => {
+            Some((to, id.seq, attempt))
+        }
         _ => None,
     };
-    effects.iter().filter_map(delivery).collect()
+    sent(effects).filter_map(delivery).collect()
 }
 
 fn confirm_status(effects: &[Effect<TestBroker>]) -> Option<ConfirmStatus> {
-    effects.iter().find_map(|effect| match effect {
-        Effect::Request(Transmit {
-            msg:
-                Either::Left(ProducerMessage::Confirm {
-                    status: response, ..
-                }),
-            ..
-        }) => Some(*response),
+    sent(effects).find_map(|(_, msg)| match msg {
+        Either::Left(ProducerMessage::Confirm { status, .. }) => Some(status),
         _ => None,
     })
 }
@@ -185,7 +165,7 @@ fn message_is_persisted_confirmed_and_delivered() {
         (on_duplicate.len(), confirm_status(&on_duplicate)),
         (1, Some(ConfirmStatus::Accepted))
     );
-    let on_ack = receive(&mut harness, 1, ack(0));
+    let on_ack = harness.receive(NodeId(1), ack(0));
     let removed = Effect::Persist(QueueChange::Removed(0));
     assert_eq!(
         on_ack,
@@ -200,7 +180,7 @@ fn prefetch_limits_unacked_messages() {
         .flat_map(|number| deliveries(&receive_publish(&mut harness, number, publish(""))))
         .collect();
     assert_eq!(all_deliveries, [(1, 0, 1), (2, 1, 1)]);
-    assert_eq!(deliveries(&receive(&mut harness, 2, ack(1))), [(2, 2, 1)]);
+    assert_eq!(deliveries(&harness.receive(NodeId(2), ack(1))), [(2, 2, 1)]);
 }
 
 /// A late acknowledgment still removes the message, even though another consumer holds it by then.
@@ -210,9 +190,9 @@ fn visibility_timeout_redelivers_to_another_consumer() {
     receive_publish(&mut harness, 0, publish(""));
     let on_timeout = harness.timer(BrokerTimer::VisibilityTimeout(0)).effects();
     assert_eq!(deliveries(&on_timeout), [(2, 0, 2)]);
-    let on_late_ack = receive(&mut harness, 1, ack(0));
+    let on_late_ack = harness.receive(NodeId(1), ack(0));
     assert_eq!(on_late_ack, [Effect::Persist(QueueChange::Removed(0))]);
-    let on_ack = receive(&mut harness, 2, ack(0));
+    let on_ack = harness.receive(NodeId(2), ack(0));
     assert_eq!(on_ack, [Effect::Disarm(BrokerTimer::VisibilityTimeout(0))]);
 }
 
@@ -220,25 +200,25 @@ fn visibility_timeout_redelivers_to_another_consumer() {
 fn message_is_dead_lettered_after_max_attempts() {
     let mut harness = broker(settings());
     receive_publish(&mut harness, 0, publish(""));
-    let first = receive(&mut harness, 1, nack(0));
+    let first = harness.receive(NodeId(1), nack(0));
     assert_eq!(deliveries(&first), [(2, 0, 2)]);
     assert_eq!(
-        receive(&mut harness, 1, nack(0)),
+        harness.receive(NodeId(1), nack(0)),
         [],
         "the consumer no longer holds the message"
     );
-    let on_last_nack = receive(&mut harness, 2, nack(0));
+    let on_last_nack = harness.receive(NodeId(2), nack(0));
     assert_eq!(removals(&on_last_nack), [(0, RemovalReason::DeadLettered)]);
     assert!(on_last_nack.contains(&Effect::Persist(QueueChange::DeadLettered(0))));
     let (id, replay) = (id(1), Replay::for_all_groups(0));
     let msg = Either::Left(ProducerMessage::Replay { id, replay });
-    let on_replay = receive(&mut harness, PRODUCER.0, msg.clone());
+    let on_replay = harness.receive(PRODUCER, msg.clone());
     assert_eq!(
         deliveries(&on_replay),
         [(1, 0, 1)],
         "the attempt count is reset"
     );
-    assert_eq!(deliveries(&receive(&mut harness, PRODUCER.0, msg)), []);
+    assert_eq!(deliveries(&harness.receive(PRODUCER, msg)), []);
 }
 
 /// Replayed dead letters count as new messages: they get a new TTL and are subject to the queue limit.
@@ -253,7 +233,7 @@ fn replay_requeues_dead_letters_up_to_capacity() {
     });
     for number in 0..3 {
         receive_publish(&mut harness, number, publish(""));
-        receive(&mut harness, 1, nack(number));
+        harness.receive(NodeId(1), nack(number));
     }
     harness.advance(SimDuration::from_millis(600));
     receive_publish(&mut harness, 3, publish(""));
@@ -261,7 +241,7 @@ fn replay_requeues_dead_letters_up_to_capacity() {
     harness.advance(SimDuration::from_millis(300));
     let (id, replay) = (id(5), Replay::for_all_groups(0));
     let msg = Either::Left(ProducerMessage::Replay { id, replay });
-    receive(&mut harness, PRODUCER.0, msg);
+    harness.receive(PRODUCER, msg);
     assert_eq!(
         harness.layer.depth(),
         3,
@@ -285,7 +265,7 @@ fn ack_with_mismatched_id_is_ignored() {
         ConsumerMessage::Ack { offset, id },
         ConsumerMessage::Nack { offset, id },
     ] {
-        assert_eq!(receive(&mut harness, 1, Either::Right(response)), []);
+        assert_eq!(harness.receive(NodeId(1), Either::Right(response)), []);
     }
     let on_timeout = harness.timer(BrokerTimer::VisibilityTimeout(0)).effects();
     assert_eq!(deliveries(&on_timeout), [(2, 5, 2)]);
@@ -302,8 +282,8 @@ fn messages_with_same_key_are_delivered_in_order() {
         .flat_map(|(key, number)| deliveries(&receive_publish(&mut harness, number, publish(key))))
         .collect();
     assert_eq!(all_deliveries, [(1, 0, 1), (2, 2, 1)]);
-    assert_eq!(deliveries(&receive(&mut harness, 2, ack(2))), []);
-    assert_eq!(deliveries(&receive(&mut harness, 1, ack(0))), [(1, 1, 1)]);
+    assert_eq!(deliveries(&harness.receive(NodeId(2), ack(2))), []);
+    assert_eq!(deliveries(&harness.receive(NodeId(1), ack(0))), [(1, 1, 1)]);
 }
 
 #[test]
@@ -399,7 +379,7 @@ fn higher_priority_is_delivered_first() {
         };
         receive_publish(&mut harness, number, publish);
     }
-    assert_eq!(deliveries(&receive(&mut harness, 1, ack(0))), [(1, 2, 1)]);
+    assert_eq!(deliveries(&harness.receive(NodeId(1), ack(0))), [(1, 2, 1)]);
 }
 
 /// After a restart, the broker redelivers unacknowledged messages, because it does not know whether they were
@@ -413,9 +393,7 @@ fn durable_queue_survives_a_crash() {
             disk.apply(change);
         }
     }
-    let incarnation = 1;
-    let mut harness = TestHarness::new(TestBroker::new(settings()));
-    let effects = harness.boot_with(Boot { disk, incarnation }).effects();
+    let effects = restarted(TestBroker::new(settings()), disk).effects();
     assert_eq!(deliveries(&effects), [(1, 0, 1)]);
     let volatile = BrokerSettings {
         durability: Durability::InMemory,
@@ -479,8 +457,16 @@ fn processed_effect(number: u32) -> Effect<TestConsumer> {
 }
 
 fn ack_effect(number: u32) -> Effect<TestConsumer> {
-    let (to, msg) = (Group::One(NodeId(0)), ack(number));
-    Effect::Request(Transmit { to, msg })
+    send(NodeId(0), ack(number))
+}
+
+/// Waits for one processing time, then fires the processing timer of message `number` and returns the effects.
+fn finish_processing(
+    harness: &mut TestHarness<TestConsumer>,
+    number: u32,
+) -> Vec<Effect<TestConsumer>> {
+    harness.advance(PROCESSING_TIME);
+    harness.timer(ProcessingDone(id(number))).effects()
 }
 
 #[test]
@@ -504,10 +490,7 @@ fn consumer_follows_its_ack_mode() {
         harness.indication(deliver(0, 0, 7)).effects(),
         [ack_effect(7), work]
     );
-    let on_completion = harness
-        .advance(PROCESSING_TIME)
-        .timer(ProcessingDone(id(7)))
-        .effects();
+    let on_completion = finish_processing(&mut harness, 7);
     assert_eq!(on_completion, [processed_effect(7)]);
 }
 
@@ -545,10 +528,7 @@ fn redelivery_during_processing_is_processed_once() {
     harness.boot().choices(&[20_000]);
     harness.indication(deliver(0, 0, 7)).effects();
     assert_eq!(harness.indication(deliver(0, 1, 7)).effects(), []);
-    let on_completion = harness
-        .advance(PROCESSING_TIME)
-        .timer(ProcessingDone(id(7)))
-        .effects();
+    let on_completion = finish_processing(&mut harness, 7);
     assert_eq!(on_completion, [processed_effect(7), ack_effect(7)]);
     assert_eq!(harness.timer(ProcessingDone(id(7))).effects(), []);
 }
@@ -565,10 +545,7 @@ fn broker_restart_clears_consumer_buffer() {
         [],
         "the delivery is from an earlier broker incarnation"
     );
-    let on_completion = harness
-        .advance(PROCESSING_TIME)
-        .timer(ProcessingDone(id(7)))
-        .effects();
+    let on_completion = finish_processing(&mut harness, 7);
     assert_eq!(on_completion, [processed_effect(7), ack_effect(7)]);
 }
 
@@ -579,19 +556,14 @@ fn inbox_deduplicates_after_restart() {
         .boot()
         .choices(&[20_000])
         .indication(deliver(0, 0, 7));
-    let mut effects = harness
-        .advance(PROCESSING_TIME)
-        .timer(ProcessingDone(id(7)))
-        .effects();
+    let mut effects = finish_processing(&mut harness, 7);
     let Some(Effect::Persist(entry)) = effects.drain(1..2).next() else {
         panic!("expected the inbox write before the indication");
     };
     let mut disk = Inbox::default();
     disk.apply(entry);
-    let incarnation = 1;
-    let mut harness = TestHarness::new(consumer(AckMode::AfterProcessing, true));
-    let indications = harness.boot_with(Boot { disk, incarnation }).effects();
-    assert_eq!(indications, [processed_effect(7)]);
+    let mut harness = restarted(consumer(AckMode::AfterProcessing, true), disk);
+    assert_eq!(harness.effects(), [processed_effect(7)]);
     assert_eq!(
         harness.indication(deliver(0, 1, 7)).effects(),
         [ack_effect(7)]
@@ -630,35 +602,23 @@ fn old_release_does_not_process_new_version() {
 
 #[test]
 fn consumer_fetches_details_of_thin_event() {
-    let mut harness = TestHarness::new(TestConsumer::new(ConsumerSettings {
+    let mut harness = booted(TestConsumer::new(ConsumerSettings {
         processing_time: None,
         events: EventStyle::Thin,
         ..consumer_settings(AckMode::AfterProcessing, false)
     }));
-    harness.boot();
     let on_thin_event = harness.indication(deliver(0, 0, 7)).effects();
-    let (to, msg) = (
-        PRODUCER.into(),
-        Either::Left(ProducerMessage::DetailsRequest(id(7))),
-    );
-    assert_eq!(on_thin_event[0], Effect::Request(Transmit { to, msg }));
+    let request = Either::Left(ProducerMessage::DetailsRequest(id(7)));
+    assert_eq!(on_thin_event[0], send(PRODUCER, request));
     let details = Either::Left(ProducerMessage::DetailsResponse(id(7), MessageBody(0)));
-    let effects = receive_from_producer(&mut harness, details.clone());
+    let effects = harness.receive(PRODUCER, details.clone());
     assert!(matches!(
         effects[0],
         Effect::Indicate(MessageEvent::Processed { .. })
     ));
     assert_eq!(
-        receive_from_producer(&mut harness, details),
+        harness.receive(PRODUCER, details),
         [],
         "a duplicate response is ignored"
     );
-}
-
-fn receive_from_producer(
-    harness: &mut TestHarness<TestConsumer>,
-    msg: Message,
-) -> Vec<Effect<TestConsumer>> {
-    let from = PRODUCER;
-    harness.indication(Arrival { from, msg }).effects()
 }

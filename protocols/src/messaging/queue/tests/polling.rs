@@ -17,19 +17,16 @@ fn receive_poll(
     from: u32,
     number: u32,
 ) -> Vec<Effect<TestBroker>> {
-    receive(
-        harness,
-        from,
-        Either::Right(ConsumerMessage::Poll {
-            incarnation: 0,
-            number,
-        }),
-    )
+    let incarnation = 0;
+    let poll = ConsumerMessage::Poll {
+        incarnation,
+        number,
+    };
+    harness.receive(NodeId(from), Either::Right(poll))
 }
 
 fn send_effect(to: u32, msg: ConsumerMessage) -> Effect<TestBroker> {
-    let (to, msg) = (Group::One(NodeId(to)), Either::Right(msg));
-    Effect::Request(Transmit { to, msg })
+    send(NodeId(to), Either::Right(msg))
 }
 
 #[test]
@@ -84,7 +81,7 @@ fn denied_consumer_stops_polling() {
     assert_eq!(receive_poll(&mut harness, 2, 0), rejection);
     let mut harness = TestHarness::new(polling_consumer());
     harness.boot().effects();
-    let forbidden = receive_from_broker(&mut harness, ConsumerMessage::Forbidden);
+    let forbidden = harness.receive(NodeId(0), Either::Right(ConsumerMessage::Forbidden));
     assert_eq!(forbidden, [Effect::Disarm(Poll)]);
 }
 
@@ -95,27 +92,10 @@ const POLLING: PollSettings = PollSettings {
 
 fn polling_consumer() -> TestConsumer {
     Consumer::new(ConsumerSettings {
-        broker: NodeId(0),
-        mirror: None,
-        receipts: false,
-        ack_mode: AckMode::AfterProcessing,
         prefetch: None,
-        processing_time: Delay::Fixed(PROCESSING_TIME).sampler().ok(),
-        failure_probability: Probability::NEVER,
-        inbox: false,
-        unknown_version: None,
-        events: EventStyle::Fat,
         polling: Some(POLLING),
-        fields: FieldPolicy::default(),
+        ..consumer_settings(AckMode::AfterProcessing, false)
     })
-}
-
-fn receive_from_broker(
-    harness: &mut TestHarness<TestConsumer>,
-    msg: ConsumerMessage,
-) -> Vec<Effect<TestConsumer>> {
-    let (from, msg) = (NodeId(0), Either::Right(msg));
-    harness.indication(Arrival { from, msg }).effects()
 }
 
 fn poll_effects(number: u32) -> [Effect<TestConsumer>; 2] {
@@ -123,9 +103,8 @@ fn poll_effects(number: u32) -> [Effect<TestConsumer>; 2] {
         incarnation: 0,
         number,
     });
-    let to = Group::One(NodeId(0));
     [
-        Effect::Request(Transmit { to, msg }),
+        send(NodeId(0), msg),
         Effect::Arm(Poll, POLLING.retry_interval),
     ]
 }
@@ -135,16 +114,13 @@ fn consumer_polls_when_idle() {
     let mut harness = TestHarness::new(polling_consumer());
     let on_boot = harness.boot().choices(&[20_000]).effects();
     assert_eq!(on_boot, poll_effects(0));
-    let empty = receive_from_broker(&mut harness, ConsumerMessage::Empty);
+    let empty = harness.receive(NodeId(0), Either::Right(ConsumerMessage::Empty));
     assert_eq!(empty, [Effect::Arm(Poll, POLLING.interval)]);
     assert_eq!(harness.timer(Poll).effects(), poll_effects(1));
     let on_delivery = harness.indication(deliver(0, 0, 7)).effects();
     let processing_timer = Effect::Arm(ProcessingDone(id(7)), PROCESSING_TIME);
     assert_eq!(on_delivery, [Effect::Disarm(Poll), processing_timer]);
-    let on_completion = harness
-        .advance(PROCESSING_TIME)
-        .timer(ProcessingDone(id(7)))
-        .effects();
+    let on_completion = finish_processing(&mut harness, 7);
     assert_eq!(on_completion[..2], [processed_effect(7), ack_effect(7)]);
     assert_eq!(on_completion[2..], poll_effects(2));
 }
