@@ -204,13 +204,13 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         let requests = requests.map(|(id, request)| (id, MessagingRequest::Publish(request)));
         let recovered_requests: BTreeMap<MessageId, MessagingRequest> =
             events.chain(requests).collect();
-        for (id, demand) in recovered_requests {
-            self.enqueue(id, demand, fx);
+        for (id, request) in recovered_requests {
+            self.enqueue(id, request, fx);
         }
         self.send_pending(fx);
     }
 
-    fn on_request(&mut self, demand: MessagingRequest, fx: &mut impl Effects<Self>) {
+    fn on_request(&mut self, request: MessagingRequest, fx: &mut impl Effects<Self>) {
         let producer = ProducerId {
             node: fx.me(),
             incarnation: self.incarnation,
@@ -221,10 +221,10 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         let id = MessageId { producer, seq };
         // Report the ID before the write. If the producer crashes after the write, its next incarnation publishes the
         // event with this ID.
-        if !matches!(demand, MessagingRequest::Replay(_)) {
+        if !matches!(request, MessagingRequest::Replay(_)) {
             fx.indicate(MessageEvent::Published(id));
         }
-        if let MessagingRequest::Change(event) = &demand {
+        if let MessagingRequest::Change(event) = &request {
             fx.indicate(MessageEvent::Announced(id));
             match self.settings.strategy {
                 PublishStrategy::Outbox => Self::commit_change(id, Some(event.clone()), fx),
@@ -236,17 +236,17 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
                 }
             }
         }
-        if let MessagingRequest::Publish(request) = &demand
-            && request.reply_to().is_some()
+        if let MessagingRequest::Publish(publish) = &request
+            && publish.reply_to().is_some()
         {
             self.awaiting_reply.insert(id);
             if self.settings.persist_requests {
-                let request = request.clone();
+                let request = publish.clone();
                 fx.persist(OutboxWrite::Requested { id, request });
             }
             fx.indicate(MessageEvent::Requested(id));
         }
-        self.enqueue(id, demand, fx);
+        self.enqueue(id, request, fx);
         self.send_pending(fx);
     }
 
