@@ -1,7 +1,8 @@
-//! The `#[payload]` attribute, which implements all traits that a payload needs. The `stormglass` prelude re-exports
-//! it.
+//! The `#[payload]` attribute, which implements all traits that a payload needs, and `#[derive(Settings)]`, which
+//! declares a protocol's parameters and marks. The `stormglass` prelude re-exports both.
 
 mod payload;
+mod settings;
 
 use payload::Dependencies;
 use proc_macro::TokenStream;
@@ -31,4 +32,63 @@ pub fn stormglass_payload(args: TokenStream, item: TokenStream) -> TokenStream {
 #[proc_macro_attribute]
 pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
     payload::expand(args.into(), item.into(), Dependencies::Direct).into()
+}
+
+/// Declares the scenario parameters and the marks of a protocol.
+///
+/// Each field of a struct is a parameter, and the first paragraph of its docstring is the help text. An `Option` may be
+/// omitted, and a `Vec` is a list that is empty by default. Any other parameter without a default is required.
+///
+/// ```ignore
+/// #[derive(Clone, Debug, Settings)]
+/// #[marks(retried = "a node retransmitted a request")]
+/// struct PingSettings {
+///     /// Retransmission timeout.
+///     #[setting(name = "retry", default = "500ms", positive, vary = ["100ms", "1s"])]
+///     retry_interval: SimDuration,
+///     /// Maximum number of retries. Default: unlimited.
+///     #[setting(range = 0..=100)]
+///     retries: Option<u32>,
+/// }
+/// ```
+///
+/// | `#[setting(..)]` on a field | Meaning |
+/// | --- | --- |
+/// | `name = "retry"` | The keyword, if it differs from the field's name. |
+/// | `default = "500ms"` | The default, written as in a scenario. For a scalar, `{ expression }` computes it. |
+/// | `range = 1..=20` | The range of a number. |
+/// | `positive` | The duration must not be zero. |
+/// | `size` | The `u64` is a size with a unit, such as `"2KiB"`. |
+/// | `options = [A, B]` | The accepted variants of an enum, if not all. |
+/// | `vary = [1, 2]` | The values that `check --vary-settings` may choose. |
+/// | `forfeits = &["name"]` | The properties that those values can violate by design. |
+/// | `flatten` | The parameters of the field's type are read as if they were declared here. |
+/// | `value = expression` | The field is computed and is not a parameter. |
+/// | `from = Type, map = expression` | The parameter is read as `Type` (default: the field's type), then converted. |
+/// | `when = condition, otherwise = expression` | The parameter exists only if the condition holds. |
+/// | `fields = expression` | The expression reads the nested struct, for example with `read_with`. |
+///
+/// An expression can use `reader` and the earlier fields. In `map`, the field's own name is the unconverted value.
+///
+/// | On a struct | Meaning |
+/// | --- | --- |
+/// | `#[marks(name = "description", MARK, ..MARKS)]` | The marks: new ones, shared constants and shared slices. |
+/// | `#[settings(validate = path)]` | A `fn(&mut Self, &dyn Reader)` that checks the fields against each other. |
+/// | `#[settings(context = name: Type = expression)]` | A variable for expressions, which `read_with` can override. |
+///
+/// An enum with this derive is a parameter type whose options are its variants. Named fields of a variant are
+/// parameters, and unnamed fields are flattened. A variant accepts `#[setting(name = "..", positional)]`.
+///
+/// | On an enum without fields | Meaning |
+/// | --- | --- |
+/// | `#[settings(example = "protocol: Raft(bug: ..)")]` | `stormglass explain` shows the docstring of each variant. |
+/// | `#[settings(flag)]` | The variants `On` and `Off` are written `true` and `false`. |
+///
+/// The generated code needs `sim_core` in scope. The `stormglass` prelude provides it.
+#[proc_macro_derive(Settings, attributes(marks, setting, settings))]
+pub fn derive_settings(item: TokenStream) -> TokenStream {
+    let expanded = syn::parse(item).and_then(|input| settings::expand(&input));
+    expanded
+        .unwrap_or_else(syn::Error::into_compile_error)
+        .into()
 }

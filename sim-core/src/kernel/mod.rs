@@ -17,9 +17,11 @@ pub mod overlay;
 pub mod port;
 pub mod property;
 pub mod protocol;
+pub mod protocol_spec;
 pub mod random;
 pub mod receivers;
 pub mod roles;
+pub mod settings;
 pub mod stack;
 pub mod summary;
 pub mod test_harness;
@@ -61,8 +63,13 @@ pub mod prelude {
         Payload, Perfect, Port, Req, Silent, Stubborn, Transmit,
     };
     pub use super::protocol::{Effect, Effects, Emit, Event, Node, Protocol};
+    pub use super::protocol_spec::{
+        FaultFamily, FaultTolerance, Layers, MessageComplexity, MessageCost, ProtocolInfo,
+        ProtocolSpec, Template,
+    };
     pub use super::random::Probability;
     pub use super::roles::EitherPort;
+    pub use super::settings::{ErrorKind, MarkInfo, Reader};
     pub use super::stack::Stack;
     pub use super::time::{LocalTime, SimDuration};
 }
