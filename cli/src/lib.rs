@@ -50,22 +50,21 @@ pub use {builtin::builtin_registry, protocols};
 /// Imports for a module that implements a protocol and its specification.
 pub mod prelude {
     pub use crate::payload;
-    #[doc(hidden)] // The code that `#[display(..)]` generates needs this name in scope.
-    pub use derive_more;
+    pub use macros::Settings;
     pub use scenarios::format::{
-        FaultTolerance, Fields, MarkInfo, MessageComplexity, MessageCost, ProtocolInfo,
-    };
-    pub use scenarios::format::{
-        constructor, delay_distribution, flag, integer, list, node, nodes, number, one_of,
+        Fields, constructor, delay_distribution, flag, integer, list, node, nodes, number, one_of,
         one_of_named, positive_time, probability, signed_integer, signed_time, size, structure,
         text, time,
     };
     pub use scenarios::port_spec::{MetricSpec, PortSpec, PropertySpec};
-    pub use scenarios::protocol_spec::ProtocolSpec;
     pub use scenarios::registry::Registry;
     pub use serde::{Deserialize, Serialize};
     pub use sim_core::kernel::prelude::*;
+    pub use sim_core::kernel::settings::Settings;
     pub use sim_core::kernel::text::Text;
+    #[doc(hidden)]
+    // The code that `#[display(..)]` and `#[derive(Settings)]` generate needs these names in scope.
+    pub use {derive_more, sim_core};
 }
 
 /// Additional imports for a module that implements properties, metrics or invariants.

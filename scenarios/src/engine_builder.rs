@@ -21,7 +21,7 @@ use spec::byzantine::{Byzantine, ByzantineBehavior};
 use spec::link::{AnyLink, Keyring, LinkConfig, Ttl};
 
 use crate::port_spec::{PortSpec, property_specs};
-use crate::protocol_spec::ProtocolSpec;
+use crate::protocol_spec::RunnableSpec;
 
 /// A function that returns the keyring of each node.
 pub type Keys = Rc<dyn Fn(NodeId) -> Keyring>;
@@ -144,7 +144,7 @@ pub type SharedHistory = Rc<RefCell<Vec<RecordedObservation>>>;
 
 /// Stacks a protocol's layers on the links and attaches the workload and checkers. Byzantine behavior is injected above
 /// the links, because a Byzantine node holds its own keys.
-pub(crate) fn assemble_engine<'s, R: ProtocolSpec>(
+pub(crate) fn assemble_engine<'s, R: RunnableSpec>(
     spec: &R,
     requests: &[Req<R::Port>],
     mut experiment: Experiment,

@@ -27,4 +27,4 @@ pub mod sweep;
 mod syntax;
 pub mod testing;
 
-pub use ports::{Services, parse_header_filters, parse_message_body};
+pub use spec::rpc::Services;

@@ -20,7 +20,7 @@ use crate::format::{
 };
 use crate::library::LibraryFile;
 use crate::port_spec::{PortSpec, property_specs};
-use crate::protocol_spec::{LinkRequirement, ProtocolSpec};
+use crate::protocol_spec::{LinkRequirement, ProtocolSpec, RunnableSpec};
 use crate::{marks, metrics};
 
 /// The protocols that scenarios can use.
@@ -49,7 +49,7 @@ impl Registry {
     /// # Panics
     /// Panics if a port metric has the same name as a common metric, or if two properties have the same name.
     #[must_use]
-    pub fn with<R: ProtocolSpec>(mut self) -> Registry {
+    pub fn with<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(mut self) -> Registry {
         let entry = &SpecEntry::<R>(PhantomData);
         assert_unambiguous(entry);
         self.entries.push(entry);
@@ -121,7 +121,7 @@ fn assert_unambiguous(entry: &dyn RegistryEntry) {
 /// The registry entry for a [`ProtocolSpec`].
 struct SpecEntry<R>(PhantomData<fn() -> R>);
 
-impl<R: ProtocolSpec> RegistryEntry for SpecEntry<R> {
+impl<R: RunnableSpec> RegistryEntry for SpecEntry<R> {
     fn info(&self) -> &ProtocolInfo {
         &R::INFO
     }
@@ -160,15 +160,15 @@ impl<R: ProtocolSpec> RegistryEntry for SpecEntry<R> {
 
 /// A configured protocol and the requests of its workload.
 #[derive(Debug)]
-struct ConfiguredSpec<R: ProtocolSpec> {
+struct ConfiguredSpec<R: RunnableSpec> {
     spec: R,
     requests: Vec<Req<R::Port>>,
 }
 
 /// Returns a protocol's properties: those of its port, then the invariants of its layers. A layer that appears twice
 /// contributes its invariants once.
-fn properties<R: ProtocolSpec>() -> Vec<PropertyAbout> {
-    fn invariants<R: ProtocolSpec, P: Protocol>(_: fn(R, NodeId) -> P) -> Vec<Invariant> {
+fn properties<R: RunnableSpec>() -> Vec<PropertyAbout> {
+    fn invariants<R: RunnableSpec, P: Protocol>(_: fn(R, NodeId) -> P) -> Vec<Invariant> {
         P::invariants()
     }
     with_invariants(port_properties::<R::Port>(), &invariants(R::layers))
@@ -191,7 +191,7 @@ fn with_invariants(mut all: Vec<PropertyAbout>, invariants: &[Invariant]) -> Vec
 }
 
 /// Returns the metrics of a protocol's port and the protocol's gauges.
-fn protocol_metrics<R: ProtocolSpec>() -> Vec<Metric> {
+fn protocol_metrics<R: RunnableSpec>() -> Vec<Metric> {
     [&port_metrics::<R::Port>()[..], R::GAUGES].concat()
 }
 
@@ -232,7 +232,7 @@ fn append_missing(mut all: Vec<&'static str>, others: Vec<&'static str>) -> Vec<
     all
 }
 
-impl<R: ProtocolSpec> ConfiguredProtocol for ConfiguredSpec<R> {
+impl<R: RunnableSpec> ConfiguredProtocol for ConfiguredSpec<R> {
     fn read_operation(&mut self, operation: &mut Fields<'_>) -> bool {
         let request = R::Port::read(operation);
         if let Some(request) = request.as_ref().filter(|_| !operation.is_describing()) {
@@ -288,7 +288,8 @@ impl<R: ProtocolSpec> ConfiguredProtocol for ConfiguredSpec<R> {
     }
 
     fn sample_operations(&self) -> &'static [Variation] {
-        self.spec.sample_operations(&self.requests)
+        let operations = self.spec.sample_operations(&self.requests);
+        operations.unwrap_or(R::Port::SAMPLE_OPERATIONS)
     }
 
     fn fault_free_only(&self) -> &'static [&'static str] {

@@ -69,7 +69,7 @@ fn crates_depend_only_on_lower_layers() {
         ("protocols", &["sim-core", "spec"]),
         ("sim-core/stats", &["sim-core"]),
         ("scenarios", &["sim-core", "spec", "stats"]),
-        ("protocols/builtin", &["sim-core", "protocols", "scenarios"]),
+        ("protocols/builtin", &["protocols", "scenarios"]),
         ("udp", &["sim-core", "spec"]),
         ("udp/cluster", &["sim-core", "spec", "scenarios", "udp"]),
         ("viz", &["sim-core", "stats"]),

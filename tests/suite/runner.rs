@@ -3,10 +3,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use protocols::broadcast::{BestEffort, Broadcast, Deliver, Multicast};
-use scenarios::format::{
-    Fields, MarkInfo, MessageComplexity, Overrides, ProtocolInfo, Sources, read,
-};
-use scenarios::protocol_spec::ProtocolSpec;
+use scenarios::format::{Overrides, Sources, read};
 use scenarios::registry::Registry;
 use scenarios::run::{AssertionStatus, Run, RunOptions, Verdict, run};
 use sim_core::kernel::prelude::*;
@@ -74,7 +71,7 @@ impl Protocol for Buggy {
 
 macro_rules! buggy {
     ($($name:ident)+) => {$(
-        #[derive(Clone, Debug)]
+        #[derive(Clone, Debug, macros::Settings)]
         struct $name;
 
         impl ProtocolSpec for $name {
@@ -85,16 +82,11 @@ macro_rules! buggy {
                 source: "",
                 layers: &["Buggy"],
             };
-            const MARKS: &'static [MarkInfo] = &[];
             type Port = Multicast<Text, BestEffort>;
             type Message = Text;
             type Links = FairLoss;
 
-            fn read(_: &mut Fields<'_>) -> Self {
-                $name
-            }
-
-            fn layers(self, _: NodeId) -> impl Protocol<Offers = Self::Port, Needs = Net<Text>> {
+            fn layers(self, _: NodeId) -> impl Layers<Self> {
                 Buggy(Bug::$name)
             }
         }

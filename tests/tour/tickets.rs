@@ -234,8 +234,10 @@ impl Protocol for TicketNode {
 }
 
 /// The protocol's scenario settings, such as `TicketDispenser(persistent: false)`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Settings)]
 pub struct TicketDispenser {
+    /// Whether the dispenser persists its counter.
+    #[setting(default = true)]
     persistent: bool,
 }
 
@@ -251,14 +253,7 @@ impl ProtocolSpec for TicketDispenser {
     type Message = Message;
     type Links = Perfect;
 
-    fn read(args: &mut Fields<'_>) -> Self {
-        let doc = "Whether the dispenser persists its counter";
-        TicketDispenser {
-            persistent: args.field("persistent", flag().or(true), doc),
-        }
-    }
-
-    fn layers(self, _: NodeId) -> impl Protocol<Offers = Tickets, Needs = Link<Message, Perfect>> {
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
         TicketNode {
             persistent: self.persistent,
             last_ticket: 0,

@@ -56,8 +56,10 @@ impl Protocol for Process {
 }
 
 /// The protocol's settings in a scenario, as in `Protocol0(relay: false)`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Settings)]
 pub struct Protocol0 {
+    /// Relay messages from other nodes.
+    #[setting(default = true)]
     relay: bool,
 }
 
@@ -73,16 +75,7 @@ impl ProtocolSpec for Protocol0 {
     type Message = Message;
     type Links = Perfect;
 
-    fn read(args: &mut Fields<'_>) -> Self {
-        Protocol0 {
-            relay: args.field("relay", flag().or(true), "Relay messages from other nodes"),
-        }
-    }
-
-    fn layers(
-        self,
-        _: NodeId,
-    ) -> impl Protocol<Offers = Self::Port, Needs = Link<Message, Perfect>> {
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
         Process {
             relays: self.relay,
             delivered: BTreeSet::new(),

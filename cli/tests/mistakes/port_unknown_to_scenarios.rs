@@ -20,7 +20,7 @@ impl Protocol for Process {
     fn on(&mut self, _: Event<Self>, _: &mut impl Effects<Self>) {}
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Settings)]
 struct Dispenser;
 
 impl ProtocolSpec for Dispenser {
@@ -29,13 +29,11 @@ impl ProtocolSpec for Dispenser {
     type Message = Text;
     type Links = Perfect;
 
-    fn read(_: &mut Fields<'_>) -> Self {
-        Dispenser
-    }
-
-    fn layers(self, _: NodeId) -> impl Protocol<Offers = Tickets, Needs = Link<Text, Perfect>> {
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
         Process
     }
 }
 
-fn main() {}
+fn main() {
+    let _ = Registry::new().with::<Dispenser>();
+}

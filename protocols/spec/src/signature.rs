@@ -25,7 +25,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::wire::encode;
 
 /// A signature scheme.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum SignatureScheme {
     /// An HMAC that substitutes for a signature in simulations.
     Symbolic,
@@ -204,6 +204,10 @@ fn hmac(key: &[u8; 32], data: &[u8]) -> [u8; 32] {
     tag.update(data);
     tag.finalize().into_bytes().into()
 }
+
+/// The trusted dealer's secret, from which signing keys are derived. The secret can be public because simulated
+/// Byzantine nodes never use it to forge signatures.
+pub const DEALER_SECRET: [u8; 32] = *b"a secret of the dealer, not kept";
 
 #[cfg(test)]
 mod tests {

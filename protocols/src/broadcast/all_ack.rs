@@ -17,11 +17,15 @@ use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast, Uniform};
 
+use super::Basic;
 use super::ack_tracker::AckTracker;
 use super::eager::DataMessage;
-use crate::detectors::{Accurate, Detector, DetectorEvent};
+use crate::detectors::{
+    Accurate, Detector, DetectorEvent, ExcludeOnTimeout, HeartbeatMessage, PROCESS_DETECTED,
+};
 
 /// The all-ack uniform reliable broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -105,6 +109,36 @@ impl<P: Payload, G: AtLeast<BestEffort>> AllAck<P, G> {
         if let Some(delivery) = self.acks.try_deliver(id, all_acked) {
             fx.indicate(delivery);
         }
+    }
+}
+
+/// The settings of `UniformAllAck`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(PROCESS_DETECTED)]
+pub struct AllAckSettings {
+    /// Period of the failure detector; a node that does not respond within it is declared crashed.
+    #[setting(name = "detect_every", default = "1s", positive, vary = ["500ms"])]
+    detection_period: SimDuration,
+}
+
+impl ProtocolSpec for AllAckSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "UniformAllAck",
+        description: "uniform reliable broadcast: deliver once all correct nodes have relayed",
+        messages: MessageComplexity::Exact(&[
+            MessageCost::new("n*(n-1)", "n*n", "2").kinds(&["Data"])
+        ]),
+        source: "CGR 3.4",
+        layers: &["AllAck", "Basic", "ExcludeOnTimeout"],
+    };
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
+    type Port = Multicast<Text, Uniform>;
+    type Message = Either<DataMessage<Text>, HeartbeatMessage>;
+    type Links = Perfect;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        let detector = ExcludeOnTimeout::new(self.detection_period);
+        AllAck::new().over(Basic::new().beside(detector))
     }
 }
 

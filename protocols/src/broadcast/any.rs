@@ -16,7 +16,7 @@ use super::eager::{DataMessage, Eager, Originator, Relaying};
 use super::majority_ack::MajorityAck;
 
 /// The broadcast algorithm that an [`AnyMulticast`] runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum MulticastKind {
     /// Best-effort broadcast: sends each message once to every process.
     BestEffort,
@@ -151,6 +151,29 @@ fn lift_effect<P: Payload, G: Guarantee, M: Algorithm<P>>(
         |_| unreachable!("{reason}"),
     )
 }
+
+impl MulticastKind {
+    /// Returns the fault tolerance of the algorithm. Only `MajorityAck` limits the number of crashes.
+    pub(super) fn fault_tolerance(self, nodes: u32) -> Option<FaultTolerance> {
+        (self == MulticastKind::MajorityAck).then(|| FaultTolerance::majority(nodes))
+    }
+}
+
+/// The display name of the configurable broadcast layer.
+pub(super) const BROADCAST_LAYER: &str = "Basic | Eager | MajorityAck";
+
+/// The costs of an ordering layer that sends no additional messages. They equal those of the underlying broadcast.
+pub(super) const COSTS: &[MessageCost] = &[
+    MessageCost::new("n*(n-1)", "n*n", "1"),
+    MessageCost::new("n-1", "n", "1").arguments("over: BestEffort"),
+    MessageCost::new("n*(n-1)", "n*n", "2").arguments("over: MajorityAck"),
+];
+
+/// The mark for a message that belongs to a broadcast protocol other than the selected one.
+pub(super) const WRONG_BROADCAST_PROTOCOL: MarkInfo = MarkInfo {
+    name: "multicast_wrong_protocol",
+    description: "a message of a different broadcast protocol arrived",
+};
 
 #[cfg(test)]
 mod tests {

@@ -13,6 +13,7 @@
 use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 
 /// The stateless best-effort broadcast layer.
@@ -44,6 +45,27 @@ impl<P: Payload, Q: AtLeast<Perfect>> Protocol for Basic<P, Q> {
             }),
             Event::Timer(never) => match never {},
         }
+    }
+}
+
+/// The settings of `BestEffortMulticast`, which has no parameters.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub struct BestEffortSettings;
+
+impl ProtocolSpec for BestEffortSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "BestEffortMulticast",
+        description: "best-effort broadcast: send to every node once",
+        messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1")]),
+        source: "CGR 3.1",
+        layers: &["Basic"],
+    };
+    type Port = Multicast<Text, BestEffort>;
+    type Message = Text;
+    type Links = Perfect;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        Basic::new()
     }
 }
 

@@ -15,8 +15,10 @@ use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 
+use super::Basic;
 use crate::seen::SeenSet;
 
 /// A payload with its message ID: the `DATA` message of the broadcast algorithms.
@@ -41,7 +43,7 @@ impl<P: Clone> DataMessage<P> {
 }
 
 /// Controls when the originator delivers its own message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum Originator {
     /// The originator delivers immediately and sends once. A broadcast takes N(N−1) messages.
     Immediate,
@@ -51,7 +53,8 @@ pub enum Originator {
 }
 
 /// Controls whether a process relays new messages. Without relaying, the layer is only best-effort.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(flag)]
 pub enum Relaying {
     /// Relaying is enabled, as in the book.
     On,
@@ -126,6 +129,44 @@ impl<P: Payload> Eager<P> {
         if self.relaying == Relaying::On {
             fx.request(Broadcast(data));
         }
+    }
+}
+
+/// The mark for a message that first arrived from a relay.
+pub(super) const DELIVERED_VIA_RELAY: MarkInfo = MarkInfo {
+    name: "delivered_via_relay",
+    description: "the first copy of a message came from a relay instead of the sender",
+};
+
+/// The settings of `EagerMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(DELIVERED_VIA_RELAY)]
+pub struct EagerSettings {
+    /// Whether a node relays a message on first receipt.
+    #[setting(name = "relay", default = true)]
+    relaying: Relaying,
+    /// Whether the sender delivers immediately and sends once, or also relays its own copy as in the textbook.
+    #[setting(default = Immediate, vary = [Textbook])]
+    originator: Originator,
+}
+
+impl ProtocolSpec for EagerSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "EagerMulticast",
+        description: "reliable broadcast: relay each message on first receipt",
+        messages: MessageComplexity::Exact(&[
+            MessageCost::new("n*(n-1)", "n*n", "1"),
+            MessageCost::new("n*n-1", "n*(n+1)", "1").arguments("originator: Textbook"),
+        ]),
+        source: "CGR 3.3",
+        layers: &["Eager", "Basic"],
+    };
+    type Port = Multicast<Text, Reliable>;
+    type Message = DataMessage<Text>;
+    type Links = Perfect;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        Eager::new(self.originator, self.relaying).over(Basic::new())
     }
 }
 

@@ -20,10 +20,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
 
-use super::eager::DataMessage;
-use crate::detectors::{Accurate, Detector, DetectorEvent};
+use super::Basic;
+use super::eager::{DELIVERED_VIA_RELAY, DataMessage};
+use crate::detectors::{
+    Accurate, Detector, DetectorEvent, ExcludeOnTimeout, HeartbeatMessage, PROCESS_DETECTED,
+};
 use crate::seen::SeenSet;
 
 /// The lazy reliable broadcast layer of one process.
@@ -121,6 +125,34 @@ impl<P: Payload, G: AtLeast<BestEffort>> Lazy<P, G> {
                 fx.request(Either::Left(Broadcast(DataMessage { id, payload })));
             }
         }
+    }
+}
+
+/// The settings of `LazyMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(PROCESS_DETECTED, DELIVERED_VIA_RELAY)]
+pub struct LazySettings {
+    /// Period of the failure detector; a node that does not respond within it is declared crashed.
+    #[setting(name = "detect_every", default = "1s", positive, vary = ["500ms"])]
+    detection_period: SimDuration,
+}
+
+impl ProtocolSpec for LazySettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "LazyMulticast",
+        description: "reliable broadcast: relay only the messages of crashed senders",
+        messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1").kinds(&["Data"])]),
+        source: "CGR 3.2",
+        layers: &["Lazy", "Basic", "ExcludeOnTimeout"],
+    };
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
+    type Port = Multicast<Text, Reliable>;
+    type Message = Either<DataMessage<Text>, HeartbeatMessage>;
+    type Links = Perfect;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        let detector = ExcludeOnTimeout::new(self.detection_period);
+        Lazy::new().over(Basic::new().beside(detector))
     }
 }
 

@@ -16,8 +16,10 @@
 use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast, Uniform};
 
+use super::Basic;
 use super::ack_tracker::AckTracker;
 use super::eager::DataMessage;
 
@@ -78,6 +80,31 @@ impl<P: Payload, G: AtLeast<BestEffort>> MajorityAck<P, G> {
         if let Some(delivery) = deliverable {
             fx.indicate(delivery);
         }
+    }
+}
+
+/// The settings of `UniformMajorityAck`, which has no parameters.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub struct MajorityAckSettings;
+
+impl ProtocolSpec for MajorityAckSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "UniformMajorityAck",
+        description: "uniform reliable broadcast: deliver once a majority has relayed",
+        messages: MessageComplexity::Exact(&[MessageCost::new("n*(n-1)", "n*n", "2")]),
+        source: "CGR 3.5",
+        layers: &["MajorityAck", "Basic"],
+    };
+    type Port = Multicast<Text, Uniform>;
+    type Message = DataMessage<Text>;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::majority(nodes))
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        MajorityAck::new().over(Basic::new())
     }
 }
 

@@ -77,15 +77,16 @@ mod lazy;
 mod majority_ack;
 pub mod order;
 
-pub use all_ack::AllAck;
+pub use all_ack::{AllAck, AllAckSettings};
 pub use any::{AnyMulticast, AnyMulticastMessage, MulticastKind};
-pub use basic::Basic;
+pub use basic::{Basic, BestEffortSettings};
 pub use byzantine::{
-    Amplification, AuthenticatedEcho, DoubleEcho, DoubleEchoMessage, EchoMessage, EchoSignature,
-    Quorums, SignedEcho, SignedEchoMessage,
+    Amplification, AuthenticatedEcho, DoubleEcho, DoubleEchoMessage, DoubleEchoSettings,
+    EchoMessage, EchoSettings, EchoSignature, Quorums, SignedEcho, SignedEchoMessage,
+    SignedEchoSettings,
 };
-pub use eager::{DataMessage, Eager, Originator, Relaying};
+pub use eager::{DataMessage, Eager, EagerSettings, Originator, Relaying};
 pub use ip::IpMulticast;
-pub use lazy::Lazy;
-pub use majority_ack::MajorityAck;
+pub use lazy::{Lazy, LazySettings};
+pub use majority_ack::{MajorityAck, MajorityAckSettings};
 pub use spec::multicast::*;

@@ -3,4 +3,4 @@
 mod timestamping;
 
 pub use spec::clock::*;
-pub use timestamping::Timestamping;
+pub use timestamping::{ClockedSettings, Timestamping};

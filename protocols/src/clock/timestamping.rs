@@ -14,10 +14,11 @@
 use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::clock::{Clocked, Indication, Timed};
 
-use super::Clock;
-use crate::broadcast::{Broadcast, Deliver, Multicast};
+use super::{AnyClock, AnyTime, Clock, ClockKind};
+use crate::broadcast::{Basic, BestEffort, Broadcast, Deliver, Multicast};
 
 /// The timestamping layer of one process.
 ///
@@ -85,6 +86,32 @@ impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
             timestamp,
             sent_at: sent,
         });
+    }
+}
+
+/// The settings of `ClockedMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(timestamp_rejected = "a message had an invalid timestamp")]
+pub struct ClockedSettings {
+    /// Clock that timestamps events: Lamport, vector, matrix, hybrid logical or wall clock.
+    #[setting(default = Vector, vary = [Matrix])]
+    clock: ClockKind,
+}
+
+impl ProtocolSpec for ClockedSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "ClockedMulticast",
+        description: "best-effort broadcast with logical clock timestamps",
+        messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1")]),
+        source: "Lamport 1978; Fidge 1988, Mattern 1989; Kulkarni et al. 2014",
+        layers: &["Timestamping", "Basic"],
+    };
+    type Port = Clocked<Text, AnyTime, BestEffort>;
+    type Message = Timed<Text, AnyTime>;
+    type Links = Perfect;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        Timestamping::new(AnyClock::new(self.clock)).over(Basic::new())
     }
 }
 

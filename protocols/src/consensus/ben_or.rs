@@ -22,12 +22,19 @@ use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::consensus::{Bit, Consensus, Decide, Propose, Randomized};
 
+use crate::MAX_COUNT;
+
 /// Settings for Ben-Or's algorithm. All processes must use the same values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[marks(
+    coin_tossed = "a node saw no majority and flipped a coin",
+    consensus_message_rejected = "a node received an unexpected message"
+)]
 pub struct Settings {
-    /// Number of crashes to tolerate (f). Each phase waits for n − f messages. `None` means the largest f with n > 2f.
+    /// Number of crashes to tolerate; a node waits for n-f messages. Default: the largest f with n > 2*f.
+    #[setting(name = "f", range = 0..=MAX_COUNT)]
     pub max_faulty: Option<u32>,
-    /// Deliberate bug to enable, if any.
+    /// Bug to plant in the protocol.
     pub bug: Option<Bug>,
 }
 
@@ -40,10 +47,10 @@ impl Settings {
 }
 
 /// A deliberate bug, named after the faulty behavior.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(example = "protocol: BenOr(bug: ..)")]
 pub enum Bug {
-    /// A process requires only a majority of the messages that it received, instead of messages from a majority of all
-    /// processes.
+    /// A node counts a majority of the received messages instead of a majority of all nodes.
     UsesMajorityOfReceived,
 }
 
@@ -259,6 +266,33 @@ impl<Q: AtLeast<Perfect>> BenOr<Q> {
         if !self.has_decided || self.received.contains_key(&(self.round, Phase::Reports)) {
             self.start_round(fx);
         }
+    }
+}
+
+impl ProtocolSpec for Settings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "BenOr",
+        description: "randomized binary consensus",
+        messages: MessageComplexity::Approximate(
+            "2*n*(n-1) per round; one round if all proposals are equal",
+        ),
+        source: "Ben-Or 1983",
+        layers: &["BenOr"],
+    };
+    type Port = Consensus<Bit, Randomized>;
+    type Message = Message;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        let majority = FaultTolerance::majority(nodes);
+        Some(FaultTolerance {
+            max_faulty: majority.max_faulty.min(self.max_faulty(nodes)),
+            ..majority
+        })
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        BenOr::new(self)
     }
 }
 

@@ -138,6 +138,39 @@ fn other_nodes(me: NodeId, nodes: u32) -> impl Iterator<Item = NodeId> {
     (0..nodes).map(NodeId).filter(move |node| *node != me)
 }
 
+/// The mark that [`ExcludeOnTimeout`] emits when it detects a crash.
+pub(crate) const PROCESS_DETECTED: MarkInfo = MarkInfo {
+    name: "process_detected",
+    description: "a node missed a heartbeat period and was declared crashed",
+};
+
+/// The settings of `PerfectDetector`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(PROCESS_DETECTED)]
+pub struct PerfectSettings {
+    /// Heartbeat timeout; must exceed every round trip.
+    #[setting(default = "1s", positive, vary = ["500ms"])]
+    period: SimDuration,
+}
+
+impl ProtocolSpec for PerfectSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "PerfectDetector",
+        description: "perfect failure detector: exclude on timeout",
+        messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
+        source: "CGR 2.5",
+        layers: &["ExcludeOnTimeout"],
+    };
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["strong_accuracy"];
+    type Port = Detector<Accurate>;
+    type Message = HeartbeatMessage;
+    type Links = Perfect;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        ExcludeOnTimeout::new(self.period)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

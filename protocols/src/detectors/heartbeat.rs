@@ -204,6 +204,40 @@ impl<P: TimeoutPolicy> Heartbeats<P> {
     }
 }
 
+pub(super) const SUSPICION_REVOKED: MarkInfo = MarkInfo {
+    name: "suspicion_revoked",
+    description: "a heartbeat arrived from a suspected node, which was restored",
+};
+
+/// The settings of `HeartbeatDetector`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(SUSPICION_REVOKED)]
+pub struct HeartbeatSettings {
+    /// Heartbeat interval.
+    #[setting(name = "every", default = "1s", positive, vary = ["250ms", "500ms"])]
+    heartbeat_interval: SimDuration,
+    /// Time without a heartbeat before a node is suspected.
+    #[setting(default = "5s", positive, vary = ["3s"])]
+    timeout: SimDuration,
+}
+
+impl ProtocolSpec for HeartbeatSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "HeartbeatDetector",
+        description: "heartbeat failure detector with a fixed timeout",
+        messages: MessageComplexity::Approximate("n*(n-1) per interval"),
+        source: "Chen et al. 2002",
+        layers: &["Heartbeats"],
+    };
+    type Port = Detector<EventuallyAccurate>;
+    type Message = Heartbeat;
+    type Links = FairLoss;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        Heartbeats::new(self.heartbeat_interval, FixedTimeout(self.timeout))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -98,6 +98,35 @@ impl IncreasingTimeout {
     }
 }
 
+/// The settings of `EventuallyPerfectDetector`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(timeout_increased = "a node increased its timeout after a false suspicion")]
+pub struct IncreasingTimeoutSettings {
+    /// Initial heartbeat timeout.
+    #[setting(default = "1s", positive, vary = ["100ms", "500ms"])]
+    period: SimDuration,
+    /// Increase of the timeout after each false suspicion; 0s keeps it fixed.
+    #[setting(default = "1s", vary = ["500ms", "2s"])]
+    step: SimDuration,
+}
+
+impl ProtocolSpec for IncreasingTimeoutSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "EventuallyPerfectDetector",
+        description: "eventually perfect failure detector: increasing timeout",
+        messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
+        source: "CGR 2.7",
+        layers: &["IncreasingTimeout"],
+    };
+    type Port = Detector<EventuallyAccurate>;
+    type Message = HeartbeatMessage;
+    type Links = Perfect;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        IncreasingTimeout::new(self.period, self.step)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,10 +5,14 @@ mod heartbeat;
 mod increasing_timeout;
 mod phi_accrual;
 
-pub use exclude_on_timeout::{ExcludeOnTimeout, HeartbeatMessage, Period};
-pub use heartbeat::{FixedTimeout, Heartbeat, Heartbeats, TimeoutPolicy, Timer as HeartbeatTimer};
-pub use increasing_timeout::IncreasingTimeout;
+pub(crate) use exclude_on_timeout::PROCESS_DETECTED;
+pub use exclude_on_timeout::{ExcludeOnTimeout, HeartbeatMessage, PerfectSettings, Period};
+pub use heartbeat::{
+    FixedTimeout, Heartbeat, HeartbeatSettings, Heartbeats, TimeoutPolicy, Timer as HeartbeatTimer,
+};
+pub use increasing_timeout::{IncreasingTimeout, IncreasingTimeoutSettings};
 pub use phi_accrual::{
-    InterArrivalModel, MAX_PHI, MAX_WINDOW_SIZE, PhiAccrual, Settings as AccrualSettings,
+    InterArrivalModel, MAX_PHI, MAX_WINDOW_SIZE, PhiAccrual, PhiAccrualSpec,
+    Settings as AccrualSettings,
 };
 pub use spec::detector::*;

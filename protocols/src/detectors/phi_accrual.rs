@@ -20,10 +20,11 @@ use alloc::collections::VecDeque;
 
 use sim_core::kernel::prelude::*;
 
-use super::heartbeat::TimeoutPolicy;
+use super::heartbeat::{SUSPICION_REVOKED, TimeoutPolicy};
+use super::{Detector, EventuallyAccurate, Heartbeat, Heartbeats};
 
 /// The assumed distribution of heartbeat inter-arrival times.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum InterArrivalModel {
     /// A normal distribution, as in the paper.
     Normal,
@@ -66,19 +67,27 @@ impl InterArrivalModel {
 }
 
 /// Settings of the φ accrual failure detector.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct Settings {
-    /// The assumed distribution of inter-arrival times.
+    /// Distribution assumed for heartbeat inter-arrival times.
+    #[setting(default = Normal, vary = [Exponential], forfeits = &["strong_completeness"])]
     pub model: InterArrivalModel,
-    /// The suspicion threshold Φ, from 1 to [`MAX_PHI`].
+    /// Suspicion threshold: a node is suspected once the probability of a later heartbeat drops to 10^-phi.
+    #[setting(default = 8, range = 1..=MAX_PHI, vary = [6, 12])]
     pub phi: u32,
-    /// Size of the sampling window, from 1 to [`MAX_WINDOW_SIZE`].
+    /// Number of inter-arrival times in the sampling window.
+    #[setting(name = "window", default = 1000, range = 1..=MAX_WINDOW_SIZE, vary = [10, 100])]
     pub window_size: u32,
-    /// Number of samples required before the estimate is used.
+    /// Minimum number of samples before the estimate is used.
+    #[setting(default = 3, range = 1..=MAX_WINDOW_SIZE, vary = [2, 10])]
     pub min_samples: u32,
-    /// The timeout to use until there are enough samples.
+    /// Timeout until there are enough samples.
+    #[setting(default = "5s", positive)]
     pub initial_timeout: SimDuration,
-    /// A margin added to the estimated timeout (`acceptable-heartbeat-pause` in Akka).
+    /// Acceptable heartbeat pause, added to the estimate; needed if all intervals are equal.
+    ///
+    /// Akka calls this `acceptable-heartbeat-pause`.
+    #[setting(default = "1ms", vary = ["100ms", "1s"])]
     pub acceptable_pause: SimDuration,
 }
 
@@ -154,6 +163,37 @@ impl TimeoutPolicy for PhiAccrual {
         model
             .timeout(phi, mean, sd)
             .saturating_add(acceptable_pause)
+    }
+}
+
+/// The settings of `PhiAccrualDetector`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(SUSPICION_REVOKED)]
+pub struct PhiAccrualSpec {
+    /// Heartbeat interval.
+    #[setting(name = "every", default = "1s", positive, vary = ["250ms", "500ms"])]
+    heartbeat_interval: SimDuration,
+    #[setting(flatten)]
+    settings: Settings,
+}
+
+impl ProtocolSpec for PhiAccrualSpec {
+    // After one long gap between heartbeats, the estimated timeout can be arbitrarily large, so a crash may not be
+    // detected in time.
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["strong_completeness"];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "PhiAccrualDetector",
+        description: "phi accrual failure detector with an adaptive timeout",
+        messages: MessageComplexity::Approximate("n*(n-1) per interval"),
+        source: "Hayashibara et al. 2004",
+        layers: &["Heartbeats"],
+    };
+    type Port = Detector<EventuallyAccurate>;
+    type Message = Heartbeat;
+    type Links = FairLoss;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        Heartbeats::new(self.heartbeat_interval, PhiAccrual::new(self.settings))
     }
 }
 

@@ -25,29 +25,34 @@ use alloc::vec::Vec;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
 use super::data::Data;
-use super::rounds::{ContactMode, RoundTimer, Rounds};
+use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
 use super::targets::random_peer;
+use crate::MAX_COUNT;
 use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 
 /// The data that processes exchange to find differences.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum ExchangeMode {
-    /// The whole database.
-    State,
     /// A digest of update IDs, followed by the missing updates.
     Digest,
+    /// The whole database.
+    State,
 }
 
 /// Anti-entropy settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct AntiEntropySettings {
-    /// The direction in which updates flow: push, pull or push-pull.
+    /// Direction of an exchange: the initiator sends, the peer sends, or both do.
+    #[setting(default = Push, vary = [Pull, PushPull], forfeits = &["quiescent"])]
     pub contact: ContactMode,
-    /// The data exchanged in a contact.
+    /// Data exchanged: digests followed by the missing updates, or the full state.
+    #[setting(default = Digest, vary = [State])]
     pub exchange: ExchangeMode,
-    /// Number of rounds without a new update after which a process stops initiating contacts. `None` means no limit.
+    /// Number of rounds without new updates after which a node stops initiating contacts. Default: unlimited.
+    #[setting(range = 1..=MAX_COUNT)]
     pub max_idle_rounds: Option<u32>,
 }
 
@@ -259,6 +264,38 @@ impl<P: Payload> AntiEntropy<P> {
             },
         );
         self.reset_idle_limit(fx);
+    }
+}
+
+/// The settings of `AntiEntropy`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub struct AntiEntropySpec {
+    #[setting(flatten)]
+    settings: AntiEntropySettings,
+    #[setting(flatten)]
+    rounds: RoundSettings,
+}
+
+impl ProtocolSpec for AntiEntropySpec {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "AntiEntropy",
+        description: "epidemic gossip that reconciles state with a random peer each round",
+        messages: MessageComplexity::Approximate(
+            "n-1 per update when pulling, plus digests in every round",
+        ),
+        source: "Demers et al. 1987",
+        layers: &["AntiEntropy"],
+    };
+    type Port = Multicast<Text, Probabilistic>;
+    type Message = AntiEntropyMessage<Text>;
+    type Links = FairLoss;
+
+    fn round_duration(&self) -> Option<SimDuration> {
+        Some(self.rounds.period)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        AntiEntropy::new(self.settings, self.rounds.rounds())
     }
 }
 

@@ -17,9 +17,11 @@ use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
 use super::data::Data;
 use super::targets::send_to_random_peers;
+use crate::MAX_COUNT;
 use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 use crate::seen::SeenSet;
 
@@ -91,6 +93,36 @@ impl<P: Payload> EagerProbabilistic<P> {
         if rounds > 0 {
             send_to_random_peers(fx, self.fanout, &EagerGossipMessage { data, rounds });
         }
+    }
+}
+
+/// The settings of `EagerProbabilistic`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub struct EagerSettings {
+    /// Number of peers that each node gossips to.
+    #[setting(default = 3, range = 1..=MAX_COUNT, vary = [4, 6])]
+    fanout: u32,
+    /// Number of rounds for which a message is forwarded.
+    ///
+    /// The message count grows exponentially with the number of rounds, so the range is small.
+    #[setting(default = 3, range = 1..=20, vary = [4])]
+    rounds: u32,
+}
+
+impl ProtocolSpec for EagerSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "EagerProbabilistic",
+        description: "gossip: forward every copy for a fixed number of rounds",
+        messages: MessageComplexity::Approximate("k + k^2 + ... + k^R for fanout k and R rounds"),
+        source: "CGR 3.9",
+        layers: &["EagerProbabilistic"],
+    };
+    type Port = Multicast<Text, Probabilistic>;
+    type Message = EagerGossipMessage<Text>;
+    type Links = FairLoss;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        EagerProbabilistic::new(self.fanout, self.rounds)
     }
 }
 

@@ -19,9 +19,11 @@ use alloc::vec::Vec;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
 use super::data::Data;
 use super::targets::send_to_random_peers;
+use crate::MAX_COUNT;
 use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 
 /// Maximum number of messages stored for retransmission. `MAX_PENDING` limits the out-of-order messages per sender.
@@ -31,15 +33,29 @@ const MAX_PENDING: usize = 64;
 const MAX_GAP: u32 = 64;
 
 /// Settings for the recovery phase of lazy probabilistic broadcast.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[marks(
+    gossip_gap_skipped = "a missing message did not arrive in time and was skipped",
+    BUFFER_OVERFLOW
+)]
 pub struct LazySettings {
-    /// Number of peers to which a request is gossiped in each round (k).
+    /// Number of peers that each node gossips to.
+    ///
+    /// This is k in the book. It applies to each round of a request.
+    #[setting(default = 3, range = 1..=MAX_COUNT, vary = [4, 6])]
     pub fanout: u32,
-    /// Number of rounds for which a request is gossiped (R). At least 1.
+    /// Number of rounds for which a request is forwarded.
+    ///
+    /// This is R in the book.
+    #[setting(default = 2, range = 1..=20, vary = [1, 3])]
     pub rounds: u32,
-    /// Probability of storing a message for retransmission (1 − α in the book).
+    /// Probability that a node stores a message for retransmission (1 - alpha in CGR).
+    #[setting(name = "store", default = 0.5, vary = [0.9, 1.0])]
     pub store_probability: Probability,
-    /// Time to wait for missing messages before skipping them.
+    /// Time to wait for a missing message.
+    ///
+    /// The message is skipped after this time.
+    #[setting(default = "200ms", positive, vary = ["100ms", "50ms"])]
     pub timeout: SimDuration,
 }
 
@@ -253,6 +269,28 @@ impl<P: Payload> LazyProbabilistic<P> {
             index
         });
         &mut self.senders[index]
+    }
+}
+
+pub(super) const BUFFER_OVERFLOW: MarkInfo = MarkInfo {
+    name: "gossip_buffer_full",
+    description: "a buffer overflowed and an entry was dropped",
+};
+
+impl ProtocolSpec for LazySettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "LazyProbabilistic",
+        description: "unreliable broadcast with gossip-based recovery",
+        messages: MessageComplexity::Approximate("n-1, plus requests for lost messages"),
+        source: "CGR 3.10, 3.11",
+        layers: &["LazyProbabilistic"],
+    };
+    type Port = Multicast<Text, Probabilistic>;
+    type Message = LazyMessage<Text>;
+    type Links = FairLoss;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        LazyProbabilistic::new(self)
     }
 }
 

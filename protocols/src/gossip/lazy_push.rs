@@ -18,9 +18,12 @@ use alloc::vec::Vec;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
 use super::data::Data;
+use super::lazy::BUFFER_OVERFLOW;
 use super::targets::send_to_random_peers;
+use crate::MAX_COUNT;
 use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 use crate::seen::SeenSet;
 
@@ -174,6 +177,35 @@ impl<P: Payload> LazyPush<P> {
 
     fn find_request(&self, id: MsgId) -> Option<usize> {
         self.requests.iter().position(|request| request.id == id)
+    }
+}
+
+/// The settings of `LazyPush`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(BUFFER_OVERFLOW)]
+pub struct LazyPushSettings {
+    /// Number of peers that each node gossips to.
+    #[setting(default = 3, range = 1..=MAX_COUNT, vary = [4, 6])]
+    fanout: u32,
+    /// Time to wait for a payload before requesting it from another peer.
+    #[setting(default = "200ms", positive, vary = ["100ms", "50ms"])]
+    timeout: SimDuration,
+}
+
+impl ProtocolSpec for LazyPushSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "LazyPush",
+        description: "gossip message ids (IHAVE) and send payloads on request (IWANT)",
+        messages: MessageComplexity::Approximate("n-1 payloads, fanout ids per node, n-1 requests"),
+        source: "Leitao et al. 2007",
+        layers: &["LazyPush"],
+    };
+    type Port = Multicast<Text, Probabilistic>;
+    type Message = LazyPushMessage<Text>;
+    type Links = FairLoss;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        LazyPush::new(self.fanout, self.timeout)
     }
 }
 

@@ -16,15 +16,19 @@ mod rumor;
 pub mod swim;
 mod targets;
 
-pub use anti_entropy::{AntiEntropy, AntiEntropyMessage, AntiEntropySettings, ExchangeMode};
+pub use anti_entropy::{
+    AntiEntropy, AntiEntropyMessage, AntiEntropySettings, AntiEntropySpec, ExchangeMode,
+};
 pub use data::Data;
-pub use eager::{EagerGossipMessage, EagerProbabilistic};
+pub use eager::{EagerGossipMessage, EagerProbabilistic, EagerSettings};
 pub use fanout::Fanout;
 pub use lazy::{GapTimer, LazyMessage, LazyProbabilistic, LazySettings};
-pub use lazy_push::{LazyPush, LazyPushMessage, RequestTimer};
-pub use push::Push;
+pub use lazy_push::{LazyPush, LazyPushMessage, LazyPushSettings, RequestTimer};
+pub use push::{Push, PushSettings};
 pub use rounds::{ContactMode, RoundModel, RoundTimer, Rounds};
-pub use rumor::{FeedbackMode, LossOfInterest, RumorMessage, RumorMongering, RumorSettings};
+pub use rumor::{
+    FeedbackMode, LossOfInterest, RumorMessage, RumorMongering, RumorMongeringSpec, RumorSettings,
+};
 pub(crate) use targets::send_to_random_peers;
 
 #[cfg(test)]

@@ -15,6 +15,7 @@
 use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
 use super::data::Data;
 use super::fanout::Fanout;
@@ -72,6 +73,56 @@ impl<P: Payload> Push<P> {
         let fanout = self.fanout.sample(fx);
         send_to_random_peers(fx, fanout, &data);
     }
+}
+
+/// The settings of `PushGossip`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub struct PushSettings {
+    /// Number of peers that each node gossips to; rounded to an integer for `fanout_mode: Fixed`.
+    #[setting(default = 3.0, range = 0.0..=4_000.0, vary = [4, 6])]
+    fanout: f64,
+    /// `Fixed` picks exactly `fanout` peers. `Random` picks each peer independently, giving `fanout` peers on average.
+    #[setting(default = Fixed)]
+    fanout_mode: FanoutMode,
+}
+
+impl ProtocolSpec for PushSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "PushGossip",
+        description: "push gossip: forward each new message to random peers",
+        messages: MessageComplexity::Approximate("fanout * (nodes reached)"),
+        source: "Eugster et al. 2004",
+        layers: &["Push"],
+    };
+    type Port = Multicast<Text, Probabilistic>;
+    type Message = Data<Text>;
+    type Links = FairLoss;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        let scaled = |factor: f64| round(self.fanout * factor);
+        Push::new(match self.fanout_mode {
+            FanoutMode::Fixed => Fanout::Fixed(scaled(1.0)),
+            FanoutMode::Random => Fanout::Mean(scaled(1e6)),
+        })
+    }
+}
+
+/// The choice between a fixed and a random fanout.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+enum FanoutMode {
+    Fixed,
+    Random,
+}
+
+/// Rounds a number to the nearest integer, with ties rounded up. `f64::round` needs the standard library.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the value is within the range of `u32`"
+)]
+fn round(number: f64) -> u32 {
+    let whole = number as u32;
+    whole + u32::from(number - f64::from(whole) >= 0.5)
 }
 
 #[cfg(test)]

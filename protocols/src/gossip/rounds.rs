@@ -18,7 +18,7 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 
 /// The timing model, which determines when contacts occur and which state they use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum RoundModel {
     /// All contacts occur at the start of a round and use the state at that time. An update received during a round
     /// becomes visible in the next round.
@@ -31,7 +31,7 @@ pub enum RoundModel {
 }
 
 /// The direction in which updates flow during a contact.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum ContactMode {
     /// The initiator sends updates to the peer.
     Push,
@@ -173,5 +173,24 @@ impl Rounds {
         let clock = u64::try_from(fx.monotonic().as_nanos()).unwrap_or(0);
         let period = self.period.as_nanos();
         (clock / period, clock % period)
+    }
+}
+
+/// The settings that all round-based protocols share.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub(super) struct RoundSettings {
+    /// Round length. Rounds start at multiples of this value on the monotonic clock. `round_model: Snapshot` requires
+    /// message delays below a third of a round.
+    #[setting(default = "100ms", positive)]
+    pub(super) period: SimDuration,
+    /// State used in a contact: the state at the start of the round (Snapshot) or at a random time within it
+    /// (Immediate). Asynchronous is like Immediate without synchronized rounds, and averages one contact per period.
+    #[setting(name = "round_model", default = Snapshot, vary = [Immediate, Asynchronous])]
+    model: RoundModel,
+}
+
+impl RoundSettings {
+    pub(super) fn rounds(self) -> Rounds {
+        Rounds::new(self.period, self.model)
     }
 }

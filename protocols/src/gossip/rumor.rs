@@ -27,24 +27,26 @@ use alloc::vec::Vec;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
 use super::data::Data;
-use super::rounds::{ContactMode, RoundTimer, Rounds};
+use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
 use super::targets::random_peer;
+use crate::MAX_COUNT;
 use crate::broadcast::{Broadcast, Multicast, Probabilistic};
 use crate::seen::SeenSet;
 
 /// The choice between the blind and feedback variants of Demers et al.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum FeedbackMode {
-    /// Every contact counts against the rumor, regardless of the recipient's state.
-    Blind,
     /// A contact counts against the rumor only if the recipient replies that it already knew the rumor.
     Feedback,
+    /// Every contact counts against the rumor, regardless of the recipient's state.
+    Blind,
 }
 
 /// The rule by which a process loses interest in a rumor (counter or coin in Demers et al.).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum LossOfInterest {
     /// Loses interest with probability 1/k after each round that counts against the rumor.
     Coin,
@@ -55,15 +57,21 @@ pub enum LossOfInterest {
 }
 
 /// Rumor mongering settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct RumorSettings {
-    /// The direction in which rumors flow: push, pull or push-pull.
+    /// Direction of an exchange: the initiator sends, the peer sends, or both do.
+    #[setting(default = Push, vary = [Pull, PushPull], forfeits = &["quiescent"])]
     pub contact: ContactMode,
-    /// The blind or feedback variant.
+    /// Which contacts count toward losing interest: only those with a peer that already had the rumor, or all contacts.
+    #[setting(default = Feedback)]
     pub feedback: FeedbackMode,
-    /// The counter or coin variant.
+    /// Rule for losing interest: with probability 1/k per counted contact, after k in total, or after k in a row.
+    #[setting(default = ResettingCounter, vary = [Coin, Counter])]
     pub loss_of_interest: LossOfInterest,
-    /// The parameter k of Demers et al.: the counter limit, or the inverse of the coin probability. At least 1.
+    /// Parameter k of the rule for losing interest.
+    ///
+    /// In Demers et al., k is the counter limit or the inverse of the coin probability.
+    #[setting(default = 2, range = 1..=MAX_COUNT, vary = [3, 5])]
     pub k: u32,
 }
 
@@ -266,6 +274,39 @@ impl<P: Payload> RumorMongering<P> {
                 }
             }
         });
+    }
+}
+
+/// The settings of `RumorMongering`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub struct RumorMongeringSpec {
+    #[setting(flatten)]
+    settings: RumorSettings,
+    #[setting(flatten)]
+    rounds: RoundSettings,
+}
+
+impl ProtocolSpec for RumorMongeringSpec {
+    // A node stops spreading a rumor only after feedback from its peers. Crashed peers send no feedback, so the gossip
+    // may never stop.
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["quiescent"];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "RumorMongering",
+        description: "epidemic gossip that stops when nodes lose interest",
+        messages: MessageComplexity::Approximate("n*m rumor messages for a residue of e^(-m)"),
+        source: "Demers et al. 1987",
+        layers: &["RumorMongering"],
+    };
+    type Port = Multicast<Text, Probabilistic>;
+    type Message = RumorMessage<Text>;
+    type Links = FairLoss;
+
+    fn round_duration(&self) -> Option<SimDuration> {
+        Some(self.rounds.period)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        RumorMongering::new(self.settings, self.rounds.rounds())
     }
 }
 

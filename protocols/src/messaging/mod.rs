@@ -6,6 +6,7 @@
 //! [`Producer`].
 
 mod batching;
+mod common;
 mod message;
 mod outbox;
 pub mod partitioned_log;

@@ -16,7 +16,7 @@ use crate::coordination::atomic_commit::TransactionOutcome;
 use crate::seen::SeenSet;
 
 /// A strategy for publishing the event that describes a state change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum PublishStrategy {
     /// Transactional outbox: the producer persists the event atomically with the change, and retransmits the event
     /// until the broker accepts it.

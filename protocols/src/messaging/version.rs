@@ -7,7 +7,7 @@
 use spec::messaging::{Publish, split_header};
 
 /// The reaction of a consumer to a message with an unknown version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum UnknownVersionPolicy {
     /// The consumer acknowledges the message without processing it.
     Drop,

@@ -22,6 +22,7 @@ use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::register::{Register, RegisterOperation, Reply};
 
 use super::timestamp::{Timestamp, TimestampKind};
@@ -196,6 +197,43 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
         current_values.sort();
         current_values.dedup();
         current_values
+    }
+}
+
+/// The settings of `LastWriterWins`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    stale_write_ignored = "a local write was older than the stored value and had no effect",
+    older_update_dropped = "an update was older than the stored value and was dropped",
+    siblings_kept = "a node kept the values of concurrent writes as siblings",
+    timestamp_rejected = "an update had an invalid timestamp"
+)]
+pub struct LastWriterWinsSettings {
+    /// Timestamps that order writes: wall clocks, hybrid logical clocks, or version vectors.
+    #[setting(default = Wall, vary = [Hybrid])]
+    timestamps: TimestampKind,
+}
+
+impl ProtocolSpec for LastWriterWinsSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "LastWriterWins",
+        description: "eventually consistent last-writer-wins (LWW) register",
+        messages: MessageComplexity::Approximate("n-1 per write"),
+        source: "RFC 677; Kulkarni et al. 2014",
+        layers: &["LastWriterWins"],
+    };
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["convergence"];
+    type Port = Register<Text>;
+    type Message = Update<Text>;
+    type Links = FairLoss;
+
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
+        (family == FaultFamily::Clocks && self.timestamps == TimestampKind::Wall)
+            .then_some("wall-clock timestamps assume synchronized clocks")
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        LastWriterWins::new(self.timestamps)
     }
 }
 

@@ -4,7 +4,7 @@ mod last_writer_wins;
 mod quorum;
 mod timestamp;
 
-pub use last_writer_wins::{LastWriterWins, Update};
+pub use last_writer_wins::{LastWriterWins, LastWriterWinsSettings, Update};
 pub use quorum::{
     QuorumMessage, QuorumRegister, QuorumSettings, RequestTargets, StoredValue, Version, Versioned,
 };

@@ -24,6 +24,8 @@ use alloc::vec::Vec;
 use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::settings::Variation;
+use sim_core::kernel::text::Text;
 use spec::register::{Atomic, Register, RegisterOperation, Reply};
 
 use crate::gossip::send_to_random_peers;
@@ -120,22 +122,30 @@ impl<V: Payload> Disk for StoredValue<V> {
 }
 
 /// Quorum register settings. All replicas must use the same values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[marks(register_message_rejected = "a node received an unexpected message")]
 pub struct QuorumSettings {
-    /// Read quorum size (R). `None` means a majority.
+    /// Read quorum size. Default: a majority.
+    #[setting(name = "read", range = 1..=u32::MAX)]
+    #[setting(map = read_quorum.filter(|size| reader.has_nodes("read", u64::from(*size))))]
     pub read_quorum: Option<u32>,
-    /// Write quorum size (W). `None` means a majority.
+    /// Write quorum size. Default: a majority.
+    #[setting(name = "write", range = 1..=u32::MAX)]
+    #[setting(map = write_quorum.filter(|size| reader.has_nodes("write", u64::from(*size))))]
     pub write_quorum: Option<u32>,
-    /// Whether a read writes its value back to a write quorum before it returns.
+    /// Whether a read writes its result back to a quorum before it returns.
+    #[setting(default = true)]
     pub write_back: bool,
-    /// Whether only one process writes. A single writer skips the query phase.
+    /// Whether there is a single writer, which then skips the query phase.
+    #[setting(default = false)]
     pub single_writer: bool,
-    /// The replicas that receive each request.
+    /// Replicas that an operation contacts: all of them, or a random quorum that includes the local node.
+    #[setting(default = All)]
     pub targets: RequestTargets,
 }
 
 /// The set of replicas that receive each `Query` and `Store`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum RequestTargets {
     /// All replicas. The first responses form the quorum.
     All,
@@ -382,6 +392,45 @@ impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
             None => (),
         }
         self.start_next_operation(fx);
+    }
+}
+
+impl ProtocolSpec for QuorumSettings {
+    const CRASH_RECOVERY: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "QuorumRegister",
+        description: "linearizable register with read and write quorums (ABD)",
+        messages: MessageComplexity::Approximate("4*(n-1) per operation"),
+        source: "Attiya, Bar-Noy, Dolev 1995",
+        layers: &["QuorumRegister"],
+    };
+    type Port = Register<Text, Atomic>;
+    type Message = QuorumMessage<Text>;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        let majority = FaultTolerance::majority(nodes);
+        if self.targets == RequestTargets::Quorum {
+            return Some(FaultTolerance {
+                max_faulty: 0,
+                ..majority
+            });
+        }
+        let size = |quorum: Option<u32>| quorum.unwrap_or(nodes / 2 + 1);
+        let largest = size(self.read_quorum).max(size(self.write_quorum));
+        Some(FaultTolerance {
+            max_faulty: majority.max_faulty.min(nodes.saturating_sub(largest)),
+            ..majority
+        })
+    }
+
+    fn sample_operations(&self, _: &[Req<Self::Port>]) -> Option<&'static [Variation]> {
+        const READS: &[Variation] = &[Variation::of(&["Read"])];
+        self.single_writer.then_some(READS)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        QuorumRegister::new(self)
     }
 }
 

@@ -9,7 +9,7 @@ use sim_core::kernel::prelude::*;
 use crate::clock::{HybridTime, Millis, VersionVector};
 
 /// The kind of timestamp that a register assigns to writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum TimestampKind {
     /// The writer's wall clock. If that clock is behind, a write can get a lower timestamp than a value that the writer
     /// has already seen.

@@ -23,9 +23,10 @@ pub struct Backoff {
 }
 
 /// A strategy for randomizing a backoff delay `v`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum Jitter {
     /// No jitter: exactly `v`.
+    #[setting(name = "Off")]
     None,
     /// Uniform between 0 and `v`.
     Full,
@@ -91,4 +92,63 @@ impl Backoff {
             .saturating_add(SimDuration::from_nanos(offset))
             .min(self.max)
     }
+}
+
+/// The backoff schedules in scenarios.
+#[derive(macros::Settings)]
+pub(super) enum BackoffKind {
+    Exponential {
+        /// Initial backoff.
+        #[setting(default = "10ms", positive)]
+        base: SimDuration,
+        /// Multiplier per attempt.
+        #[setting(default = 2.0, range = 1.0..=1000.0)]
+        factor: f64,
+        /// Maximum backoff.
+        #[setting(default = "1s", positive)]
+        max: SimDuration,
+        /// Jitter for a backoff of v: none, 0 to v, v/2 to v, or from the base to three times the previous backoff.
+        #[setting(default = Full)]
+        jitter: Jitter,
+    },
+    Constant {
+        /// Backoff before each retry.
+        #[setting(positive)]
+        wait: SimDuration,
+        /// Jitter for a backoff of v: none, 0 to v, v/2 to v, or from the base to three times the previous backoff.
+        #[setting(default = Off)]
+        jitter: Jitter,
+    },
+    Immediate,
+}
+
+impl From<BackoffKind> for Backoff {
+    fn from(kind: BackoffKind) -> Backoff {
+        let (base, factor, max, jitter) = match kind {
+            BackoffKind::Exponential {
+                base,
+                factor,
+                max,
+                jitter,
+            } => (base, factor, max, jitter),
+            BackoffKind::Constant { wait, jitter } => (wait, 1.0, wait, jitter),
+            BackoffKind::Immediate => (SimDuration::ZERO, 1.0, SimDuration::ZERO, Jitter::None),
+        };
+        Backoff {
+            base,
+            factor_permille: permille(factor),
+            max,
+            jitter,
+        }
+    }
+}
+
+/// Converts a number to thousandths, rounding to the nearest integer.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the field's range is non-negative and fits in a u32 after scaling"
+)]
+pub(super) fn permille(number: f64) -> u32 {
+    (number * 1000.0 + 0.5) as u32
 }

@@ -25,6 +25,8 @@ mod client;
 mod message;
 mod policy;
 mod replica;
+mod replicated_spec;
+mod retry_spec;
 mod server;
 mod server_state;
 #[cfg(test)]
@@ -40,6 +42,8 @@ pub use policy::{
     CallPolicy, CircuitBreakerSettings, HedgingPolicy, LoadBalancing, RetryBudgetSettings,
 };
 pub use replica::ReplicatedServer;
+pub use replicated_spec::ReplicatedServiceSettings;
+pub use retry_spec::RetryRpcSettings;
 pub use server::{Backends, FanOut, Server, Storage};
 pub use server_state::{CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState};
 pub use spec::rpc::*;

@@ -33,7 +33,7 @@ use proxy::Proxy;
 pub use proxy::{Backends, FanOut};
 
 /// The data that a server persists across crashes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum Storage {
     /// The service state and the completion records, in one atomic write.
     Durable,

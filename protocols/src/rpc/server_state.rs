@@ -17,24 +17,33 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
 use spec::rpc::{EffectNumber, Executed, IdempotencyKey, Service};
 
+use super::policy::EXECUTION_PROPERTIES;
+use crate::MAX_COUNT;
+
 /// Limits on the age and number of the completion records that a server keeps for deduplication.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct DedupRetention {
-    /// Time to live of a record, on the server's wall clock.
+    /// Retention time of a cached reply, on the server's wall clock.
+    #[setting(default = "60s", positive, vary = ["100ms", "1s"], forfeits = EXECUTION_PROPERTIES)]
     pub ttl: SimDuration,
-    /// Maximum number of records per client. While a client is at this limit, the server rejects its calls.
+    /// Maximum number of cached replies per client; further calls are rejected.
+    #[setting(name = "table", default = 1024, range = 1..=MAX_COUNT, vary = [1, 2])]
+    #[setting(forfeits = EXECUTION_PROPERTIES)]
     pub max_per_client: u32,
-    /// Handling of a retry that arrives after its record has expired.
+    /// Handling of a retry whose cached reply has expired: respond with Expired, or execute it as a new call.
+    #[setting(name = "on_expiry", default = Expire)]
     pub late_retry: LateRetry,
 }
 
 /// The handling of a retry whose completion record has expired.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum LateRetry {
     /// The server replies that the call has expired.
+    #[setting(name = "Expire")]
     Expired,
     /// The server executes the retry as a new call. This is deliberately incorrect and demonstrates duplicate
     /// execution.
+    #[setting(name = "Forget")]
     New,
 }
 
@@ -275,5 +284,22 @@ impl<S: Service> Disk for ServerState<S> {
 
     fn apply(&mut self, commit: CommitRecord<S::Request>) {
         self.commit(commit);
+    }
+}
+
+/// The deduplication methods in scenarios.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub(super) enum Idempotency {
+    Off,
+    Keys(DedupRetention),
+}
+
+impl Idempotency {
+    /// Returns how long servers keep completion records, or `None` if deduplication is off.
+    pub(super) const fn retention(self) -> Option<DedupRetention> {
+        match self {
+            Idempotency::Off => None,
+            Idempotency::Keys(retention) => Some(retention),
+        }
     }
 }

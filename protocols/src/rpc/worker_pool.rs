@@ -12,19 +12,31 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 use sim_core::kernel::random::Sampler;
 
+use super::policy::EXECUTION_PROPERTIES;
+use crate::MAX_COUNT;
+
 /// The concurrency limits and service times of a server.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct Capacity {
-    /// Number of threads. `None` models an event loop, which immediately starts every job that it admits.
+    /// Size of the thread pool. Default: an event loop with unlimited concurrency.
+    ///
+    /// An event loop immediately starts every job that it admits.
+    #[setting(range = 1..=MAX_COUNT, vary = [1, 2])]
     pub threads: Option<u32>,
     /// Number of CPU cores.
+    #[setting(default = 1, range = 1..=MAX_COUNT, vary = [2])]
     pub cores: u32,
-    /// Maximum number of jobs waiting for a thread. For an event loop, the limit applies to the total number of jobs.
-    /// Additional jobs are rejected.
+    /// Maximum number of calls queued for a thread or held by an event loop; further calls are rejected.
+    #[setting(name = "queue", default = 1000, range = 0..=MAX_COUNT, vary = [0, 1])]
+    #[setting(forfeits = EXECUTION_PROPERTIES)]
     pub queue_limit: u32,
-    /// Distribution of the CPU time per job. `None` means zero.
+    /// CPU time per call. Default: zero.
+    #[setting(vary = [Uniform("0s", "20ms")])]
     pub cpu: Option<Sampler>,
-    /// Distribution of the I/O wait that follows the CPU phase. `None` means zero.
+    /// I/O time per call, during which the call holds a thread but no core. Default: zero.
+    ///
+    /// The I/O wait follows the CPU phase.
+    #[setting(vary = [Uniform("0s", "20ms")])]
     pub io: Option<Sampler>,
 }
 

@@ -8,6 +8,8 @@ use crate::syntax::fields::Fields;
 use crate::syntax::forms::list;
 use crate::syntax::scalars::integer;
 
+pub use sim_core::kernel::protocol_spec::FaultFamily;
+
 /// The settings for the random faults that a search injects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChaosSettings {
@@ -31,57 +33,6 @@ impl Scenario {
         let chaos = self.faults.last().filter(|_| self.chaos().is_some())?;
         let diagnostic = Diagnostic::warning(Code::W201, chaos.span, "sweeps ignore `Chaos`");
         Some(diagnostic.label("only `stormglass check` injects random faults"))
-    }
-}
-
-/// A family of related faults. Each run enables some families and disables the rest, because this approach finds more
-/// bugs than mixing all families in every run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FaultFamily {
-    /// Processes crash, either at a given time or partway through handling an event.
-    Crashes,
-    /// Processes crash and restart. Applies only to protocols that persist state.
-    Restarts,
-    /// The network is partitioned temporarily.
-    Partitions,
-    /// Processes are paused or slowed down temporarily.
-    Pauses,
-    /// Message latencies vary, which reorders messages.
-    Delays,
-    /// A few individual messages are delayed, and processes may be given priorities, to change the delivery order. Most
-    /// bugs need only a few specific reorderings to appear (Burckhardt et al. 2010).
-    TargetedDelays,
-    /// Links fail intermittently, so messages are lost. Some messages are duplicated.
-    Losses,
-    /// Clocks are skewed, drift and jump.
-    Clocks,
-    /// Disk writes take time, so a crash can interrupt one. Writes also fail on processes that are allowed to crash.
-    Disks,
-    /// Some processes are Byzantine. Applies only if links are authenticated and the protocol tolerates Byzantine
-    /// faults.
-    Byzantine,
-}
-
-impl FaultFamily {
-    /// All families, with their command-line names.
-    pub const ALL: [(&'static str, FaultFamily); 10] = [
-        ("crashes", FaultFamily::Crashes),
-        ("restarts", FaultFamily::Restarts),
-        ("partitions", FaultFamily::Partitions),
-        ("pauses", FaultFamily::Pauses),
-        ("delays", FaultFamily::Delays),
-        ("targeted-delays", FaultFamily::TargetedDelays),
-        ("losses", FaultFamily::Losses),
-        ("clocks", FaultFamily::Clocks),
-        ("disks", FaultFamily::Disks),
-        ("byzantine", FaultFamily::Byzantine),
-    ];
-
-    /// Returns the family's command-line name.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        let entry = FaultFamily::ALL.iter().find(|(_, family)| *family == self);
-        entry.map_or("", |(name, _)| name)
     }
 }
 

@@ -1,6 +1,8 @@
 //! Declares the `links` field.
 
-use super::batching::batching;
+use sim_core::kernel::settings::Settings;
+use spec::link::BatchConfig;
+
 use super::entry::{LinkGuarantee, ProtocolWithEntry};
 use super::links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
 use super::network::NetworkSpec;
@@ -23,7 +25,7 @@ options! {
     /// The raw network, which may lose, duplicate and reorder messages
     "FairLoss" => |f| {
         let doc = "Combine messages to the same node into batches. By default, each message is sent immediately.";
-        let batching = f.optional("batching", structure(batching), doc);
+        let batching = f.optional("batching", structure(|f| BatchConfig::read(f)), doc);
         batching.map_or(LinkLayerSpec::FairLoss, LinkLayerSpec::Batching)
     },
     /// Retransmits every message periodically

@@ -9,7 +9,12 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{self, Metric, RunEnd, Windowing};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
+
+pub use sim_core::kernel::protocol_spec::{
+    FaultTolerance, MessageComplexity, MessageCost, ProtocolInfo, Template,
+};
+pub use sim_core::kernel::settings::MarkInfo;
 
 /// A guarantee that links provide or that a protocol requires. The numbers in parentheses are module numbers in the
 /// textbook by Cachin, Guerraoui and Rodrigues (CGR).
@@ -66,76 +71,6 @@ impl LinkGuarantee {
     }
 }
 
-/// The protocol metadata that `stormglass list protocols` prints.
-#[derive(Clone, Copy, Debug)]
-pub struct ProtocolInfo {
-    /// The name used in scenarios, such as `EagerMulticast`.
-    pub name: &'static str,
-    /// A short description of the protocol.
-    pub description: &'static str,
-    /// The message complexity of one operation in a fault-free run.
-    pub messages: MessageComplexity,
-    /// The literature reference, such as `CGR 3.3`.
-    pub source: &'static str,
-    /// The layers of the protocol stack, from top to bottom.
-    pub layers: &'static [&'static str],
-}
-
-/// The message complexity of one operation, assuming no faults and no concurrent operations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MessageComplexity {
-    /// Exact costs that do not depend on message delays, one for each configuration of the protocol.
-    Exact(&'static [MessageCost]),
-    /// An approximate cost in words or as a formula, such as `2 per lease`.
-    Approximate(&'static str),
-}
-
-/// The exact cost of one operation. The formulas are scenario expressions over `n` and the protocol's parameters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MessageCost {
-    /// The protocol arguments that this cost applies to, such as `originator: Textbook`. Empty if the cost applies to
-    /// the default arguments.
-    pub arguments: &'static str,
-    /// The number of messages between distinct processes.
-    pub to_others: &'static str,
-    /// The number of messages, including those that processes send to themselves.
-    pub with_self: &'static str,
-    /// The time until the last delivery, assuming that every message takes one time unit.
-    pub steps: &'static str,
-    /// The message kinds to count. An empty list counts all kinds. A protocol can use this list to exclude failure
-    /// detector traffic, for example.
-    pub kinds: &'static [&'static str],
-}
-
-/// Formats the number of messages between distinct processes: `n*(n-1); originator: Textbook n*n-1`.
-impl fmt::Display for MessageComplexity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            MessageComplexity::Approximate(text) => f.write_str(text),
-            MessageComplexity::Exact(costs) => {
-                for (
-                    index,
-                    MessageCost {
-                        arguments,
-                        to_others,
-                        ..
-                    },
-                ) in costs.iter().enumerate()
-                {
-                    if index > 0 {
-                        f.write_str("; ")?;
-                    }
-                    if !arguments.is_empty() {
-                        write!(f, "{arguments} ")?;
-                    }
-                    f.write_str(to_others)?;
-                }
-                Ok(())
-            }
-        }
-    }
-}
-
 /// Metadata for a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MetricInfo {
@@ -151,37 +86,6 @@ pub struct MetricInfo {
     pub is_filterable_by_kind: bool,
     /// A short description of the metric.
     pub description: &'static str,
-}
-
-/// Metadata for a mark, a named trace event that `sometimes` assertions can refer to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MarkInfo {
-    /// The name used in assertions.
-    pub name: &'static str,
-    /// A short description of the event.
-    pub description: &'static str,
-}
-
-/// The maximum number of faulty nodes that a protocol tolerates.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FaultTolerance {
-    /// The maximum number of faulty nodes.
-    pub max_faulty: u32,
-    /// The bound in textbook notation, such as `n > 3f`.
-    pub rule: &'static str,
-    /// The inclusive range of nodes that may be faulty. All other nodes must be correct.
-    pub faultable_nodes: (u32, u32),
-}
-
-impl FaultTolerance {
-    /// The range that allows any node to be faulty.
-    pub const ANY_NODE: (u32, u32) = (0, u32::MAX);
-
-    /// Returns whether `node` is allowed to be faulty.
-    #[must_use]
-    pub const fn may_fail(&self, node: NodeId) -> bool {
-        self.faultable_nodes.0 <= node.0 && node.0 <= self.faultable_nodes.1
-    }
 }
 
 /// The kind of data that a run produces for a metric.
@@ -204,30 +108,6 @@ pub enum MetricUnit {
     Time,
     /// A size in bytes, such as `64KiB`.
     Size,
-}
-
-/// The settings that a newly generated scenario uses for a protocol. With these settings, the protocol's guarantees
-/// hold under all faults in its fault model.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Template {
-    /// The protocol parameters in scenario syntax, such as `order: ByKey`. Empty if the defaults are suitable.
-    pub parameters: &'static str,
-    /// The deadline for liveness assertions, in scenario syntax.
-    pub deadline: &'static str,
-}
-
-impl Template {
-    /// Default parameters and a deadline of one second.
-    pub const DEFAULT: Template = Template {
-        parameters: "",
-        deadline: "1s",
-    };
-
-    /// Default parameters and a deadline of ten seconds, for protocols that wait for timeouts.
-    pub const LONG_DEADLINE: Template = Template {
-        parameters: "",
-        deadline: "10s",
-    };
 }
 
 /// A protocol in the registry.

@@ -12,7 +12,6 @@
 //! parser, the resolved scenario and `stormglass explain` always agree.
 
 mod axis;
-mod batching;
 mod chaos;
 mod columns;
 mod declare;
@@ -39,6 +38,7 @@ mod read;
 mod recorded;
 mod scenario;
 mod scripted;
+mod settings;
 mod sweep;
 mod sweep_assertions;
 mod triggers;
@@ -63,7 +63,6 @@ pub use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
 pub use crate::syntax::units::{Offset, format_size, format_size_rounded, read_bytes};
 pub use crate::syntax::variation::Variation;
 pub use crate::syntax::vocabulary::{FieldDoc, Vocabulary, Word};
-pub use batching::batching;
 pub use chaos::{ChaosSettings, FaultFamily};
 pub use declare::NODES_MAX;
 pub use declare_delay::delay_distribution;

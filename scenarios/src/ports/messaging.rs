@@ -13,9 +13,7 @@ use spec::messaging::{
 };
 
 use super::build_property_specs;
-use crate::format::{
-    Code, Diagnostic, Fields, Variation, flag, format_size, integer, list, size, text, time,
-};
+use crate::format::{Fields, Variation, flag, integer, list, size, text, time};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
 fn parse_publish(f: &mut Fields<'_>) -> Publish {
@@ -32,24 +30,6 @@ fn parse_publish(f: &mut Fields<'_>) -> Publish {
         poison,
         properties: (properties != MessageProperties::default()).then(|| Arc::new(properties)),
     }
-}
-
-/// Maximum size of a message body in bytes. Real networks do not carry larger messages.
-const BODY_MAX: u32 = 1 << 20;
-
-/// Parses the size of an opaque message body.
-pub fn parse_message_body(
-    f: &mut Fields<'_>,
-    name: &'static str,
-    doc: &'static str,
-) -> MessageBody {
-    let bytes = f.optional(name, size(), doc).unwrap_or(0);
-    let body = u32::try_from(bytes).ok().filter(|bytes| *bytes <= BODY_MAX);
-    if body.is_none() {
-        let title = format!("`{name}` must be at most {}", format_size(BODY_MAX.into()));
-        f.report(Diagnostic::error(Code::S105, f.span_of(name), title).label("too large"));
-    }
-    MessageBody(body.unwrap_or(0))
 }
 
 fn properties(f: &mut Fields<'_>) -> MessageProperties {
@@ -73,7 +53,10 @@ fn properties(f: &mut Fields<'_>) -> MessageProperties {
         mandatory,
         delay,
         reply_to: Text::from(reply_to.as_str()),
-        body: parse_message_body(f, "size", "Additional payload size. Default: none."),
+        body: {
+            let bytes = f.optional("size", size(), "Additional payload size. Default: none.");
+            MessageBody::from_size(bytes.unwrap_or(0), "size", f)
+        },
     }
 }
 

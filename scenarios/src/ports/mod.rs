@@ -20,9 +20,6 @@ use sim_core::kernel::port::Port;
 use sim_core::kernel::property::{Property, PropertyInfo};
 
 use crate::port_spec::PropertySpec;
-pub use messaging::parse_message_body;
-pub use publish_subscribe::parse_header_filters;
-pub use rpc::Services;
 
 /// Returns whether the property `name` is guaranteed rather than only assertable. A property that is not listed in
 /// `assertable`, such as `quiescent`, is common to all ports and counts as guaranteed.

@@ -2,6 +2,7 @@
 
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::Req;
+use sim_core::kernel::settings::SpannedText;
 use sim_core::kernel::text::Text;
 use spec::messaging::HeaderCondition;
 use spec::publish_subscribe::property::{ASSERTABLE, NotificationLatency, checker};
@@ -10,22 +11,17 @@ use spec::publish_subscribe::{
 };
 
 use super::build_property_specs;
-use crate::format::{
-    Code, Diagnostic, Fields, Form, Variation, integer, list, positive_time, text,
-};
+use crate::format::{Fields, Form, Variation, integer, list, positive_time, text};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
 /// Parses the header filters. Returns the source text and the parsed condition of each filter.
-pub fn parse_header_filters(f: &mut Fields<'_>, doc: &'static str) -> Vec<(Text, HeaderCondition)> {
+fn parse_header_filters(f: &mut Fields<'_>, doc: &'static str) -> Vec<(Text, HeaderCondition)> {
     let headers = f.field("headers", list(text().spanned()), doc);
     let filters = headers.iter().filter_map(|(span, header)| {
-        let condition = HeaderCondition::parse(header);
-        if condition.is_none() && !f.is_describing() {
-            let title = format!("`{header}` compares with a non-numeric value");
-            let diagnostic = Diagnostic::error(Code::S104, *span, title);
-            f.report(diagnostic.label("for example, `total>=100`"));
-        }
-        Some((Text::from(header.as_str()), condition?))
+        let (span, text) = ((*span).into(), Text::from(header.as_str()));
+        let header = SpannedText { span, text };
+        let condition = HeaderCondition::parse_or_report(&header, f)?;
+        Some((header.text, condition))
     });
     filters.collect()
 }

@@ -2,7 +2,7 @@
 
 use sim_core::kernel::text::Text;
 use spec::replicated_log::property::{ASSERTABLE, LogMetrics, checker};
-use spec::replicated_log::{LogRequest, ReplicatedLog};
+use spec::replicated_log::{LogRequest, ReplicatedLog, SAMPLE_COMMANDS};
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation, node, text};
@@ -10,8 +10,7 @@ use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
 impl PortSpec for ReplicatedLog<Text> {
     const OPERATIONS: &'static [&'static str] = &["Append", "Compact", "Add", "Remove"];
-    const SAMPLE_OPERATIONS: &'static [Variation] =
-        &[Variation::of(&[r#"Append("extra {n}")"#, "Compact"])];
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[SAMPLE_COMMANDS];
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["log_agreement", "single_leader"];
 
     fn read(operation: &mut Fields<'_>) -> Option<LogRequest<Text>> {

@@ -4,16 +4,12 @@ use sim_core::kernel::either::{Either, Never};
 use sim_core::kernel::text::Text;
 use spec::rpc::property::{ASSERTABLE, Availability, CallMetrics, Latency, checker};
 use spec::rpc::{
-    Bank, BankRequest, Call, Combined, Counter, CounterRequest, FencedRegister, FencedRequest,
-    KeyValue, KeyValueRequest, Rpc, Service,
+    BankRequest, Call, CounterRequest, FencedRequest, KeyValueRequest, Rpc, Service, Services,
 };
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation, constructor, flag, integer, signed_integer, text, time};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
-
-/// The built-in services, all of which run on every server.
-pub type Services = Combined<Counter, Combined<KeyValue, Combined<Bank, FencedRegister>>>;
 
 type Request = <Services as Service>::Request;
 

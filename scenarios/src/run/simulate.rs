@@ -130,7 +130,7 @@ fn check_declarations(scenario: &Scenario, outcome: &SimOutcome) -> Option<Proto
     let mut recorded = outcome.marks.iter();
     if let Some((name, mark)) = recorded.find(|(name, _)| !marks.contains(name)) {
         let message = format!(
-            "the protocol emitted the mark `{name}`, which is not declared in the `MARKS` of its `ProtocolSpec`"
+            "the protocol emitted the mark `{name}`, which is not declared in the `#[marks(..)]` of its settings"
         );
         return Some(ProtocolPanic::new(mark.first, message));
     }

@@ -156,13 +156,6 @@ impl<T: Clone> Leaf<T> {
         }
     }
 
-    /// Attaches descriptions of the options.
-    #[must_use]
-    pub fn with_vocabulary(mut self, vocabulary: &'static Vocabulary) -> Leaf<T> {
-        self.notation.vocabulary = Some(vocabulary);
-        self
-    }
-
     /// Sets the default value.
     #[must_use]
     pub fn or(mut self, default: T) -> Leaf<T> {

@@ -5,28 +5,7 @@ use super::forms::Form;
 use super::overrides::Node;
 use super::resolved::RonValue;
 
-/// Alternative values for a setting, or sample operations for a workload. Each one is written in RON.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Variation {
-    pub(crate) values: &'static [&'static str],
-    pub(crate) forfeits: &'static [&'static str],
-}
-
-impl Variation {
-    /// Declares values that preserve every guarantee of the protocol.
-    #[must_use]
-    pub const fn of(values: &'static [&'static str]) -> Variation {
-        let forfeits = &[];
-        Variation { values, forfeits }
-    }
-
-    /// Names the properties that these values can violate by design. The values are not sampled if the scenario asserts
-    /// one of these properties.
-    #[must_use]
-    pub const fn forfeits(self, forfeits: &'static [&'static str]) -> Variation {
-        Variation { forfeits, ..self }
-    }
-}
+pub use sim_core::kernel::settings::Variation;
 
 /// A field that declares a [`Variation`]; see [`Form::vary`].
 #[derive(Debug)]

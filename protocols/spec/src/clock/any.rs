@@ -18,7 +18,7 @@ use super::{Clock, Timestamp};
 macro_rules! any {
     ($($(#[$doc:meta])* $kind:ident($clock:ident, $time:ident)),+ $(,)?) => {
         /// The available clock algorithms.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
         pub enum ClockKind { $($(#[$doc])* $kind),+ }
 
         /// A clock of any [`ClockKind`].

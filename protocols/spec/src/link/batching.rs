@@ -18,13 +18,18 @@ use sim_core::kernel::wire;
 use super::arq::Retransmit;
 
 /// The limits of a batch. A batch is sent as soon as it reaches any limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct BatchConfig {
-    /// The maximum number of messages per batch.
+    /// Send the batch once it has this number of messages.
+    #[setting(name = "messages", default = 1000000, range = 1..=1_000_000)]
     pub max_messages: u32,
-    /// The maximum size of a batch in bytes. A message that exceeds this size is sent in a separate batch.
+    /// Send the batch once it reaches this size. Default: unlimited.
+    ///
+    /// A message that exceeds this size is sent in a separate batch.
+    #[setting(name = "bytes", size, from = Option<u64>, map = max_bytes.unwrap_or(u64::MAX))]
     pub max_bytes: u64,
-    /// The maximum time that the first message in a batch waits for more messages.
+    /// Maximum time that the first message waits before the batch is sent.
+    #[setting(default = "0s")]
     pub linger: SimDuration,
 }
 

@@ -5,6 +5,7 @@
 
 use core::cmp::Ordering;
 
+use sim_core::kernel::settings::{ErrorKind, Reader, SpannedText};
 use sim_core::kernel::text::Text;
 
 use crate::messaging::split_header;
@@ -37,6 +38,22 @@ const OPERATORS: [(&str, &[Ordering]); 5] = [
 ];
 
 impl HeaderCondition {
+    /// Parses a condition in a scenario. Reports a condition that is invalid.
+    pub fn parse_or_report(header: &SpannedText, reader: &dyn Reader) -> Option<HeaderCondition> {
+        let text = header.text.as_str();
+        let condition = HeaderCondition::parse(text);
+        if condition.is_none() {
+            let title = alloc::format!("`{text}` compares with a non-numeric value");
+            reader.error(
+                ErrorKind::Malformed,
+                header.span,
+                title,
+                "for example, `total>=100`",
+            );
+        }
+        condition
+    }
+
     /// Parses a condition. Returns `None` if the right-hand side of a comparison is not a number.
     #[must_use]
     pub fn parse(text: &str) -> Option<HeaderCondition> {

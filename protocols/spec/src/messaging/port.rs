@@ -327,7 +327,7 @@ impl Port for Messaging {
 }
 
 /// The durability of a message that the broker has accepted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum Durability {
     /// The broker has persisted the message to disk.
     OnDisk,

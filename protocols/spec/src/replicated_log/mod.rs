@@ -7,4 +7,9 @@
 mod port;
 pub mod property;
 
+use sim_core::kernel::settings::Variation;
+
 pub use port::{LogIndication, LogRequest, ReplicatedLog};
+
+/// The operations that `check --vary-settings` adds to the workload of any replicated log.
+pub const SAMPLE_COMMANDS: Variation = Variation::of(&[r#"Append("extra {n}")"#, "Compact"]);

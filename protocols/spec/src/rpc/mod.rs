@@ -13,3 +13,6 @@ pub use service::{
     FencedRegister, FencedReply, FencedRequest, FencingToken, FollowUp, KeyValue, KeyValueReply,
     KeyValueRequest, Service,
 };
+
+/// The built-in services, all of which run on every server.
+pub type Services = Combined<Counter, Combined<KeyValue, Combined<Bank, FencedRegister>>>;

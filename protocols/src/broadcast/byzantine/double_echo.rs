@@ -20,10 +20,11 @@
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::multicast::{Broadcast, ByzantineReliable, Deliver, Multicast};
 
 use super::quorums::Quorums;
-use super::send_phase::SendPhase;
+use super::send_phase::{SendPhase, UNKNOWN_SENDER, WRONG_SENDER};
 use super::votes::Votes;
 
 /// A wire message of double-echo broadcast.
@@ -56,7 +57,8 @@ pub enum DoubleEchoMessage<P> {
 }
 
 /// Controls the amplification step, in which a process sends `Ready` after it receives more than f `Ready` messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(flag)]
 pub enum Amplification {
     /// Amplification is enabled, as in the paper.
     On,
@@ -149,6 +151,50 @@ impl<P: Payload> DoubleEcho<P> {
     fn send_ready(&mut self, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
         self.echoes.close(id);
         fx.send(Group::All, DoubleEchoMessage::Ready { id, payload });
+    }
+}
+
+/// The settings of `Bracha`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    WRONG_SENDER,
+    UNKNOWN_SENDER,
+    ready_amplified = "a node sent READY after more than f READY messages, without a quorum of echoes"
+)]
+pub struct DoubleEchoSettings {
+    #[setting(flatten)]
+    quorums: Quorums,
+    /// Whether a node sends READY once it has received more than f READY messages.
+    #[setting(name = "amplify", default = true)]
+    amplification: Amplification,
+}
+
+impl ProtocolSpec for DoubleEchoSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Bracha",
+        description: "Byzantine reliable broadcast (double echo)",
+        messages: MessageComplexity::Exact(&[MessageCost {
+            arguments: "",
+            to_others: "(n-1)*(2*n+1)",
+            with_self: "2*n*n+n",
+            // With n <= 3, f is 0. Each node sends READY after one step and delivers on the first READY that it
+            // receives.
+            steps: "max(2, min(3, n-1))",
+            kinds: &[],
+        }]),
+        source: "CGR 3.18; Bracha 1987",
+        layers: &["DoubleEcho"],
+    };
+    type Port = Multicast<Text, ByzantineReliable>;
+    type Message = DoubleEchoMessage<Text>;
+    type Links = Authenticated;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        Some(self.quorums.fault_model(nodes))
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        DoubleEcho::new(self.quorums, self.amplification)
     }
 }
 

@@ -17,10 +17,11 @@
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::multicast::{Broadcast, Consistent, Deliver, Multicast};
 
 use super::quorums::Quorums;
-use super::send_phase::SendPhase;
+use super::send_phase::{SendPhase, UNKNOWN_SENDER, WRONG_SENDER};
 use super::votes::Votes;
 
 /// A wire message of authenticated echo broadcast.
@@ -105,6 +106,35 @@ impl<P: Payload> AuthenticatedEcho<P> {
                 payload,
             });
         }
+    }
+}
+
+/// The settings of `AuthenticatedEcho`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(WRONG_SENDER, UNKNOWN_SENDER)]
+pub struct EchoSettings {
+    #[setting(flatten)]
+    quorums: Quorums,
+}
+
+impl ProtocolSpec for EchoSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "AuthenticatedEcho",
+        description: "Byzantine consistent broadcast with a quorum of echoes",
+        messages: MessageComplexity::Exact(&[MessageCost::new("n*n-1", "n*n+n", "2")]),
+        source: "CGR 3.16",
+        layers: &["AuthenticatedEcho"],
+    };
+    type Port = Multicast<Text, Consistent>;
+    type Message = EchoMessage<Text>;
+    type Links = Authenticated;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        Some(self.quorums.fault_model(nodes))
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        AuthenticatedEcho::new(self.quorums)
     }
 }
 

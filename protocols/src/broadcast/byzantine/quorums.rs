@@ -5,10 +5,18 @@
 //! Any two sets of more than (N+f)/2 processes intersect in a correct process, so two conflicting payloads cannot both
 //! reach a quorum. At least N−f processes respond, and they form a quorum if N > 3f.
 
+use sim_core::kernel::prelude::*;
+
+use crate::MAX_COUNT;
+
 /// The assumed number of Byzantine processes and the vote thresholds derived from it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct Quorums {
+    /// Number of Byzantine nodes to tolerate. Default: the largest f with n > 3*f.
+    #[setting(range = 0..=MAX_COUNT)]
     f: Option<u32>,
+    /// Quorum size. Default: more than (n+f)/2.
+    #[setting(range = 1..=MAX_COUNT)]
     quorum: Option<u32>,
 }
 
@@ -42,6 +50,15 @@ impl Quorums {
             .min(nodes.saturating_sub(1) / 3)
             .min(quorum.saturating_mul(2).saturating_sub(nodes + 1))
             .min(nodes.saturating_sub(quorum))
+    }
+
+    /// Returns [`Quorums::fault_tolerance`] as the bound of a fault model.
+    pub(crate) fn fault_model(&self, nodes: u32) -> FaultTolerance {
+        FaultTolerance {
+            max_faulty: self.fault_tolerance(nodes),
+            rule: "n > 3f",
+            faultable_nodes: FaultTolerance::ANY_NODE,
+        }
     }
 
     /// Returns the number of echoes that form a quorum. This is the smallest integer above (N+f)/2, unless `quorum`

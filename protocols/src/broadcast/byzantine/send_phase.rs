@@ -54,3 +54,13 @@ pub(super) fn check_origin<L: Protocol>(
     }
     is_origin
 }
+
+pub(super) const WRONG_SENDER: MarkInfo = MarkInfo {
+    name: "wrong_origin",
+    description: "a node sent a message that only the original sender may send",
+};
+
+pub(super) const UNKNOWN_SENDER: MarkInfo = MarkInfo {
+    name: "no_such_origin",
+    description: "a message named a sender that does not exist",
+};

@@ -22,12 +22,13 @@ use alloc::vec::Vec;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::multicast::{Broadcast, Consistent, Deliver, Multicast};
 
 use super::quorums::Quorums;
-use super::send_phase::{SendPhase, check_origin};
+use super::send_phase::{SendPhase, WRONG_SENDER, check_origin};
 use crate::seen::SeenSet;
-use crate::signature::{Signature, SignatureKeys};
+use crate::signature::{DEALER_SECRET, Signature, SignatureKeys, SignatureScheme};
 
 /// Domain separation tag. It prevents a signature made for another purpose from being valid as an echo.
 const ECHO_DOMAIN: &str = "signed echo";
@@ -231,6 +232,44 @@ impl<P: Payload> SignedEcho<P> {
                         .verify(*signer, &(ECHO_DOMAIN, id, payload), signature)
             });
         valid_signatures.count() >= self.quorums.echo_quorum(nodes) as usize
+    }
+}
+
+/// The settings of `SignedEcho`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    WRONG_SENDER,
+    signature_rejected = "a signature was invalid, or a certificate had too few signatures"
+)]
+pub struct SignedEchoSettings {
+    #[setting(flatten)]
+    quorums: Quorums,
+    /// Signature scheme: fast symbolic signatures, or real Ed25519.
+    #[setting(name = "signatures", default = Symbolic, vary = [Ed25519])]
+    scheme: SignatureScheme,
+}
+
+impl ProtocolSpec for SignedEchoSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "SignedEcho",
+        description: "Byzantine consistent broadcast with a quorum of signatures",
+        messages: MessageComplexity::Exact(&[MessageCost::new("3*(n-1)", "3*n", "3")]),
+        source: "CGR 3.17",
+        layers: &["SignedEcho"],
+    };
+    type Port = Multicast<Text, Consistent>;
+    type Message = SignedEchoMessage<Text>;
+    type Links = Authenticated;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        Some(self.quorums.fault_model(nodes))
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        SignedEcho::new(
+            self.quorums,
+            SignatureKeys::from_dealer_secret(self.scheme, DEALER_SECRET),
+        )
     }
 }
 

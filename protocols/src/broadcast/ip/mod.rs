@@ -58,6 +58,7 @@ use core::marker::PhantomData;
 use macros::payload;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
+use sim_core::kernel::text::Text;
 use spec::multicast::{BestEffort, Broadcast, Deliver, Multicast};
 
 pub use message::{IpMulticastMessage, SenderCount};
@@ -92,13 +93,26 @@ pub enum RepairSource {
 }
 
 /// Repair settings. All processes must use the same values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[marks(
+    sender_retransmitted = "the sender retransmitted a message",
+    history_exceeded = "the sender no longer had a requested message",
+    gap_skipped = "a receiver skipped a missing message that is older than the history",
+    peer_retransmitted = "a receiver retransmitted a message on behalf of the sender"
+)]
 pub struct Settings {
-    /// The loss detection scheme.
+    /// Repair method: NACKs to the sender, NACKs to all peers, or positive acknowledgments.
+    #[setting(default = Nacks, vary = [Peers, Acks], from = RepairMethod, map = repair.into())]
     pub repair: RepairMode,
-    /// The retransmission timeout, the delay before a repair request, and the interval between session messages.
+    /// Interval at which retransmissions, NACKs and announcements of the sender's last sequence number are repeated.
+    ///
+    /// It is also the delay before the first repair request.
+    #[setting(name = "every", default = "1s", positive, vary = ["200ms", "500ms"])]
     pub period: SimDuration,
-    /// Number of recent messages that a sender buffers. With peer repair, every process buffers this many per sender.
+    /// Number of recent messages per sender that are kept for retransmission.
+    ///
+    /// With peer repair, every process buffers them. Otherwise only the sender does.
+    #[setting(default = 256, range = 1..=1_024)]
     pub history: u32,
 }
 
@@ -511,6 +525,50 @@ fn repair_target(turn: u32, sender: NodeId, me: NodeId, nodes: u32) -> NodeId {
         u32::try_from((me + offset) % nodes)
             .expect("the remainder should be less than the number of processes"),
     )
+}
+
+impl ProtocolSpec for Settings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "IpMulticast",
+        description: "reliable IP multicast with NACK or ACK repair",
+        messages: MessageComplexity::Exact(&[
+            MessageCost::new("n-1", "n-1", "1")
+                .arguments("repair: Nacks")
+                .kinds(&["Data", "Nack"]),
+            MessageCost::new("n-1", "n-1", "1")
+                .arguments("repair: Peers")
+                .kinds(&["Data", "Nack", "Request", "Repair"]),
+            MessageCost::new("2*(n-1)", "2*(n-1)", "1").arguments("repair: Acks"),
+        ]),
+        source: "CDK 15.4.2; SRM, Floyd et al. 1997",
+        layers: &["IpMulticast"],
+    };
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
+    type Port = Multicast<Text, BestEffort>;
+    type Message = IpMulticastMessage<Text>;
+    type Links = FairLoss;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        IpMulticast::new(self)
+    }
+}
+
+/// The names of the repair modes in scenarios.
+#[derive(macros::Settings)]
+enum RepairMethod {
+    Nacks,
+    Peers,
+    Acks,
+}
+
+impl From<RepairMethod> for RepairMode {
+    fn from(method: RepairMethod) -> RepairMode {
+        match method {
+            RepairMethod::Nacks => RepairMode::Nacks(RepairSource::Sender),
+            RepairMethod::Peers => RepairMode::Nacks(RepairSource::AnyMember),
+            RepairMethod::Acks => RepairMode::Acks,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -15,8 +15,14 @@ use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
-use crate::broadcast::{Broadcast, CausalOrder, DataMessage, Deliver, Multicast, Reliable};
+use crate::broadcast::any::{BROADCAST_LAYER, COSTS, WRONG_BROADCAST_PROTOCOL};
+use crate::broadcast::eager::DELIVERED_VIA_RELAY;
+use crate::broadcast::{
+    AnyMulticast, AnyMulticastMessage, Broadcast, CausalOrder, DataMessage, Deliver, Multicast,
+    MulticastKind, Reliable,
+};
 use crate::seen::SeenSet;
 
 /// The wire message of no-waiting causal broadcast: a message with its causal past.
@@ -105,6 +111,40 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalPast<P, G> {
             self.past.push(message);
         }
         true
+    }
+}
+
+/// The settings of `CausalPastMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    causal_past_filled_a_gap = "a message was delivered from the causal past of another message, before its own copy arrived",
+    WRONG_BROADCAST_PROTOCOL,
+    DELIVERED_VIA_RELAY
+)]
+pub struct CausalPastSettings {
+    /// Underlying broadcast protocol.
+    #[setting(name = "over", default = Eager)]
+    broadcast: MulticastKind,
+}
+
+impl ProtocolSpec for CausalPastSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "CausalPastMulticast",
+        description: "causal broadcast that piggybacks the causal past",
+        messages: MessageComplexity::Exact(COSTS),
+        source: "CGR 3.13",
+        layers: &["CausalPast", BROADCAST_LAYER],
+    };
+    type Port = Multicast<Text, CausalOrder>;
+    type Message = AnyMulticastMessage<CausalPastMessage<Text>>;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        self.broadcast.fault_tolerance(nodes)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        CausalPast::<_, Reliable>::new().over(AnyMulticast::new(self.broadcast))
     }
 }
 

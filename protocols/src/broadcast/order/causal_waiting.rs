@@ -18,8 +18,14 @@ use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
-use crate::broadcast::{Broadcast, CausalOrder, Deliver, Multicast, Reliable};
+use crate::broadcast::any::{BROADCAST_LAYER, COSTS, WRONG_BROADCAST_PROTOCOL};
+use crate::broadcast::eager::DELIVERED_VIA_RELAY;
+use crate::broadcast::{
+    AnyMulticast, AnyMulticastMessage, Broadcast, CausalOrder, Deliver, Multicast, MulticastKind,
+    Reliable,
+};
 
 /// The wire message of waiting causal broadcast: a payload with a vector clock.
 #[payload]
@@ -144,6 +150,41 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalWaiting<P, G> {
         let enough = data.vector_clock.iter().zip(&self.delivered);
         let place = origin.index();
         data.vector_clock[place] == self.delivered[place] && enough.into_iter().all(|(w, v)| w <= v)
+    }
+}
+
+/// The settings of `CausalMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    causal_waited = "a message arrived before one of its causal predecessors and was buffered",
+    causal_vector_rejected = "a message was a duplicate or had an invalid vector clock",
+    WRONG_BROADCAST_PROTOCOL,
+    DELIVERED_VIA_RELAY
+)]
+pub struct CausalWaitingSettings {
+    /// Underlying broadcast protocol.
+    #[setting(name = "over", default = Eager)]
+    broadcast: MulticastKind,
+}
+
+impl ProtocolSpec for CausalWaitingSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "CausalMulticast",
+        description: "causal broadcast with vector clocks",
+        messages: MessageComplexity::Exact(COSTS),
+        source: "CGR 3.15",
+        layers: &["CausalWaiting", BROADCAST_LAYER],
+    };
+    type Port = Multicast<Text, CausalOrder>;
+    type Message = AnyMulticastMessage<VectorClockMessage<Text>>;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        self.broadcast.fault_tolerance(nodes)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        CausalWaiting::<_, Reliable>::new().over(AnyMulticast::new(self.broadcast))
     }
 }
 

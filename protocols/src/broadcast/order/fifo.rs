@@ -18,8 +18,14 @@ use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
-use crate::broadcast::{Broadcast, Deliver, FifoOrder, Multicast, Reliable};
+use crate::broadcast::any::{BROADCAST_LAYER, COSTS, WRONG_BROADCAST_PROTOCOL};
+use crate::broadcast::eager::DELIVERED_VIA_RELAY;
+use crate::broadcast::{
+    AnyMulticast, AnyMulticastMessage, Broadcast, Deliver, FifoOrder, Multicast, MulticastKind,
+    Reliable,
+};
 
 /// The wire message of FIFO broadcast: a payload with a per-sender sequence number.
 #[payload]
@@ -106,6 +112,41 @@ impl<P: Payload, G: AtLeast<Reliable>> FifoBySequence<P, G> {
             queue.next += 1;
             fx.indicate(Deliver { origin, payload });
         }
+    }
+}
+
+/// The settings of `FifoMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    fifo_waited = "a message arrived out of order and was buffered",
+    fifo_sequence_rejected = "a message had a duplicate or invalid sequence number",
+    WRONG_BROADCAST_PROTOCOL,
+    DELIVERED_VIA_RELAY
+)]
+pub struct FifoSettings {
+    /// Underlying broadcast protocol.
+    #[setting(name = "over", default = Eager)]
+    broadcast: MulticastKind,
+}
+
+impl ProtocolSpec for FifoSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "FifoMulticast",
+        description: "FIFO broadcast with sequence numbers",
+        messages: MessageComplexity::Exact(COSTS),
+        source: "CGR 3.12",
+        layers: &["FifoBySequence", BROADCAST_LAYER],
+    };
+    type Port = Multicast<Text, FifoOrder>;
+    type Message = AnyMulticastMessage<FifoMessage<Text>>;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        self.broadcast.fault_tolerance(nodes)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        FifoBySequence::<_, Reliable>::new().over(AnyMulticast::new(self.broadcast))
     }
 }
 

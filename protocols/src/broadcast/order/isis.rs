@@ -15,8 +15,15 @@ use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
-use crate::broadcast::{BestEffort, Broadcast, Deliver, Multicast, TotalOrder};
+use crate::broadcast::any::{BROADCAST_LAYER, WRONG_BROADCAST_PROTOCOL};
+use crate::broadcast::eager::DELIVERED_VIA_RELAY;
+use crate::broadcast::{
+    AnyMulticast, AnyMulticastMessage, BestEffort, Broadcast, Deliver, Multicast, MulticastKind,
+    TotalOrder,
+};
+use crate::link::IdentityLink;
 
 /// A position in the total order. Priorities are compared by number, and the proposer's ID breaks ties.
 #[payload(Copy)]
@@ -236,6 +243,43 @@ impl<P: Payload, G: AtLeast<BestEffort>> Isis<P, G> {
         if !self.hold_back_queue.is_empty() {
             fx.mark("isis_waited");
         }
+    }
+}
+
+/// The settings of `IsisMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    isis_agreed = "the sender received all proposed priorities for a message",
+    isis_waited = "a message has its final priority but waits for an undecided one",
+    isis_rejected = "a proposal or priority was invalid, or a message was a duplicate",
+    WRONG_BROADCAST_PROTOCOL,
+    DELIVERED_VIA_RELAY
+)]
+pub struct IsisSettings {
+    /// Underlying broadcast protocol.
+    #[setting(name = "over", default = BestEffort, vary = [Eager])]
+    broadcast: MulticastKind,
+}
+
+impl ProtocolSpec for IsisSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "IsisMulticast",
+        description: "total order broadcast by agreed priorities (ISIS)",
+        messages: MessageComplexity::Exact(&[MessageCost::new("3*(n-1)", "3*n", "3")]),
+        source: "Birman, Joseph 1987",
+        layers: &["Isis", "IdentityLink beside", BROADCAST_LAYER],
+    };
+    type Port = Multicast<Text, TotalOrder>;
+    type Message = Either<PriorityProposal, AnyMulticastMessage<IsisMessage<Text>>>;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::NO_CRASH)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        Isis::<_, BestEffort>::new()
+            .over(IdentityLink::new().beside(AnyMulticast::new(self.broadcast)))
     }
 }
 

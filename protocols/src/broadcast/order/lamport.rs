@@ -18,6 +18,7 @@ use alloc::vec::Vec;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
 use crate::broadcast::{Broadcast, Deliver, Multicast, TotalOrder};
 
@@ -154,6 +155,35 @@ impl<P: Payload> LamportOrder<P> {
                 fx.indicate(Deliver { origin, payload });
             }
         }
+    }
+}
+
+/// The settings of `LamportMulticast`, which has no parameters.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    lamport_out_of_order = "a message arrived out of timestamp order",
+    lamport_rejected = "a message had an invalid timestamp"
+)]
+pub struct LamportOrderSettings;
+
+impl ProtocolSpec for LamportOrderSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "LamportMulticast",
+        description: "total order broadcast by Lamport timestamps",
+        messages: MessageComplexity::Exact(&[MessageCost::new("n*(n-1)", "n*(n-1)", "2")]),
+        source: "Lamport 1978",
+        layers: &["LamportOrder"],
+    };
+    type Port = Multicast<Text, TotalOrder>;
+    type Message = LamportOrderMessage<Text>;
+    type Links = Fifo;
+
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::NO_CRASH)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        LamportOrder::new()
     }
 }
 

@@ -10,9 +10,11 @@ mod isis;
 mod lamport;
 mod sequencer;
 
-pub use causal_past::{CausalPast, CausalPastMessage};
-pub use causal_waiting::{CausalWaiting, VectorClockMessage};
-pub use fifo::{FifoBySequence, FifoMessage};
-pub use isis::{Isis, IsisMessage, Priority, PriorityProposal};
-pub use lamport::{LamportOrder, LamportOrderMessage};
-pub use sequencer::{FixedSequencer, SequencerBroadcast, SequencerUnicast, SequencerVariant};
+pub use causal_past::{CausalPast, CausalPastMessage, CausalPastSettings};
+pub use causal_waiting::{CausalWaiting, CausalWaitingSettings, VectorClockMessage};
+pub use fifo::{FifoBySequence, FifoMessage, FifoSettings};
+pub use isis::{Isis, IsisMessage, IsisSettings, Priority, PriorityProposal};
+pub use lamport::{LamportOrder, LamportOrderMessage, LamportOrderSettings};
+pub use sequencer::{
+    FixedSequencer, SequencerBroadcast, SequencerSettings, SequencerUnicast, SequencerVariant,
+};

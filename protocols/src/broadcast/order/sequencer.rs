@@ -19,19 +19,29 @@ use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 
-use crate::broadcast::{BestEffort, Broadcast, Deliver, Multicast, TotalOrder};
+use crate::broadcast::any::{BROADCAST_LAYER, WRONG_BROADCAST_PROTOCOL};
+use crate::broadcast::eager::DELIVERED_VIA_RELAY;
+use crate::broadcast::{
+    AnyMulticast, AnyMulticastMessage, BestEffort, Broadcast, Deliver, Multicast, MulticastKind,
+    TotalOrder,
+};
+use crate::link::IdentityLink;
 use crate::seen::SeenSet;
 
 /// The variant of the fixed-sequencer algorithm (Défago, Schiper and Urbán 2004).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum SequencerVariant {
     /// Unicast-broadcast: the sender sends its message to the sequencer, which broadcasts it with a sequence number.
+    #[setting(name = "UB")]
     Ub,
     /// Broadcast-broadcast: the sender broadcasts its message, and the sequencer broadcasts the sequence number.
+    #[setting(name = "BB")]
     Bb,
     /// Unicast-unicast-broadcast: the sender requests a sequence number from the sequencer and then broadcasts its
     /// message with that number.
+    #[setting(name = "UUB")]
     Uub,
 }
 
@@ -301,6 +311,61 @@ fn send_unicast<P, G>(
         to: to.into(),
         msg: request,
     }));
+}
+
+/// The settings of `SequencerMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    sequencer_waited = "a sequenced message waits for an earlier one",
+    sequencer_rejected = "a node received an invalid request or sequence number",
+    WRONG_BROADCAST_PROTOCOL,
+    DELIVERED_VIA_RELAY
+)]
+pub struct SequencerSettings {
+    /// Variant: unicast to the sequencer, which broadcasts (UB); broadcast, then the sequencer broadcasts the number
+    /// (BB); or request a number, then broadcast (UUB).
+    #[setting(default = UB, vary = [BB, UUB])]
+    variant: SequencerVariant,
+    /// Sequencer node.
+    #[setting(default = 0)]
+    sequencer: NodeId,
+    /// Underlying broadcast protocol.
+    #[setting(name = "over", default = BestEffort, vary = [Eager])]
+    broadcast: MulticastKind,
+}
+
+impl ProtocolSpec for SequencerSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "SequencerMulticast",
+        description: "total order broadcast with a fixed sequencer",
+        // The costs for a sender other than the sequencer.
+        messages: MessageComplexity::Exact(&[
+            MessageCost::new("n", "n+1", "2"),
+            MessageCost::new("2*(n-1)", "2*n", "2").arguments("variant: BB"),
+            MessageCost::new("n+1", "n+2", "3").arguments("variant: UUB"),
+        ]),
+        source: "Défago, Schiper, Urbán 2004",
+        layers: &["FixedSequencer", "IdentityLink beside", BROADCAST_LAYER],
+    };
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["validity", "agreement"];
+    type Port = Multicast<Text, TotalOrder>;
+    type Message = Either<SequencerUnicast<Text>, AnyMulticastMessage<SequencerBroadcast<Text>>>;
+    type Links = Perfect;
+
+    /// Returns `false` for the sequencer, whose own broadcasts need fewer network messages.
+    fn has_documented_cost(&self, node: NodeId) -> bool {
+        node != self.sequencer
+    }
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        self.broadcast.fault_tolerance(nodes)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        let broadcast = AnyMulticast::new(self.broadcast);
+        FixedSequencer::<_, BestEffort>::new(self.variant, self.sequencer)
+            .over(IdentityLink::new().beside(broadcast))
+    }
 }
 
 #[cfg(test)]

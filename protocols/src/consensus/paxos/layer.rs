@@ -5,30 +5,42 @@ use core::marker::PhantomData;
 use alloc::collections::BTreeSet;
 
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
 use spec::consensus::{Consensus, Decide, Propose, Uniform};
 
 use super::message::{Ballot, DiskWrite, Message, PersistentState, RetryTimer, Vote};
 
 /// Paxos settings. All processes must use the same values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[marks(
+    ballot_started = "a proposer started a ballot",
+    ballot_preempted = "a proposer abandoned its ballot because of a higher one",
+    ballot_rejected = "an acceptor rejected a ballot below the one that it had promised",
+    paxos_message_rejected = "a node received an unexpected message"
+)]
 pub struct Settings {
-    /// Minimum time that a process waits for a decision before it starts a new ballot. The wait begins when the process
-    /// proposes or votes. The process adds random jitter, whose upper bound doubles with each ballot that the process
-    /// starts.
+    /// Minimum time that a node waits for a decision after proposing or accepting, before it starts a new ballot. Grows
+    /// with each attempt.
+    ///
+    /// The process adds random jitter, whose upper bound doubles with each ballot that the process starts.
+    #[setting(default = "1s", positive, vary = ["200ms", "500ms"])]
     pub timeout: SimDuration,
-    /// Base for the random backoff after a higher ballot preempts a proposer. The upper bound doubles with each ballot
-    /// that the proposer starts. If the base is zero, the proposer retries immediately.
+    /// Maximum backoff after a higher ballot preempts a proposer; grows with each attempt. "0ms" retries immediately.
+    ///
+    /// The backoff is random, and its upper bound doubles with each ballot that the proposer starts.
+    #[setting(default = "50ms", vary = ["10ms", "200ms"])]
     pub backoff: SimDuration,
-    /// Deliberate bug to enable, if any.
+    /// Bug to plant in the protocol.
     pub bug: Option<Bug>,
 }
 
 /// A deliberate bug, named after the faulty behavior.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(example = "protocol: Paxos(bug: ..)")]
 pub enum Bug {
-    /// An acceptor does not persist its promises and votes, so it forgets them in a crash.
+    /// Promises and accepted values are not persisted, so a restarted acceptor forgets them.
     KeepsVotesInMemory,
-    /// A proposer uses its own value even if a `Promise` reports a vote for another value.
+    /// A proposer ignores previously accepted values and proposes its own.
     IgnoresVotes,
 }
 
@@ -337,4 +349,27 @@ fn random_duration<P: Protocol>(
 ) -> SimDuration {
     let range = u32::try_from(max.as_nanos() / 1000).unwrap_or(u32::MAX);
     SimDuration::from_micros(u64::from(fx.pick(label, range.saturating_add(1))))
+}
+
+impl ProtocolSpec for Settings {
+    const CRASH_RECOVERY: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Paxos",
+        description: "single-decree consensus with majority quorums",
+        messages: MessageComplexity::Exact(&[MessageCost::new("5*(n-1)", "5*n", "5")]),
+        source: "Lamport 1998, 2001",
+        layers: &["Paxos"],
+    };
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
+    type Port = Consensus<Text, Uniform>;
+    type Message = Message<Text>;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::majority(nodes))
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        Paxos::new(self)
+    }
 }

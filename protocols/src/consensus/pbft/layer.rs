@@ -15,23 +15,29 @@ use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 use crate::signature::{Signature, SignatureKeys};
 
 /// PBFT settings. All replicas must use the same values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct Settings {
     /// Number of Byzantine replicas to tolerate (f), and the quorum size.
+    #[setting(flatten)]
     pub quorums: Quorums,
-    /// Request timeout. When it first expires, a replica broadcasts its pending requests. When it expires again, the
-    /// replica starts a view change. The timeout doubles with each consecutive view change.
+    /// Time after which a pending command is sent to all replicas; after twice this time a view change starts.
+    ///
+    /// The timeout doubles with each consecutive view change.
+    #[setting(default = "500ms", positive, vary = ["100ms", "250ms"])]
     pub timeout: SimDuration,
-    /// Checkpoint interval, in sequence numbers.
+    /// Number of commands between checkpoints.
+    #[setting(name = "checkpoint_every", default = 10, range = 1..=1_000, vary = [1, 2, 5])]
     pub checkpoint_interval: u64,
     /// Deliberate bug to enable, if any.
+    #[setting(value = None)]
     pub bug: Option<Bug>,
 }
 
 /// A deliberate bug, named after the faulty behavior.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(example = "protocol: Pbft(bug: ..)")]
 pub enum Bug {
-    /// A replica omits its prepared certificates from `ViewChange` messages.
+    /// A replica omits its prepared certificates from a view change.
     ForgetsPrepared,
 }
 

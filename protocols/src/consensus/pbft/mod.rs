@@ -27,6 +27,7 @@
 mod layer;
 mod message;
 mod ordering;
+mod protocol_spec;
 #[cfg(test)]
 mod tests;
 mod view_change;
@@ -36,3 +37,4 @@ pub use message::{
     Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, SignedViewChange,
     StableCheckpoint, ViewChange, ViewChangeTimer,
 };
+pub use protocol_spec::PbftSpec;

@@ -30,13 +30,17 @@ use super::two_phase::{TransactionLog, TransactionLogRecord};
 use crate::consensus::{Decide, Propose};
 
 /// Three-phase commit settings. All processes must use the same values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[marks(coordinator_replaced = "a participant timed out and took over as coordinator")]
 pub struct ThreePhaseSettings {
-    /// The initial coordinator.
+    /// Coordinator node.
+    #[setting(default = 0)]
     pub coordinator: NodeId,
-    /// Time after which the coordinator assumes that an unresponsive participant has crashed. Must exceed the maximum
-    /// round-trip time. If the process with the next ID receives no message from the coordinator for twice this
-    /// timeout, it becomes the new coordinator.
+    /// Timeout after which a silent node is considered crashed; must exceed every round trip.
+    ///
+    /// If the process with the next ID receives no message from the coordinator for twice this timeout, it becomes the
+    /// new coordinator.
+    #[setting(default = "500ms", positive, vary = ["1s"])]
     pub timeout: SimDuration,
 }
 
@@ -320,6 +324,31 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
         self.decide(decision, fx);
         fx.disarm(ThreePhaseTimer::ResponseTimeout);
         fx.send(Group::Others, ThreePhaseMessage::Decision(decision));
+    }
+}
+
+impl ProtocolSpec for ThreePhaseSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "ThreePhaseCommit",
+        description: "non-blocking atomic commit in a synchronous system (3PC)",
+        messages: MessageComplexity::Approximate("5*(n-1)"),
+        source: "Skeen 1981",
+        layers: &["ThreePhase"],
+    };
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["abort_validity", "uniform_agreement"];
+    // Termination can take several consecutive timeouts, one per unresponsive node.
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
+    type Port = AtomicCommit;
+    type Message = ThreePhaseMessage;
+    type Links = Perfect;
+
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
+        (family == FaultFamily::Restarts)
+            .then_some("three-phase commit blocks once every node has been down")
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        ThreePhase::new(self)
     }
 }
 

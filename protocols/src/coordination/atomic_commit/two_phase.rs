@@ -23,14 +23,20 @@ use super::coordinator::Coordinator;
 use crate::consensus::{Decide, Propose};
 
 /// Two-phase commit settings. All processes must use the same values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[marks(blocked = "a participant voted to commit and is blocked waiting for the decision")]
 pub struct TwoPhaseSettings {
-    /// The process that collects the votes and decides.
+    /// Coordinator node.
+    ///
+    /// The coordinator collects the votes and decides.
+    #[setting(default = 0)]
     pub coordinator: NodeId,
-    /// Time after which a process aborts. The coordinator aborts if votes are missing, and a participant aborts if it
-    /// has not received `Prepare`.
+    /// Timeout after which the coordinator aborts if votes are missing. A participant that has received no vote request
+    /// also aborts.
+    #[setting(default = "2s", positive, vary = ["4s"])]
     pub timeout: SimDuration,
-    /// Interval at which the coordinator retransmits to participants that have not responded.
+    /// Interval at which the coordinator retransmits unanswered messages.
+    #[setting(name = "retry", default = "500ms", positive, vary = ["100ms", "250ms"])]
     pub retry_interval: SimDuration,
 }
 
@@ -306,6 +312,25 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
             }
         }
         fx.arm(TwoPhaseTimer::Retry, self.settings.retry_interval);
+    }
+}
+
+impl ProtocolSpec for TwoPhaseSettings {
+    const CRASH_RECOVERY: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "TwoPhaseCommit",
+        description: "atomic commit of a distributed transaction (2PC)",
+        messages: MessageComplexity::Approximate("4*(n-1)"),
+        source: "Gray 1978",
+        layers: &["TwoPhase"],
+    };
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["abort_validity"];
+    type Port = AtomicCommit;
+    type Message = TwoPhaseMessage;
+    type Links = FairLoss;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        TwoPhase::new(self)
     }
 }
 

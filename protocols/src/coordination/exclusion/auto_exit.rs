@@ -12,9 +12,10 @@ use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 pub struct ExitTimer;
 
 /// A process that holds the critical section for a fixed time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct AutoExit {
-    /// Time to stay in the critical section, unless the layer above exits earlier.
+    /// Time in the critical section, unless the workload exits earlier.
+    #[setting(default = "10ms", vary = ["0s", "1ms", "50ms"])]
     hold_time: SimDuration,
 }
 

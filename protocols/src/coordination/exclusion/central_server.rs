@@ -18,6 +18,8 @@ use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
+use super::{AutoExit, UNEXPECTED_MESSAGE, entry_cost};
+
 /// A message between a client and the server.
 #[payload(Copy)]
 #[derive(Display)]
@@ -121,6 +123,42 @@ impl CentralServer {
                 fx.send(next, Message::Grant);
             }
         }
+    }
+}
+
+/// The settings of `CentralServer`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(UNEXPECTED_MESSAGE)]
+pub struct CentralServerSettings {
+    #[setting(flatten)]
+    auto_exit: AutoExit,
+    /// Lock server node.
+    #[setting(default = 0)]
+    server: NodeId,
+}
+
+impl ProtocolSpec for CentralServerSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "CentralServer",
+        description: "mutual exclusion through a central lock server",
+        // The cost for a node other than the server.
+        messages: MessageComplexity::Exact(&[entry_cost("3")]),
+        source: "Coulouris et al. 2011, 15.2",
+        layers: &["AutoExit", "CentralServer"],
+    };
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["eventual_grant"];
+    type Port = Exclusion;
+    type Message = Message;
+    type Links = Perfect;
+
+    /// Returns `false` for the server. It sends its requests to itself, so the documented message count does not apply
+    /// to it.
+    fn has_documented_cost(&self, node: NodeId) -> bool {
+        node != self.server
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        self.auto_exit.over(CentralServer::new(self.server))
     }
 }
 

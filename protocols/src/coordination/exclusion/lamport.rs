@@ -18,6 +18,7 @@ use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
+use super::{AutoExit, UNEXPECTED_MESSAGE, entry_cost};
 use crate::clock::{Clock, LamportClock, LamportTime};
 
 /// A message of Lamport's algorithm. Every message carries the sender's Lamport timestamp.
@@ -161,6 +162,39 @@ impl LamportExclusion {
             self.in_critical_section = true;
             fx.indicate(ExclusionIndication::Entered);
         }
+    }
+}
+
+/// The settings of `LamportExclusion`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    lamport_out_of_order = "a message arrived out of timestamp order",
+    UNEXPECTED_MESSAGE
+)]
+pub struct LamportExclusionSettings {
+    #[setting(flatten)]
+    auto_exit: AutoExit,
+}
+
+impl ProtocolSpec for LamportExclusionSettings {
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["request_order"];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "LamportExclusion",
+        description: "mutual exclusion with a replicated request queue",
+        messages: MessageComplexity::Exact(&[entry_cost("3*(n-1)")]),
+        source: "Lamport 1978",
+        layers: &["AutoExit", "LamportExclusion"],
+    };
+    type Port = Exclusion;
+    type Message = Message;
+    type Links = Fifo;
+
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::NO_CRASH)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        self.auto_exit.over(LamportExclusion::new())
     }
 }
 

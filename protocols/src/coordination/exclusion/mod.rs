@@ -10,10 +10,25 @@ mod maekawa;
 mod ricart_agrawala;
 mod token_ring;
 
+use sim_core::kernel::prelude::{MarkInfo, MessageCost};
+
 pub use auto_exit::{AutoExit, ExitTimer};
-pub use central_server::{CentralServer, Message as CentralServerMessage};
-pub use lamport::{LamportExclusion, Message as LamportMessage};
-pub use maekawa::{Bug as MaekawaBug, Maekawa, Message as MaekawaMessage};
-pub use ricart_agrawala::{Message as RicartAgrawalaMessage, RicartAgrawala};
+pub use central_server::{CentralServer, CentralServerSettings, Message as CentralServerMessage};
+pub use lamport::{LamportExclusion, LamportExclusionSettings, Message as LamportMessage};
+pub use maekawa::{Bug as MaekawaBug, Maekawa, MaekawaSettings, Message as MaekawaMessage};
+pub use ricart_agrawala::{
+    Message as RicartAgrawalaMessage, RicartAgrawala, RicartAgrawalaSettings,
+};
 pub use spec::exclusion::*;
-pub use token_ring::{ForwardTimer, Token, TokenRing};
+pub use token_ring::{ForwardTimer, Token, TokenRing, TokenRingSettings};
+
+const UNEXPECTED_MESSAGE: MarkInfo = MarkInfo {
+    name: "exclusion_message_rejected",
+    description: "a node received an unexpected message",
+};
+
+/// Returns the cost of entering the critical section: `to_others` messages, all of which go to other nodes, and two
+/// communication steps.
+const fn entry_cost(to_others: &'static str) -> MessageCost {
+    MessageCost::new(to_others, to_others, "2")
+}

@@ -15,6 +15,7 @@ use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
+use super::{AutoExit, UNEXPECTED_MESSAGE, entry_cost};
 use crate::clock::{Clock, LamportClock, LamportTime};
 
 /// A message of the Ricart-Agrawala algorithm.
@@ -160,6 +161,39 @@ impl RicartAgrawala {
             self.state = State::Held;
             fx.indicate(ExclusionIndication::Entered);
         }
+    }
+}
+
+/// The settings of `RicartAgrawala`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    reply_deferred = "a node deferred its reply because it is in the critical section or has priority",
+    UNEXPECTED_MESSAGE
+)]
+pub struct RicartAgrawalaSettings {
+    #[setting(flatten)]
+    auto_exit: AutoExit,
+}
+
+impl ProtocolSpec for RicartAgrawalaSettings {
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["request_order"];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "RicartAgrawala",
+        description: "mutual exclusion with permission from all other nodes",
+        messages: MessageComplexity::Exact(&[entry_cost("2*(n-1)")]),
+        source: "Ricart, Agrawala 1981",
+        layers: &["AutoExit", "RicartAgrawala"],
+    };
+    type Port = Exclusion;
+    type Message = Message;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::NO_CRASH)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        self.auto_exit.over(RicartAgrawala::new())
     }
 }
 

@@ -13,6 +13,8 @@ use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
+use super::{AutoExit, UNEXPECTED_MESSAGE};
+
 /// The token, which is the only message of the algorithm.
 #[payload(Copy)]
 #[derive(Display)]
@@ -113,6 +115,38 @@ impl TokenRing {
             self.has_token = false;
             fx.send(next, Token);
         }
+    }
+}
+
+/// The settings of `TokenRing`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(UNEXPECTED_MESSAGE)]
+pub struct TokenRingSettings {
+    #[setting(flatten)]
+    auto_exit: AutoExit,
+    /// Time that an idle node holds the token.
+    #[setting(name = "idle_time", default = "1ms", vary = ["5ms"])]
+    idle_hold_time: SimDuration,
+}
+
+impl ProtocolSpec for TokenRingSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "TokenRing",
+        description: "mutual exclusion with a token on a ring",
+        messages: MessageComplexity::Approximate("n per circuit of the token, even when idle"),
+        source: "Le Lann 1977",
+        layers: &["AutoExit", "TokenRing"],
+    };
+    type Port = Exclusion;
+    type Message = Token;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::NO_CRASH)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        self.auto_exit.over(TokenRing::new(self.idle_hold_time))
     }
 }
 

@@ -26,29 +26,53 @@
 //! `checks_owner` lets any client release the lease.
 
 use alloc::collections::VecDeque;
+use alloc::format;
 use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::lease::{Indication, Lease, Request};
 
+use crate::MAX_COUNT;
+
 /// Lease settings. All processes must use the same values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(validate = Self::validate)]
+#[marks(
+    lease_expired = "a lease expired at the manager without being released",
+    grant_expired = "a lease expired before its grant arrived",
+    lease_queue_full = "the manager rejected a request because its queue was full",
+    manager_grace_period = "the manager restarted and waits one term before it grants a lease",
+    lease_message_rejected = "a node received an unexpected message"
+)]
 pub struct Settings {
-    /// The process that grants the lease.
+    /// Node that grants leases.
+    #[setting(default = 0)]
     pub manager: NodeId,
-    /// Duration of a lease, on the manager's clock.
+    /// Lease duration, on the manager's clock.
+    #[setting(default = "1s", positive)]
     pub term: SimDuration,
-    /// Safety margin. The holder stops using the lease this long before the term ends on its own clock. Must be shorter
-    /// than the term.
+    /// How long before expiry the holder gives up the lease, measured on the holder's clock.
+    ///
+    /// Must be shorter than the term.
+    #[setting(default = "10ms")]
     pub margin: SimDuration,
-    /// Maximum number of waiting clients. A client that finds the queue full retries after one term.
+    /// Maximum number of waiting clients.
+    ///
+    /// A client that finds the queue full retries after one term.
+    #[setting(name = "queue", default = 64, range = 1..=MAX_COUNT, vary = [1, 2])]
     pub max_queue_length: u32,
-    /// Whether a grant carries an expiration time from the manager's wall clock. The holder compares that time with its
-    /// own wall clock, which is safe only if the clocks are synchronized.
+    /// Whether a lease expires at a wall-clock time, which requires synchronized clocks. Otherwise each node measures
+    /// the term on its monotonic clock.
+    ///
+    /// If set, a grant carries an expiration time from the manager's wall clock, which the holder compares with its
+    /// own.
+    #[setting(name = "wall_clock", default = false)]
     pub use_wall_clock: bool,
-    /// Whether the manager accepts a release only from the current holder. If not, a late release frees another
-    /// client's lease.
+    /// Whether the manager accepts a release only from the current holder.
+    ///
+    /// If not, a late release frees another client's lease.
+    #[setting(name = "check_owner", default = true)]
     pub checks_owner: bool,
 }
 
@@ -445,6 +469,69 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
             self.manager.lease = LeaseState::Offered(to, request_id);
             fx.arm(Timer::TermExpired, self.settings.term);
             fx.send(to, Message::Offer(request_id));
+        }
+    }
+}
+
+impl ProtocolSpec for Settings {
+    const CRASH_RECOVERY: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "LeaseManager",
+        description: "distributed lock with time-limited leases",
+        messages: MessageComplexity::Approximate("2 per lease, 4 after queueing"),
+        source: "Gray, Cheriton 1989",
+        layers: &["LeaseManager"],
+    };
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
+    type Port = Lease;
+    type Message = Message;
+    type Links = Perfect;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        let manager = self.manager.0;
+        Some(FaultTolerance {
+            max_faulty: nodes.saturating_sub(1),
+            rule: "all but the manager",
+            faultable_nodes: if manager == 0 {
+                (1, u32::MAX)
+            } else {
+                (0, manager - 1)
+            },
+        })
+    }
+
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
+        let Settings {
+            term,
+            margin,
+            use_wall_clock,
+            ..
+        } = *self;
+        match family {
+            FaultFamily::Pauses => Some("a paused holder can outlive its lease"),
+            FaultFamily::Clocks if use_wall_clock => {
+                Some("`wall_clock` assumes synchronized clocks")
+            }
+            // Fault injection makes each clock up to 10% fast or slow, so two clocks can drift apart by 20% of the
+            // lease term. The margin must cover that difference.
+            FaultFamily::Clocks if margin.saturating_mul(5) < term => {
+                Some("the injected drift would exceed `margin`")
+            }
+            _ => None,
+        }
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        LeaseManager::new(self)
+    }
+}
+
+impl Settings {
+    fn validate(&self, reader: &dyn Reader) {
+        if self.margin >= self.term {
+            let title = "the margin leaves no time to hold the lease";
+            let label = format!("must be shorter than the term, {}", self.term);
+            reader.error(ErrorKind::OutOfRange, "margin", title, label);
         }
     }
 }

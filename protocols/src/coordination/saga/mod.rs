@@ -14,6 +14,7 @@
 mod bug;
 mod coordinator;
 mod message;
+mod protocol_spec;
 mod service;
 #[cfg(test)]
 mod tests;
@@ -23,5 +24,6 @@ pub use coordinator::{
     Coordinator, CoordinatorSettings, RetryTimer, SagaLog, SagaLogRecord, SagaStage,
 };
 pub use message::Message;
+pub use protocol_spec::SagaSettings;
 pub use service::{ReportTimer, SagaService, ServiceSettings, StepLog, StepRecord, StepStatus};
 pub use spec::saga::*;

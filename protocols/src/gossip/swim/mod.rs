@@ -66,7 +66,7 @@ use suspicion::Suspicion;
 use update_buffer::UpdateBuffer;
 
 /// The strategy for selecting probe targets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum ProbeOrder {
     /// Selects a random member in each period.
     Random,
@@ -76,7 +76,8 @@ pub enum ProbeOrder {
 }
 
 /// Controls whether a member refutes suspicions about itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(flag)]
 pub enum Refutation {
     /// Refutation is enabled, as in the paper.
     On,
@@ -85,33 +86,63 @@ pub enum Refutation {
 }
 
 /// SWIM settings. All members must use the same values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[marks(
+    probe_failed = "a member did not respond to a direct or indirect probe within the period",
+    member_suspected = "a node learned that a member is suspected",
+    suspicion_refuted = "a member refuted a suspicion or failure report about itself",
+    swim_message_dropped = "an acknowledgment was late, or a message was unexpected"
+)]
 pub struct Settings {
-    /// The protocol period (T′ in the paper). Must be longer than `ping_timeout` plus two round trips.
+    /// Protocol period: the interval between probes.
+    ///
+    /// This is T′ in the paper. It must be longer than `ping_timeout` plus two round trips.
+    #[setting(default = "1s", positive, vary = ["500ms"])]
     pub period: SimDuration,
-    /// Time to wait for a direct ack before starting indirect probes.
+    /// Timeout of a direct probe, after which indirect probes are sent.
+    #[setting(name = "timeout", default = "300ms", positive, vary = ["100ms"])]
     pub ping_timeout: SimDuration,
-    /// Number of proxies for indirect probes (k in the paper).
+    /// Number of members that are asked to probe indirectly.
+    ///
+    /// This is k in the paper.
+    #[setting(default = 3, range = 0..=1_000, vary = [1, 5])]
     pub proxies: u32,
-    /// The strategy for selecting probe targets.
+    /// Choice of the probe target: random, or round-robin over a shuffled list.
+    #[setting(name = "probe", default = RoundRobin, vary = [Random])]
     pub probe_order: ProbeOrder,
-    /// Time that a suspected member has to refute the suspicion. If zero, a failed probe immediately confirms the
-    /// member as failed.
+    /// Time that a suspected member has to refute the suspicion; 0s declares a failure immediately.
+    #[setting(default = "5s", vary = ["3s"])]
     pub suspicion_timeout: SimDuration,
-    /// The initial suspicion timeout (Max in Lifeguard). The timeout shrinks to `suspicion_timeout` after three
-    /// independent suspicions. If `max_suspicion_timeout` does not exceed `suspicion_timeout`, the timeout is fixed, as
-    /// in SWIM.
+    /// Initial suspicion timeout, which falls to `suspicion_timeout` after three independent confirmations (Lifeguard).
+    /// Default: `suspicion_timeout`.
+    ///
+    /// This is Max in Lifeguard. If it does not exceed `suspicion_timeout`, the timeout is fixed, as in SWIM.
+    #[setting(vary = ["8s"], forfeits = &["strong_completeness"], from = Option<SimDuration>)]
+    #[setting(map = max_suspicion_timeout.unwrap_or(SimDuration::ZERO))]
     pub max_suspicion_timeout: SimDuration,
-    /// Whether members refute suspicions.
+    /// Whether a falsely suspected member refutes the suspicion.
+    #[setting(name = "refute", default = true)]
     pub refutation: Refutation,
-    /// The retransmission multiplier λ. Each update is piggybacked about λ·log₂ n times.
+    /// Retransmission multiplier: each update is gossiped lambda * log(n) times.
+    #[setting(default = 3, range = 0..=1_000, vary = [2, 5])]
     pub lambda: u32,
-    /// Maximum number of updates piggybacked on a message, not counting a Buddy System update about the receiver.
+    /// Maximum number of updates piggybacked on a message.
+    ///
+    /// A Buddy System update about the receiver does not count.
+    #[setting(default = 8, range = 0..=1_000, vary = [2, 16])]
     pub max_piggyback: u32,
-    /// Interval between attempts to reconnect to a failed member. Zero disables reconnection, as in the paper.
+    /// Interval between attempts to contact failed members; 0s disables them.
+    ///
+    /// The paper has no reconnection.
+    #[setting(name = "reconnect", default = "10s", vary = ["1s", "2s"])]
     pub reconnect_interval: SimDuration,
-    /// Upper limit of the Local Health Multiplier (S in Lifeguard). The period and the timeouts are multiplied by
-    /// LHM + 1. Zero disables the multiplier, as in SWIM.
+    /// Maximum local health multiplier: each failed probe lengthens the node's own timeouts (Lifeguard). Default:
+    /// disabled.
+    ///
+    /// This is S in Lifeguard. The period and the timeouts are multiplied by LHM + 1. Zero disables the multiplier, as
+    /// in SWIM.
+    #[setting(range = 0..=1_000, vary = [1, 2], forfeits = &["strong_completeness"])]
+    #[setting(from = Option<u32>, map = max_health_multiplier.unwrap_or(0))]
     pub max_health_multiplier: u32,
 }
 
@@ -643,6 +674,27 @@ impl Swim {
                 updates,
             }),
         );
+    }
+}
+
+impl ProtocolSpec for Settings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Swim",
+        description: "gossip-based membership and failure detection (SWIM)",
+        messages: MessageComplexity::Approximate("2*n per period"),
+        source: "Das et al. 2002",
+        layers: &["Swim"],
+    };
+    const TEMPLATE: Template = Template {
+        parameters: "suspicion_timeout: \"2s\", reconnect: \"1s\"",
+        ..Template::LONG_DEADLINE
+    };
+    type Port = Detector<EventuallyAccurate>;
+    type Message = Message;
+    type Links = FairLoss;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        Swim::new(self)
     }
 }
 

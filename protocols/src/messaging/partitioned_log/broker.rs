@@ -33,7 +33,7 @@ use crate::messaging::{
 };
 
 /// A strategy for assigning records to partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum Partitioner {
     /// By the hash of the record's key.
     ByKey,

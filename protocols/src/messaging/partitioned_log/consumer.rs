@@ -34,7 +34,7 @@ use crate::messaging::{
 /// The amount of data that an event carries.
 ///
 /// Source: Fowler 2017 ("What do you mean by event-driven?"): event-carried state transfer, and event notification.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum EventStyle {
     /// Event-carried state transfer: the event contains everything that a consumer needs.
     Fat,

@@ -62,7 +62,7 @@ impl ConsumerGroups {
 }
 
 /// The protocol for reassigning partitions when a group changes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, macros::Settings)]
 pub enum RebalanceProtocol {
     /// All members abandon their current work and receive a new assignment.
     #[default]

@@ -12,7 +12,7 @@ use super::partition::LogRecord;
 use crate::messaging::{PartitionOffset, ProducerMessage};
 
 /// The point at which a consumer commits the offset of a batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum CommitMode {
     /// Before processing the records (at-most-once).
     BeforeProcessing,

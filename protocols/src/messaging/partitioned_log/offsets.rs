@@ -12,7 +12,7 @@ use crate::messaging::{PartitionOffset, Replay};
 
 /// The policy for choosing a group's starting offset (`auto.offset.reset`). It applies if the group has no committed
 /// offset in a partition, or if retention has deleted the records at that offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum OffsetReset {
     /// The oldest retained record.
     Earliest,

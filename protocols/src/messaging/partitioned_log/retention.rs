@@ -14,15 +14,21 @@ use super::store::{LogChange, LogStore};
 use crate::messaging::{IndicationOnly, MessageEvent, Messaging, PartitionOffset, RemovalReason};
 
 /// The retention and compaction settings of a log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, macros::Settings)]
 pub struct Retention {
-    /// Maximum age of a record, on the broker's wall clock. `None` means unlimited.
+    /// Retention time, on the broker's wall clock. Default: unlimited.
+    #[setting(name = "time")]
     pub max_age: Option<SimDuration>,
-    /// Maximum size of a partition, in bytes. `None` means unlimited.
+    /// Maximum size of a partition; the oldest records are deleted first. Default: unlimited.
+    #[setting(name = "bytes", size)]
     pub max_bytes: Option<u64>,
-    /// Whether to keep records that exceed `max_age` or `max_bytes` until every group has consumed them.
+    /// Whether unconsumed records are exempt from deletion.
+    ///
+    /// Such records stay until every group has consumed them, even if they exceed `max_age` or `max_bytes`.
+    #[setting(name = "keep_unread", default = false)]
     pub keep_unconsumed: bool,
-    /// Whether to remove a record once a later record has the same key.
+    /// Whether to keep only the last consumed record of each key (log compaction).
+    #[setting(default = false)]
     pub compact: bool,
 }
 

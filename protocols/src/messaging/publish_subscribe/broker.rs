@@ -27,7 +27,7 @@ use crate::messaging::MessageId;
 use crate::messaging::queue::Overflow;
 
 /// An MQTT quality of service (QoS) level.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum QoS {
     /// QoS 0: each event is sent once, without acknowledgment.
     AtMostOnce,

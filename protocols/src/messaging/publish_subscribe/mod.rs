@@ -7,6 +7,7 @@
 mod broker;
 mod client;
 mod message;
+mod protocol_spec;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -14,5 +15,6 @@ mod tests;
 pub use broker::{Broker, BrokerSettings, QoS, RedeliveryTimer};
 pub use client::{Client, ClientSettings, EventReceived, ReceivedEvents, RequestRetryTimer};
 pub use message::{Message, Published};
+pub use protocol_spec::TopicsSettings;
 pub use spec::publish_subscribe::*;
 pub use store::{SessionChange, SessionStore};

@@ -35,7 +35,7 @@ use crate::messaging::{
 use crate::seen::SeenSet;
 
 /// The point at which a consumer acknowledges a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum AckMode {
     /// After processing the message.
     AfterProcessing,

@@ -17,7 +17,7 @@ use spec::publish_subscribe::matches;
 use crate::messaging::{MessageProperties, Publish};
 
 /// The routing algorithm of an exchange.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum ExchangeType {
     /// Matches bindings whose key equals the routing key.
     Direct,
@@ -33,7 +33,7 @@ pub enum ExchangeType {
 }
 
 /// The way in which a binding combines its header conditions (`x-match`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum HeaderMatch {
     /// All conditions must hold.
     All,

@@ -5,10 +5,12 @@
 
 mod broker;
 mod consumer;
+mod declarations;
 mod exchange;
 mod fields;
 mod message;
 mod mirror;
+mod protocol_spec;
 mod queue_state;
 mod settings;
 mod store;
@@ -24,6 +26,7 @@ pub use exchange::{Binding, Exchange, ExchangeType, HeaderMatch, RoutingTable};
 pub use fields::FieldPolicy;
 pub use message::{ConsumerMessage, Delivery, Message};
 pub use mirror::{MirrorMessage, MirrorSettings};
+pub use protocol_spec::QueueSpec;
 pub use settings::{
     BrokerSettings, ConfirmMode, Overflow, QueueLimit, QueueOrdering, QueueSettings,
 };

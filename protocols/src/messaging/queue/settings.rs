@@ -11,7 +11,7 @@ use super::mirror::MirrorSettings;
 use crate::messaging::Durability;
 
 /// The ordering guarantee of a queue. An ordered message is delivered only after its predecessor has left the queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum QueueOrdering {
     /// No ordering. All consumers can process messages concurrently.
     Off,
@@ -22,7 +22,7 @@ pub enum QueueOrdering {
 }
 
 /// The behavior of a full queue when a new message arrives.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum Overflow {
     /// The broker rejects the new message (`reject-publish`).
     Reject,
@@ -40,7 +40,7 @@ pub struct QueueLimit {
 }
 
 /// The point at which a publish counts as complete for the producer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum ConfirmMode {
     /// Immediately. The producer sends each message once (asynchronous communication).
     No,

@@ -12,7 +12,7 @@ use crate::rpc::message::CallResult;
 use crate::rpc::policy::CallPolicy;
 
 /// The way in which a proxy distributes a call among its backends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum FanOut {
     /// One backend handles the whole call.
     One,

@@ -23,17 +23,20 @@ use sim_core::kernel::prelude::*;
 use spec::exclusion::{Exclusion, ExclusionRequest};
 
 use crate::clock::{Clock, LamportClock, LamportTime};
+use crate::coordination::exclusion::{AutoExit, UNEXPECTED_MESSAGE};
 use arbiter::Arbiter;
 use requester::Requester;
 
 /// A deliberate bug in the arbiter, named after the faulty behavior.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(example = "protocol: Maekawa(bug: ..)")]
 pub enum Bug {
-    /// The arbiter never sends `Inquire`. Processes that each hold some of the locks can then deadlock.
+    /// An arbiter never sends INQUIRE, so nodes that each hold some locks can deadlock.
     NeverInquires,
-    /// The arbiter sends `Failed` only when a request arrives, as in Maekawa 1985. It sends no `Failed` when an older
-    /// request later displaces a queued one. The displaced process keeps locks that others need, which can cause a
-    /// deadlock (Sanders 1987).
+    /// An arbiter does not send FAILED when an older request displaces a queued one (a bug in the 1985 paper).
+    ///
+    /// It sends `Failed` only when a request arrives. The displaced process keeps locks that others need, which can
+    /// cause a deadlock (Sanders 1987).
     OmitsFailed,
 }
 
@@ -130,5 +133,41 @@ impl Maekawa {
                 true
             }
         }
+    }
+}
+
+/// The settings of `Maekawa`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    lock_relinquished = "a node relinquished a lock to a request with higher priority",
+    UNEXPECTED_MESSAGE
+)]
+pub struct MaekawaSettings {
+    #[setting(flatten)]
+    auto_exit: AutoExit,
+    /// Bug to plant in the protocol.
+    bug: Option<Bug>,
+}
+
+impl ProtocolSpec for MaekawaSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Maekawa",
+        description: "mutual exclusion with grid quorums",
+        messages: MessageComplexity::Approximate(
+            "6*(sqrt(n)-1), up to 10*(sqrt(n)-1) under contention",
+        ),
+        source: "Maekawa 1985, Sanders 1987",
+        layers: &["AutoExit", "Maekawa"],
+    };
+    type Port = Exclusion;
+    type Message = Message;
+    type Links = Fifo;
+
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::NO_CRASH)
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        self.auto_exit.over(Maekawa::new(self.bug))
     }
 }

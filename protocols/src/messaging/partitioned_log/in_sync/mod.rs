@@ -32,6 +32,7 @@ mod journal;
 mod leader;
 mod message;
 mod metadata;
+mod protocol_spec;
 mod replica;
 mod server;
 #[cfg(test)]
@@ -41,4 +42,5 @@ pub use client::LeaderRouter;
 pub use journal::{Journal, JournalEntry, JournalWrite};
 pub use message::{Message, ReplicationMessage};
 pub use metadata::LeaderAndIsr;
+pub use protocol_spec::InSyncSettings;
 pub use server::{Acks, IsrServer, ServerSettings, ServerTimer};

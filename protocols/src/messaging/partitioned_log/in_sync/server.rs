@@ -13,7 +13,7 @@ use crate::messaging::partitioned_log::{BrokerSettings, SessionTimer};
 use crate::messaging::{IndicationOnly, Messaging};
 
 /// The brokers that must have a record before it counts as accepted (Kafka's `acks`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum Acks {
     /// No broker (`acks=0`). The producer treats a record as accepted as soon as it has sent it.
     None,

@@ -4,20 +4,16 @@
 //! As with any protocol, the scenario chooses the link implementation. For example, a scenario can use
 //! `links: Weaker(..)` to show how a weaker link violates the properties.
 
-use protocols::link::IdentityLink;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::port::{Authenticated, FairLoss, Fifo, Link, Logged, Perfect, Stubborn};
-use sim_core::kernel::protocol::Protocol;
+use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-use scenarios::format::{Fields, MessageComplexity, ProtocolInfo};
-use scenarios::protocol_spec::ProtocolSpec;
+use crate::link::IdentityLink;
 
 /// Declares a protocol without parameters that exposes a link directly.
 macro_rules! link {
     ($name:ident, $guarantee:ident, $description:literal, $messages:literal, $source:literal) => {
         #[doc = $description]
-        #[derive(Clone, Copy, Debug)]
+        #[derive(Clone, Copy, Debug, macros::Settings)]
         pub struct $name;
 
         impl ProtocolSpec for $name {
@@ -32,14 +28,7 @@ macro_rules! link {
             type Message = Text;
             type Links = $guarantee;
 
-            fn read(_: &mut Fields<'_>) -> Self {
-                $name
-            }
-
-            fn layers(
-                self,
-                _: NodeId,
-            ) -> impl Protocol<Offers = Self::Port, Needs = Link<Text, $guarantee>> {
+            fn layers(self, _: NodeId) -> impl Layers<Self> {
                 IdentityLink::new()
             }
         }

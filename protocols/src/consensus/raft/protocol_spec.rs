@@ -1,0 +1,67 @@
+//! The scenario parameters and layers of `Raft`.
+
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::settings::Variation;
+use sim_core::kernel::text::Text;
+
+use super::{Message, Raft, Settings};
+use crate::replicated_log::{LogRequest, ReplicatedLog, SAMPLE_COMMANDS};
+use crate::request_ids::{CommandWithId, RequestIds};
+
+/// The settings of `Raft`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(..Settings::MARKS, membership_changed = "the leader appended a membership change")]
+pub struct RaftSpec {
+    /// Number of initial members, starting at node 0. Default: all nodes.
+    #[setting(range = 1..=u32::MAX)]
+    #[setting(map = members.filter(|count| reader.has_nodes("members", u64::from(*count))))]
+    members: Option<u32>,
+    #[setting(flatten)]
+    settings: Settings,
+}
+
+impl ProtocolSpec for RaftSpec {
+    const CRASH_RECOVERY: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Raft",
+        description: "leader-based consensus on a replicated log",
+        messages: MessageComplexity::Approximate("2*(n-1) per command, plus heartbeats"),
+        source: "Ongaro, Ousterhout 2014",
+        layers: &["Raft"],
+    };
+    const WARNING_MARKS: &'static [&'static str] = &["change_postponed", "membership_changed"];
+    const TEMPLATE: Template = Template::LONG_DEADLINE;
+    type Port = ReplicatedLog<Text>;
+    type Message = Message<CommandWithId<Text>>;
+    type Links = FairLoss;
+
+    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::majority(self.members.unwrap_or(nodes)))
+    }
+
+    /// Returns the operations that `--vary-settings` may add. Membership changes forfeit `no_lost_command`, because
+    /// they can leave the cluster without a live majority. Commands forfeit it too if some nodes may not be members,
+    /// because only members are guaranteed to reach the leader.
+    fn sample_operations(&self, workload: &[LogRequest<Text>]) -> Option<&'static [Variation]> {
+        const CHANGES: Variation =
+            Variation::of(&["Add({node})", "Remove({node})"]).forfeits(&["no_lost_command"]);
+        const WITH_ALL_MEMBERS: &[Variation] = &[SAMPLE_COMMANDS, CHANGES];
+        const WITH_NON_MEMBERS: &[Variation] =
+            &[SAMPLE_COMMANDS.forfeits(&["no_lost_command"]), CHANGES];
+        let removes = workload
+            .iter()
+            .any(|it| matches!(it, LogRequest::Remove(_)));
+        match removes || self.members.is_some() {
+            true => Some(WITH_NON_MEMBERS),
+            false => Some(WITH_ALL_MEMBERS),
+        }
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        let members = self.members;
+        RequestIds::default().over(Raft::new(Settings {
+            members,
+            ..self.settings
+        }))
+    }
+}

@@ -1,0 +1,84 @@
+//! `PartitionedLog`: a Kafka-style log with one broker and consumer groups.
+
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::property::Metric;
+
+use super::log_settings::LogSettings;
+use super::{Broker, LogConsumer, Message};
+use crate::MAX_COUNT;
+use crate::messaging::common::{BROKER, fit_consumers, role};
+use crate::messaging::{Messaging, MessagingCluster, Producer};
+
+/// The settings of `PartitionedLog`.
+#[derive(Clone, Debug, macros::Settings)]
+#[settings(validate = Self::validate)]
+#[marks(..LogSettings::MARKS)]
+pub struct PartitionedLogSettings {
+    /// Number of consumers, starting at node 1. Node 0 is the broker, and the remaining nodes are producers.
+    #[setting(default = 1, range = 1..=MAX_COUNT, map = fit_consumers(consumers, reader))]
+    consumers: u32,
+    #[setting(flatten)]
+    log: LogSettings,
+}
+
+impl ProtocolSpec for PartitionedLogSettings {
+    const CRASH_RECOVERY: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "PartitionedLog",
+        description: "Kafka-style partitioned log with consumer groups",
+        messages: MessageComplexity::Approximate("6 per record"),
+        source: "Kreps, Narkhede, Rao 2011",
+        layers: &["Producer, Broker or Member"],
+    };
+    const WARNING_MARKS: &'static [&'static str] =
+        &["poll_overdue", "offset_reset_to_latest", "offset_missing"];
+    const GAUGES: &'static [Metric] = &[
+        Metric::gauge("lag", "consumer lag: records that a group has not read"),
+        Metric::gauge(
+            "log_bytes",
+            "size of the log in bytes, if `retention` or `disk` limits it",
+        ),
+    ];
+    const TEMPLATE: Template = Template {
+        parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
+        deadline: "10s",
+    };
+    type Port = MessagingCluster<Messaging>;
+    type Message = Message;
+    type Links = FairLoss;
+
+    fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {
+        self.log.check(operation, request);
+    }
+
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::ALL_RESTART)
+    }
+
+    /// Returns whether `node` is a producer.
+    fn accepts_requests(&self, node: NodeId) -> bool {
+        node.0 > self.consumers
+    }
+
+    fn role(&self, node: NodeId) -> &'static str {
+        role(node, self.consumers)
+    }
+
+    fn layers(self, node: NodeId) -> impl Layers<Self> {
+        if self.accepts_requests(node) {
+            Either::Left(Producer::new(self.log.producer()))
+        } else if node == BROKER {
+            Either::Right(Either::Left(Broker::new(self.log.broker(NodeId(1)))))
+        } else {
+            Either::Right(Either::Right(LogConsumer::new(
+                self.log.consumer(NodeId(1)),
+            )))
+        }
+    }
+}
+
+impl PartitionedLogSettings {
+    fn validate(&self, reader: &dyn Reader) {
+        self.log.validate(self.consumers, reader);
+    }
+}

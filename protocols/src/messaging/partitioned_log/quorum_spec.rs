@@ -1,0 +1,111 @@
+//! `QuorumLog`: a partitioned log that is replicated with Raft.
+
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::property::Metric;
+
+use super::in_sync::{LeaderRouter, Message};
+use super::log_settings::LogSettings;
+use super::{LogConsumer, PartitionedLogSettings, QuorumBroker, QuorumCommand};
+use crate::MAX_COUNT;
+use crate::consensus::raft::{Message as LogMessage, Raft, Settings as RaftSettings};
+use crate::link::{IdentityLink, SharedLink};
+use crate::messaging::{Messaging, MessagingCluster, Producer};
+
+/// The settings of `QuorumLog`.
+#[derive(Clone, Debug, macros::Settings)]
+#[settings(validate = Self::validate)]
+#[marks(
+    ..RaftSettings::MARKS,
+    ..LogSettings::MARKS,
+    link_wrong_role = "a client received a message meant for a broker",
+)]
+pub struct QuorumLogSettings {
+    /// Number of brokers, starting at node 0.
+    #[setting(default = 3, range = 1..=MAX_COUNT)]
+    brokers: u32,
+    /// Number of consumers, after the brokers; the remaining nodes are producers.
+    #[setting(default = 1, range = 1..=MAX_COUNT)]
+    consumers: u32,
+    #[setting(value = LogSettings::read_with(reader, true))]
+    log: LogSettings,
+    /// Raft settings of the brokers.
+    raft: RaftSettings,
+}
+
+impl ProtocolSpec for QuorumLogSettings {
+    const CRASH_RECOVERY: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "QuorumLog",
+        description: "partitioned log replicated with Raft (Redpanda)",
+        messages: MessageComplexity::Approximate("6 per record, plus 2*(brokers-1) per write"),
+        source: "Ongaro 2014; Redpanda",
+        layers: &["Client or Broker", "Raft beside", "IdentityLink"],
+    };
+    const WARNING_MARKS: &'static [&'static str] =
+        &["poll_overdue", "offset_reset_to_latest", "offset_missing"];
+    const GAUGES: &'static [Metric] = PartitionedLogSettings::GAUGES;
+    const TEMPLATE: Template = Template {
+        parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
+        ..Template::LONG_DEADLINE
+    };
+    type Port = MessagingCluster<Messaging>;
+    type Message = Either<LogMessage<QuorumCommand>, Message>;
+    type Links = FairLoss;
+
+    fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {
+        self.log.check(operation, request);
+    }
+
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance {
+            faultable_nodes: (0, self.brokers - 1),
+            ..FaultTolerance::majority(self.brokers)
+        })
+    }
+
+    /// Returns whether `node` is a producer.
+    fn accepts_requests(&self, node: NodeId) -> bool {
+        node.0 >= self.brokers + self.consumers
+    }
+
+    fn role(&self, node: NodeId) -> &'static str {
+        match node.0 {
+            node if node < self.brokers => "broker",
+            node if node < self.brokers + self.consumers => "consumer",
+            _ => "producer",
+        }
+    }
+
+    fn layers(self, node: NodeId) -> impl Layers<Self> {
+        let first_consumer = NodeId(self.brokers);
+        if self.accepts_requests(node) {
+            let producer = Producer::new(self.log.producer());
+            Either::Left(LeaderRouter::new(producer, self.brokers).over(SharedLink::new()))
+        } else if node.0 < self.brokers {
+            let members = Some(self.brokers);
+            let raft = Raft::new(RaftSettings {
+                members,
+                ..self.raft
+            })
+            .beside(IdentityLink::new());
+            Either::Right(Either::Left(
+                QuorumBroker::new(self.log.broker(first_consumer)).over(raft),
+            ))
+        } else {
+            let member = LogConsumer::new(self.log.consumer(first_consumer));
+            let client = LeaderRouter::new(member, self.brokers).over(SharedLink::new());
+            Either::Right(Either::Right(client))
+        }
+    }
+}
+
+impl QuorumLogSettings {
+    fn validate(&mut self, reader: &dyn Reader) {
+        let brokers = u64::from(self.brokers);
+        let total = brokers + u64::from(self.consumers);
+        if !reader.has_nodes("brokers", brokers) || !reader.has_nodes("consumers", total) {
+            (self.brokers, self.consumers) = (1, 1);
+        }
+        self.log.validate(self.consumers, reader);
+    }
+}

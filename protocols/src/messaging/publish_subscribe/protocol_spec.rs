@@ -1,0 +1,133 @@
+//! `Topics`: a topic-based publish/subscribe broker, as in MQTT.
+
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::property::Metric;
+
+use super::{Broker, BrokerSettings, Client, ClientSettings, Message, PubSubCluster, QoS};
+use crate::MAX_COUNT;
+use crate::messaging::common::BROKER;
+use crate::messaging::queue::Overflow;
+
+/// The settings of `Topics`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[settings(validate = Self::validate)]
+#[marks(
+    notification_dropped = "an event was dropped because the subscriber's queue was full",
+    duplicate_event = "a client ignored a duplicate event",
+    broker_message_rejected = "a node received an unexpected message"
+)]
+pub struct TopicsSettings {
+    /// Quality of service (QoS): send once, retransmit until acknowledged, or also deduplicate.
+    #[setting(default = AtLeastOnce, vary = [ExactlyOnce])]
+    qos: QoS,
+    /// Whether subscriptions survive a client's crash; events are queued while the client is down.
+    #[setting(name = "durable", default = true)]
+    persistent_sessions: bool,
+    /// Retransmission timeout of clients and the broker.
+    #[setting(name = "retry", default = "1s", positive, vary = ["200ms", "500ms"])]
+    retry_interval: SimDuration,
+    /// Maximum number of unacknowledged publishes per client; 1 preserves their order. Default: unlimited.
+    #[setting(name = "in_flight", range = 1..=MAX_COUNT, vary = [1, 2])]
+    max_in_flight: Option<u32>,
+    /// Whether publishers are notified of subscribers that have not acknowledged an event within `retry`.
+    #[setting(default = false, vary = [true])]
+    receipts: bool,
+    /// Maximum number of unacknowledged events per subscriber. Default: unlimited.
+    #[setting(range = 1..=MAX_COUNT, vary = [1, 2])]
+    prefetch: Option<u32>,
+    /// Maximum number of queued events per subscriber. Default: unlimited.
+    #[setting(name = "limit", range = 1..=MAX_COUNT, vary = [1, 3])]
+    #[setting(forfeits = &["every_subscriber_notified", "every_miss_reported"])]
+    max_backlog: Option<u32>,
+    /// Behavior of a full queue: reject the new event, or drop the oldest one.
+    #[setting(default = Reject)]
+    overflow: Overflow,
+}
+
+impl ProtocolSpec for TopicsSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Topics",
+        description: "publish/subscribe broker with topics (MQTT)",
+        messages: MessageComplexity::Approximate("2+2*s for s subscribers"),
+        source: "MQTT 3.1.1",
+        layers: &["Client or Broker"],
+    };
+    const GAUGES: &'static [Metric] = &[Metric::gauge(
+        "depth",
+        "unacknowledged events, counted once per subscriber",
+    )];
+    // A lost message is retransmitted only after a timeout, so the template needs a long deadline.
+    const TEMPLATE: Template = Template {
+        parameters: "qos: ExactlyOnce",
+        ..Template::LONG_DEADLINE
+    };
+    type Port = PubSubCluster;
+    type Message = Message;
+    type Links = FairLoss;
+
+    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+        Some(FaultTolerance::ALL_RESTART)
+    }
+
+    /// Returns whether `node` is a client. Every node except the broker is a client.
+    fn accepts_requests(&self, node: NodeId) -> bool {
+        node != BROKER
+    }
+
+    fn role(&self, node: NodeId) -> &'static str {
+        match node {
+            BROKER => "broker",
+            _ => "client",
+        }
+    }
+
+    fn layers(self, node: NodeId) -> impl Layers<Self> {
+        let TopicsSettings {
+            qos,
+            persistent_sessions,
+            retry_interval,
+            max_in_flight,
+            receipts,
+            prefetch,
+            max_backlog,
+            overflow,
+        } = self;
+        if node == BROKER {
+            return Either::Right(Broker::new(BrokerSettings {
+                qos,
+                persistent_sessions,
+                retry_interval,
+                receipts,
+                prefetch,
+                max_backlog,
+                overflow,
+            }));
+        }
+        Either::Left(Client::new(ClientSettings {
+            broker: BROKER,
+            qos,
+            retry_interval,
+            max_in_flight,
+        }))
+    }
+}
+
+impl TopicsSettings {
+    fn validate(&self, reader: &dyn Reader) {
+        for (limit, keyword) in [
+            (self.max_in_flight, "in_flight"),
+            (self.prefetch, "prefetch"),
+            (self.max_backlog, "limit"),
+        ] {
+            if limit.is_some() && self.qos == QoS::AtMostOnce {
+                let title = "nothing is queued with at-most-once delivery";
+                reader.error(
+                    ErrorKind::Conflict,
+                    keyword,
+                    title,
+                    "remove this, or change `qos`",
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,310 @@
+//! Parses the parameters that `#[derive(Settings)]` declares, by mapping their metadata to forms.
+
+use std::str::FromStr;
+use std::sync::{Mutex, PoisonError};
+
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::random::Probability;
+use sim_core::kernel::settings::metadata::{Choices, Kind, Parameter, ParameterType, Value};
+use sim_core::kernel::settings::{ErrorKind, Location, Reader, SettingError, Span, SpannedText};
+use sim_core::kernel::text::Text;
+
+use super::declare_delay::delay_distribution;
+use super::nodes::{NodeSet, node, nodes};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::{FieldContext, FieldType, Fields};
+use crate::syntax::forms::{Form, Leaf, constructor, list, structure};
+use crate::syntax::message_text::closest_match;
+use crate::syntax::overrides::Node;
+use crate::syntax::raw::{Origin, RawRon};
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{
+    choice, flag, integer, number, positive_time, probability, signed_integer, signed_time, size,
+    text, time,
+};
+use crate::syntax::source_span::{SourceId, SourceSpan};
+use crate::syntax::units::{Offset, read_bytes};
+use crate::syntax::vocabulary::{Vocabulary, Word};
+
+impl Reader for Fields<'_> {
+    fn read(&mut self, parameter: &Parameter<'_>) -> Value {
+        let mut field = Field {
+            fields: self,
+            parameter,
+        };
+        match &parameter.kind {
+            Kind::Flag => field.leaf(flag(), parse),
+            Kind::Integer(range) => field.leaf(integer(range.clone()), parse),
+            Kind::SignedInteger(range) => field.leaf(signed_integer(range.clone()), parse),
+            Kind::Number(range) => field.leaf(number(range.clone()), parse),
+            Kind::Size => field.leaf(size(), read_bytes),
+            Kind::Probability => field.leaf(probability(), |text| Probability::parse(text).ok()),
+            Kind::Duration => field.leaf(time(), parse),
+            Kind::PositiveDuration => field.leaf(positive_time(), parse),
+            Kind::SignedDuration => field.evaluated_leaf(signed_time()),
+            Kind::Node => field.leaf(node(), |text| parse(text).map(NodeId)),
+            Kind::NodeSet => field.evaluated_leaf(nodes()),
+            Kind::Text => {
+                let form = match parameter.default {
+                    Some(default) => text().or(default.trim_matches('"').to_owned()),
+                    None => text(),
+                };
+                field.form(form.spanned(), |(span, text)| {
+                    let (span, text) = (span.into(), Text::from(text.as_str()));
+                    Value::new(SpannedText { span, text })
+                })
+            }
+            Kind::Choice(choices) => {
+                let index = |name: &str| choices.options.iter().position(|option| option.0 == name);
+                let mut names = parameter.only.to_vec();
+                if names.is_empty() {
+                    names.extend(choices.options.iter().map(|option| option.0));
+                }
+                let options = names.into_iter().map(|name| {
+                    let index = index(name).expect("`options` should name variants of the enum");
+                    (name.to_owned(), index)
+                });
+                field.leaf(choice(options, vocabulary(choices)), index)
+            }
+            Kind::Delay => {
+                let form = delay_distribution();
+                match parameter.default {
+                    Some(default) => field.form(form.or(default), Value::new),
+                    None => field.form(form, Value::new),
+                }
+            }
+            Kind::Struct(read) => field.form(structure(|f| read(f)), |value| value),
+            Kind::Variants(names, read) => {
+                let form = constructor(names, |f| read(f));
+                match parameter.default {
+                    Some(default) => field.form(form.or(default), |value| value),
+                    None => field.form(form, |value| value),
+                }
+            }
+        }
+    }
+
+    fn variant(&self) -> &str {
+        self.name()
+    }
+
+    fn expect_positional(&mut self) {
+        self.positional();
+    }
+
+    fn report_error(&self, error: SettingError) {
+        let code = match error.kind {
+            ErrorKind::Unsupported => Code::S101,
+            ErrorKind::Missing => Code::S103,
+            ErrorKind::Malformed => Code::S104,
+            ErrorKind::OutOfRange => Code::S105,
+            ErrorKind::Conflict => Code::S106,
+        };
+        let mut diagnostic = Diagnostic::error(code, locate(self, error.location), error.title);
+        if let Some((span, label)) = error.related {
+            diagnostic = diagnostic.secondary_label(locate(self, span.into()), label);
+        }
+        if let Some(help) = error.help {
+            diagnostic = diagnostic.help(help, Vec::new());
+        }
+        self.report(diagnostic.label(error.label));
+    }
+
+    fn check_name(&self, location: Location, kind: &str, name: &str, known: &[&str]) {
+        if known.contains(&name) {
+            return;
+        }
+        let (span, title) = (
+            locate(self, location),
+            format!("no {kind} is named `{name}`"),
+        );
+        let mut diagnostic = Diagnostic::error(Code::S102, span, title).label("unknown name");
+        if let Some(suggestion) = closest_match(name, known.iter().copied()) {
+            let replacement = match location {
+                Location::Parameter(keyword) => format!("{keyword}: \"{suggestion}\""),
+                Location::Value(_) => format!("\"{suggestion}\""),
+            };
+            let edits = vec![(span.range(), replacement)];
+            diagnostic = diagnostic.help(format!("did you mean `{suggestion}`?"), edits);
+        }
+        self.report(diagnostic);
+    }
+
+    fn has_nodes(&self, parameter: &str, count: u64) -> bool {
+        Fields::has_nodes(self, parameter, count)
+    }
+
+    fn has_nodes_excluding(&self, role: &str, parameter: &str, count: u64) -> bool {
+        Fields::has_nodes_excluding(self, role, parameter, count)
+    }
+}
+
+impl From<SourceSpan> for Span {
+    fn from(SourceSpan { source, start, end }: SourceSpan) -> Span {
+        let source = source.0;
+        Span { source, start, end }
+    }
+}
+
+impl ParameterType for NodeSet {
+    const KIND: Kind<'static> = Kind::NodeSet;
+}
+
+impl ParameterType for Offset {
+    const KIND: Kind<'static> = Kind::SignedDuration;
+}
+
+/// A parameter that is being read, and its enclosing struct.
+struct Field<'a, 'r> {
+    fields: &'a mut Fields<'r>,
+    parameter: &'a Parameter<'a>,
+}
+
+impl Field<'_, '_> {
+    /// Reads a scalar or a list of scalars. `parse` converts the unquoted default, or each of its items.
+    fn leaf<T: Clone + 'static>(
+        &mut self,
+        leaf: Leaf<T>,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Value {
+        let name = self.parameter.name;
+        let parse = |text: &str| {
+            let value = parse(text.trim_matches(['"', '[', ']', ' ']));
+            value.unwrap_or_else(|| panic!("the default of `{name}` is invalid: {text}"))
+        };
+        let computed = self.parameter.computed_default.map(ToString::to_string);
+        match computed.as_deref().or(self.parameter.default) {
+            None | Some("[]") => self.form(leaf, Value::new),
+            Some(items) if self.parameter.is_list => {
+                let items: Vec<T> = items.split(',').map(parse).collect();
+                let convert = |items: Vec<T>| {
+                    Value::new(items.into_iter().map(Value::new).collect::<Vec<_>>())
+                };
+                self.declare(Box::new(Converted(list(leaf).or(&items), convert)))
+            }
+            Some(default) => self.form(leaf.or(parse(default)), Value::new),
+        }
+    }
+
+    /// Reads a value whose default only the form itself can parse.
+    fn evaluated_leaf<T: Clone + 'static>(&mut self, mut leaf: Leaf<T>) -> Value {
+        let default = self.parameter.default.and_then(|text| {
+            let (parent, name, doc) = (&*self.fields, self.parameter.name, self.parameter.help);
+            let (span, origin) = (parent.opening_span, Origin::Default);
+            leaf.read(
+                FieldContext { parent, name, doc },
+                Node::from_raw(RawRon { text, span, origin }),
+            )
+        });
+        match default {
+            Some((default, _)) => self.form(leaf.or(default), Value::new),
+            None => self.form(leaf, Value::new),
+        }
+    }
+
+    /// Reads a value of the given form, or a list of such values.
+    fn form<F: Form>(&mut self, form: F, convert: fn(F::Value) -> Value) -> Value {
+        let form: AnyForm<'_> = Box::new(Converted(form, convert));
+        if self.parameter.is_list {
+            self.declare(Box::new(Converted(list(form), Value::new)))
+        } else {
+            self.declare(form)
+        }
+    }
+
+    fn declare(&mut self, form: AnyForm<'_>) -> Value {
+        let &Parameter {
+            name,
+            help,
+            variation,
+            is_optional,
+            ..
+        } = self.parameter;
+        let form = form.vary(variation.values).forfeits(variation.forfeits);
+        if is_optional {
+            Value::new(self.fields.optional(name, form, help))
+        } else {
+            self.fields.field(name, form, help)
+        }
+    }
+}
+
+/// A form whose type is erased, so that the parsers for fields and lists are compiled only once.
+type AnyForm<'a> = Box<dyn DynForm + 'a>;
+
+/// The dyn-compatible part of [`Form`].
+trait DynForm {
+    fn field_type(&self) -> FieldType;
+    fn parse<'r>(&mut self, at: FieldContext<'_, 'r>, node: Node<'r>) -> Option<(Value, RonValue)>;
+    fn placeholder(&mut self, at: FieldContext<'_, '_>) -> (Value, Option<RonValue>);
+}
+
+/// A form and the function that converts its values.
+struct Converted<F: Form>(F, fn(F::Value) -> Value);
+
+impl<F: Form> DynForm for Converted<F> {
+    fn field_type(&self) -> FieldType {
+        self.0.notation()
+    }
+
+    fn parse<'r>(&mut self, at: FieldContext<'_, 'r>, node: Node<'r>) -> Option<(Value, RonValue)> {
+        let (value, ron) = self.0.read(at, node)?;
+        Some((self.1(value), ron))
+    }
+
+    fn placeholder(&mut self, at: FieldContext<'_, '_>) -> (Value, Option<RonValue>) {
+        let (value, ron) = self.0.fallback(at);
+        (self.1(value), ron)
+    }
+}
+
+impl Form for AnyForm<'_> {
+    type Value = Value;
+
+    fn notation(&self) -> FieldType {
+        (**self).field_type()
+    }
+
+    fn read<'r>(&mut self, at: FieldContext<'_, 'r>, node: Node<'r>) -> Option<(Value, RonValue)> {
+        (**self).parse(at, node)
+    }
+
+    fn fallback(&mut self, at: FieldContext<'_, '_>) -> (Value, Option<RonValue>) {
+        (**self).placeholder(at)
+    }
+}
+
+fn parse<T: FromStr>(text: &str) -> Option<T> {
+    text.parse().ok()
+}
+
+fn locate(fields: &Fields<'_>, location: Location) -> SourceSpan {
+    match location {
+        Location::Parameter(keyword) => fields.span_of(keyword),
+        Location::Value(Span { source, start, end }) => {
+            let source = SourceId(source);
+            SourceSpan { source, start, end }
+        }
+    }
+}
+
+/// Returns the vocabulary that describes `choices`, if they have an example. Vocabularies are compared by address, so
+/// each one is created once.
+fn vocabulary(choices: &'static Choices) -> Option<&'static Vocabulary> {
+    static KNOWN: Mutex<Vec<(&Choices, &Vocabulary)>> = Mutex::new(Vec::new());
+    let example = choices.example?;
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some((_, vocabulary)) = known.iter().find(|(other, _)| *other == choices) {
+        return Some(vocabulary);
+    }
+    let words = choices
+        .options
+        .iter()
+        .map(|(name, text)| Word::named(name, text));
+    let vocabulary: &Vocabulary = Box::leak(Box::new(Vocabulary::new(
+        example,
+        words.collect::<Vec<_>>().leak(),
+    )));
+    known.push((choices, vocabulary));
+    Some(vocabulary)
+}
