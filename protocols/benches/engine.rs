@@ -12,7 +12,7 @@
 use divan::counter::ItemsCount;
 use divan::{Bencher, black_box};
 use macros::payload;
-use protocols::broadcast::{Basic, Broadcast, Eager, Originator, Relaying};
+use protocols::broadcast::{Basic, Broadcast, Eager, Originator};
 use protocols::link::AssumedLink;
 use sim_core::kernel::canonical::StableHasher;
 use sim_core::kernel::prelude::*;
@@ -133,7 +133,7 @@ fn eager_stormglass(bencher: Bencher, nodes: u32) {
             setup.network.default_channel.latency = uniform_latency();
             setup.limits.max_events = u64::MAX;
             let mut sim = Sim::new(setup, |_| {
-                Eager::<u32>::new(Originator::Immediate, Relaying::On)
+                Eager::<u32>::new(Originator::Immediate, None)
                     .over(Basic::<_, Perfect>::new())
                     .over(AssumedLink::new())
             });

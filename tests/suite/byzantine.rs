@@ -1,7 +1,7 @@
 //! Byzantine attacks on protocols that assume only crash faults.
 
 use protocols::broadcast::property::checker;
-use protocols::broadcast::{Basic, Broadcast, Eager, Multicast, Originator, Relaying, Reliable};
+use protocols::broadcast::{Basic, Broadcast, Eager, Multicast, Originator, Reliable};
 use protocols::byzantine::{Byzantine, ByzantineBehavior};
 use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
@@ -46,7 +46,7 @@ impl Protocol for ActivateAdversary {
 }
 
 fn eager() -> Eager<Text> {
-    Eager::new(Originator::Immediate, Relaying::On)
+    Eager::new(Originator::Immediate, None)
 }
 
 /// Runs four processes, of which node 0 broadcasts once. Returns the violated properties and the outcome. The checkers

@@ -2,7 +2,7 @@
 
 use protocols::broadcast::property::{Guarantees, checker};
 use protocols::broadcast::{
-    Amplification, AuthenticatedEcho, Broadcast, ByzantineReliable, Deliver, DoubleEcho, Multicast,
+    AuthenticatedEcho, Broadcast, ByzantineReliable, Deliver, DoubleEcho, DoubleEchoBug, Multicast,
     Quorums, SignedEcho,
 };
 use protocols::byzantine::{Byzantine, ByzantineBehavior};
@@ -107,7 +107,7 @@ fn silent(to: &[u32]) -> ByzantineBehavior {
 }
 
 fn bracha(f: u32, quorum: Option<u32>) -> DoubleEcho<Text> {
-    DoubleEcho::new(Quorums::new(Some(f), quorum), Amplification::On)
+    DoubleEcho::new(Quorums::new(Some(f), quorum), None)
 }
 
 fn signed_echo(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
@@ -239,17 +239,14 @@ fn missing_amplification_violates_only_totality() {
         behavior: &silent(&[1]),
     };
     for seed in SEEDS {
-        let run_with = |amplification| {
-            cluster.run(seed, || {
-                DoubleEcho::new(Quorums::new(Some(1), None), amplification)
-            })
-        };
+        let run_with =
+            |bug| cluster.run(seed, || DoubleEcho::new(Quorums::new(Some(1), None), bug));
         assert_eq!(
-            run_with(Amplification::Off).violations,
+            run_with(Some(DoubleEchoBug::NeverAmplifies)).violations,
             ["totality"],
             "{seed}"
         );
-        let amplified = run_with(Amplification::On);
+        let amplified = run_with(None);
         assert_eq!(amplified.violations, [""; 0], "{seed}");
         assert!(
             amplified.outcome.marks.contains_key("ready_amplified"),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use protocols::broadcast::{Basic, Broadcast, Eager, Originator, Relaying};
+use protocols::broadcast::{Basic, Broadcast, Eager, Originator};
 use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
@@ -42,7 +42,7 @@ fn message_outcomes(
     setup.fault_count = u32::try_from(crashes.len()).expect("the value should fit in a u32");
     setup.faults = crashes.to_vec();
     let mut sim = Sim::new(setup, |_| {
-        Eager::<u8>::new(Originator::Immediate, Relaying::On)
+        Eager::<u8>::new(Originator::Immediate, None)
             .over(Basic::<_, Perfect>::new())
             .over(AssumedLink::new())
     });

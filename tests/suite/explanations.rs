@@ -247,7 +247,7 @@ fn explains_relevant_clock_drift() {
 fn explain_suspicion(fault: &str) -> Vec<String> {
     explain(&format!(
         r#"seed: 1, nodes: 4, network: (latency: Fixed("1ms")),
-        protocol: Swim(period: "1s", timeout: "300ms", proxies: 0, suspicion_timeout: "2s", refute: false),
+        protocol: Swim(period: "1s", timeout: "300ms", proxies: 0, suspicion_timeout: "2s", bug: NeverRefutes),
         faults: [{fault}], expect: ["always strong_accuracy"], stop: (at: "20s", when: Never)"#
     ))
 }

@@ -48,7 +48,7 @@ fn settings(percent: u64) -> Settings {
         margin: ms(10),
         max_queue_length: 4,
         use_wall_clock: false,
-        checks_owner: true,
+        bug: None,
     }
 }
 

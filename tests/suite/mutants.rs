@@ -4,9 +4,7 @@ mod atomic_commit;
 mod consensus;
 
 use protocols::broadcast::property::{Guarantees, checker};
-use protocols::broadcast::{
-    Basic, Broadcast, Deliver, Eager, Multicast, Originator, Relaying, Reliable,
-};
+use protocols::broadcast::{Basic, Broadcast, Deliver, Eager, Multicast, Originator, Reliable};
 use protocols::link::AssumedLink;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{
@@ -125,7 +123,7 @@ fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     let byzantine = (bug == Bug::DeliversConflictingPayloads).then_some(NodeId(0));
     violated_properties(None, byzantine, |_| {
         Mutant { bug, done: false }
-            .over(Eager::new(Originator::Immediate, Relaying::On))
+            .over(Eager::new(Originator::Immediate, None))
             .over(Basic::<_, Perfect>::new())
             .over(AssumedLink::new())
     })
@@ -197,7 +195,7 @@ fn each_mutant_is_caught_by_exactly_its_property() {
 fn delivery_by_crashed_process_violates_only_uniform_agreement() {
     let crash = Fault::crash(0, NodeId(0), Trigger::AfterSends(NodeId(0), 0));
     let program = |_| {
-        Eager::new(Originator::Immediate, Relaying::On)
+        Eager::new(Originator::Immediate, None)
             .over(Basic::<_, Perfect>::new())
             .over(AssumedLink::new())
     };

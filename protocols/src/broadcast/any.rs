@@ -12,7 +12,7 @@ use sim_core::kernel::prelude::*;
 use spec::multicast::{BestEffort, Multicast, Reliable, Uniform};
 
 use super::basic::Basic;
-use super::eager::{DataMessage, Eager, Originator, Relaying};
+use super::eager::{DataMessage, Eager, Originator};
 use super::majority_ack::MajorityAck;
 
 /// The broadcast algorithm that an [`AnyMulticast`] runs.
@@ -55,7 +55,7 @@ impl<P: Payload, G: Guarantee> AnyMulticast<P, G> {
         let multicast = match kind {
             MulticastKind::BestEffort => Inner::BestEffort(Basic::new()),
             MulticastKind::Eager => {
-                Inner::Eager(Eager::new(Originator::Immediate, Relaying::On).over(Basic::new()))
+                Inner::Eager(Eager::new(Originator::Immediate, None).over(Basic::new()))
             }
             MulticastKind::MajorityAck => Inner::MajorityAck(MajorityAck::new().over(Basic::new())),
         };

@@ -52,21 +52,20 @@ pub enum Originator {
     Textbook,
 }
 
-/// Controls whether a process relays new messages. Without relaying, the layer is only best-effort.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-#[settings(flag)]
-pub enum Relaying {
-    /// Relaying is enabled, as in the book.
-    On,
-    /// Relaying is disabled, for teaching. Agreement is violated if the sender crashes mid-broadcast.
-    Off,
+/// A deliberate bug, named after the faulty behavior.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Bug {
+    /// A process does not relay messages, so the layer is only best-effort.
+    ///
+    /// Agreement is violated if the sender crashes mid-broadcast. Scenarios plant this bug with `relay: false`.
+    NeverRelays,
 }
 
 /// The eager reliable broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Eager<P> {
     originator: Originator,
-    relaying: Relaying,
+    bug: Option<Bug>,
     ids: MsgIdGenerator,
     delivered: SeenSet,
     payload: PhantomData<fn() -> P>,
@@ -75,10 +74,10 @@ pub struct Eager<P> {
 impl<P> Eager<P> {
     /// Creates the layer with no delivered messages.
     #[must_use]
-    pub const fn new(originator: Originator, relaying: Relaying) -> Self {
+    pub const fn new(originator: Originator, bug: Option<Bug>) -> Self {
         Eager {
             originator,
-            relaying,
+            bug,
             ids: MsgIdGenerator::new(),
             delivered: SeenSet::new(),
             payload: PhantomData,
@@ -126,7 +125,7 @@ impl<P: Payload> Eager<P> {
         }
         // Deliver before relaying, as in the book. The process may crash between the two steps.
         fx.indicate(data.deliver());
-        if self.relaying == Relaying::On {
+        if self.bug != Some(Bug::NeverRelays) {
             fx.request(Broadcast(data));
         }
     }
@@ -144,7 +143,8 @@ pub(super) const DELIVERED_VIA_RELAY: MarkInfo = MarkInfo {
 pub struct EagerSettings {
     /// Whether a node relays a message on first receipt.
     #[setting(name = "relay", default = true)]
-    relaying: Relaying,
+    #[setting(from = bool, map = (!bug).then_some(Bug::NeverRelays))]
+    bug: Option<Bug>,
     /// Whether the sender delivers immediately and sends once, or also relays its own copy as in the textbook.
     #[setting(default = Immediate, vary = [Textbook])]
     originator: Originator,
@@ -166,7 +166,7 @@ impl ProtocolSpec for EagerSettings {
     type Links = Perfect;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Eager::new(self.originator, self.relaying).over(Basic::new())
+        Eager::new(self.originator, self.bug).over(Basic::new())
     }
 }
 
@@ -195,7 +195,7 @@ mod tests {
     /// RB2 No duplication: a duplicate has no effect.
     #[test]
     fn delivers_and_relays_once() {
-        let mut harness = TestHarness::new(Eager::new(Originator::Immediate, Relaying::On));
+        let mut harness = TestHarness::new(Eager::new(Originator::Immediate, None));
         let first = harness
             .boot()
             .indication(delivery_from(1, message(1)))
@@ -220,7 +220,7 @@ mod tests {
         });
         let sent = Effect::Request(Broadcast(message(0)));
 
-        let mut immediate = TestHarness::new(Eager::new(Originator::Immediate, Relaying::On));
+        let mut immediate = TestHarness::new(Eager::new(Originator::Immediate, None));
         assert_eq!(
             immediate.request(Broadcast(7)).effects(),
             [delivered.clone(), sent.clone()]
@@ -230,7 +230,7 @@ mod tests {
             []
         );
 
-        let mut literal = TestHarness::new(Eager::new(Originator::Textbook, Relaying::On));
+        let mut literal = TestHarness::new(Eager::new(Originator::Textbook, None));
         assert_eq!(
             literal.request(Broadcast(7)).effects(),
             core::slice::from_ref(&sent)
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn marks_message_first_received_from_relay() {
-        let mut harness = TestHarness::new(Eager::new(Originator::Immediate, Relaying::On));
+        let mut harness = TestHarness::new(Eager::new(Originator::Immediate, None));
         assert_eq!(
             harness.indication(delivery_from(2, message(1))).marks(),
             ["delivered_via_relay"]

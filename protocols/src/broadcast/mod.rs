@@ -81,11 +81,11 @@ pub use all_ack::{AllAck, AllAckSettings};
 pub use any::{AnyMulticast, AnyMulticastMessage, MulticastKind};
 pub use basic::{Basic, BestEffortSettings};
 pub use byzantine::{
-    Amplification, AuthenticatedEcho, DoubleEcho, DoubleEchoMessage, DoubleEchoSettings,
+    AuthenticatedEcho, DoubleEcho, DoubleEchoBug, DoubleEchoMessage, DoubleEchoSettings,
     EchoMessage, EchoSettings, EchoSignature, Quorums, SignedEcho, SignedEchoMessage,
     SignedEchoSettings,
 };
-pub use eager::{DataMessage, Eager, EagerSettings, Originator, Relaying};
+pub use eager::{Bug as EagerBug, DataMessage, Eager, EagerSettings, Originator};
 pub use ip::IpMulticast;
 pub use lazy::{Lazy, LazySettings};
 pub use majority_ack::{MajorityAck, MajorityAckSettings};

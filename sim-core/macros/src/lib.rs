@@ -77,12 +77,9 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// | `#[settings(context = name: Type = expression)]` | A variable for expressions, which `read_with` can override. |
 ///
 /// An enum with this derive is a parameter type whose options are its variants. Named fields of a variant are
-/// parameters, and unnamed fields are flattened. A variant accepts `#[setting(name = "..", positional)]`.
-///
-/// | On an enum without fields | Meaning |
-/// | --- | --- |
-/// | `#[settings(example = "protocol: Raft(bug: ..)")]` | `stormglass explain` shows the docstring of each variant. |
-/// | `#[settings(flag)]` | The variants `On` and `Off` are written `true` and `false`. |
+/// parameters, and unnamed fields are flattened. A variant accepts `#[setting(name = "..", positional)]`. If an enum
+/// without fields has `#[settings(example = "protocol: Raft(bug: ..)")]`, `stormglass explain` shows the docstring of
+/// each variant.
 ///
 /// The generated code needs `sim_core` in scope. The `stormglass` prelude provides it.
 #[proc_macro_derive(Settings, attributes(marks, setting, settings))]

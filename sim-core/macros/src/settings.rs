@@ -4,7 +4,7 @@ use proc_macro2::{Delimiter, Ident, TokenStream, TokenTree};
 use quote::{ToTokens, quote};
 use syn::{Attribute, Data, DataEnum, DeriveInput, Error, Field, Fields, LitStr, Result};
 
-const TYPE_KEYS: &[&str] = &["validate", "context", "example", "flag"];
+const TYPE_KEYS: &[&str] = &["validate", "context", "example"];
 const VARIANT_KEYS: &[&str] = &["name", "positional"];
 const FIELD_KEYS: &[&str] = &[
     "name",
@@ -112,12 +112,7 @@ fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<Token
             None => value,
         });
     }
-    let (kind, from_value) = if options.get("flag").is_some() {
-        (
-            quote!(Flag),
-            quote!(if value.take::<bool>() { #name::On } else { #name::Off }),
-        )
-    } else if data
+    let (kind, from_value) = if data
         .variants
         .iter()
         .all(|variant| variant.fields.is_empty())

@@ -3,11 +3,11 @@
 
 use std::fmt;
 
+use protocols::broadcast::property::{Guarantees, checker};
+use protocols::broadcast::{Basic, Broadcast, Eager, Multicast, Originator};
+use protocols::consensus::raft::{Raft, ReadMode, Settings};
 use protocols::gossip::{Fanout, Push};
 use protocols::link::AssumedLink;
-use protocols::broadcast::property::{Guarantees, checker};
-use protocols::broadcast::{Basic, Broadcast, Eager, Multicast, Originator, Relaying};
-use protocols::consensus::raft::{Raft, ReadMode, Settings};
 use protocols::replicated_log::LogRequest;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
@@ -55,7 +55,7 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
         }
         Load::Eager { nodes } => {
             let program = |_| {
-                Eager::<u32>::new(Originator::Immediate, Relaying::On)
+                Eager::<u32>::new(Originator::Immediate, None)
                     .over(Basic::<_, Perfect>::new())
                     .over(AssumedLink::new())
             };

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use protocols::detectors::{Detector, DetectorEvent, EventuallyAccurate};
-use protocols::gossip::swim::{Message, ProbeOrder, Refutation, Settings, Swim, Timer};
+use protocols::gossip::swim::{Message, ProbeOrder, Settings, Swim, Timer};
 use protocols::link::AssumedLink;
 use sim_core::kernel::env::ChoiceSource;
 use sim_core::kernel::prelude::*;
@@ -25,12 +25,12 @@ const SETTINGS: Settings = Settings {
     proxies: 0,
     probe_order: ProbeOrder::Random,
     suspicion_timeout: SimDuration::ZERO,
-    refutation: Refutation::On,
     lambda: 0,
     max_piggyback: 0,
     reconnect_interval: SimDuration::ZERO,
     max_suspicion_timeout: SimDuration::ZERO,
     max_health_multiplier: 0,
+    bug: None,
 };
 
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]

@@ -56,21 +56,21 @@ pub enum DoubleEchoMessage<P> {
     },
 }
 
-/// Controls the amplification step, in which a process sends `Ready` after it receives more than f `Ready` messages.
+/// A deliberate bug, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-#[settings(flag)]
-pub enum Amplification {
-    /// Amplification is enabled, as in the paper.
-    On,
-    /// Amplification is disabled, for teaching. A sender that omits some receivers can then violate totality.
-    Off,
+#[settings(example = "protocol: Bracha(bug: ..)")]
+pub enum Bug {
+    /// A node sends READY only after a quorum of echoes, and not after more than f READY messages.
+    ///
+    /// A sender that omits some receivers can then violate totality.
+    NeverAmplifies,
 }
 
 /// The double-echo broadcast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DoubleEcho<P> {
     quorums: Quorums,
-    amplification: Amplification,
+    bug: Option<Bug>,
     send_phase: SendPhase,
     /// Received `Echo` votes. An instance is closed when this process sends `Ready` (`sentready` in the book).
     echoes: Votes<P>,
@@ -81,10 +81,10 @@ pub struct DoubleEcho<P> {
 impl<P> DoubleEcho<P> {
     /// Creates the layer with the given quorum sizes.
     #[must_use]
-    pub const fn new(quorums: Quorums, amplification: Amplification) -> Self {
+    pub const fn new(quorums: Quorums, bug: Option<Bug>) -> Self {
         DoubleEcho {
             quorums,
-            amplification,
+            bug,
             send_phase: SendPhase::new(),
             echoes: Votes::new(),
             readies: Votes::new(),
@@ -134,7 +134,7 @@ impl<P: Payload> DoubleEcho<P> {
     fn on_ready(&mut self, from: NodeId, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
         let nodes = fx.nodes();
         let count = self.readies.add(from, id, &payload, fx);
-        let may_amplify = self.amplification == Amplification::On && !self.echoes.is_closed(id);
+        let may_amplify = self.bug != Some(Bug::NeverAmplifies) && !self.echoes.is_closed(id);
         if may_amplify && count >= Some(self.quorums.amplification_threshold(nodes)) {
             fx.mark("ready_amplified");
             self.send_ready(id, payload.clone(), fx);
@@ -164,9 +164,8 @@ impl<P: Payload> DoubleEcho<P> {
 pub struct DoubleEchoSettings {
     #[setting(flatten)]
     quorums: Quorums,
-    /// Whether a node sends READY once it has received more than f READY messages.
-    #[setting(name = "amplify", default = true)]
-    amplification: Amplification,
+    /// Bug to plant in the protocol.
+    bug: Option<Bug>,
 }
 
 impl ProtocolSpec for DoubleEchoSettings {
@@ -194,7 +193,7 @@ impl ProtocolSpec for DoubleEchoSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        DoubleEcho::new(self.quorums, self.amplification)
+        DoubleEcho::new(self.quorums, self.bug)
     }
 }
 
@@ -214,9 +213,8 @@ mod tests {
 
     /// Returns a harness for process 0 of 4 with f = 1. Three `Echo` or two `Ready` messages trigger `Ready`, and three
     /// `Ready` messages trigger delivery.
-    fn setup(amplification: Amplification) -> TestHarness<Layer> {
-        let mut harness =
-            TestHarness::new(DoubleEcho::new(Quorums::new(None, None), amplification));
+    fn setup(bug: Option<Bug>) -> TestHarness<Layer> {
+        let mut harness = TestHarness::new(DoubleEcho::new(Quorums::new(None, None), bug));
         harness.as_node(NodeId(0), 4).boot();
         harness
     }
@@ -254,7 +252,7 @@ mod tests {
 
     #[test]
     fn echoes_sends_ready_and_delivers_once() {
-        let mut harness = setup(Amplification::On);
+        let mut harness = setup(None);
         assert_eq!(
             receive(&mut harness, 1, send(7)),
             [broadcast_effect(echo(7))]
@@ -287,7 +285,7 @@ mod tests {
     /// echo quorum.
     #[test]
     fn amplifies_after_f_plus_one_ready_messages() {
-        let mut harness = setup(Amplification::On);
+        let mut harness = setup(None);
         assert_eq!(receive(&mut harness, 1, ready(8)), []);
         assert_eq!(receive(&mut harness, 2, ready(7)), []);
         assert_eq!(
@@ -307,7 +305,7 @@ mod tests {
 
     #[test]
     fn ready_requires_echo_quorum_without_amplification() {
-        let mut harness = setup(Amplification::Off);
+        let mut harness = setup(Some(Bug::NeverAmplifies));
         assert_eq!(receive(&mut harness, 2, ready(7)), []);
         assert_eq!(receive(&mut harness, 3, ready(7)), []);
         assert_eq!(receive(&mut harness, 1, ready(7)), [delivery(7)]);
@@ -323,7 +321,7 @@ mod tests {
 
     #[test]
     fn drops_messages_with_invalid_origin() {
-        let mut harness = setup(Amplification::On);
+        let mut harness = setup(None);
         assert_eq!(receive(&mut harness, 2, send(7)), []);
         let id = MsgId {
             origin: NodeId(4),
@@ -348,14 +346,14 @@ mod tests {
 
     #[test]
     fn discards_votes_after_delivery() {
-        let mut harness = setup(Amplification::On);
+        let mut harness = setup(None);
         receive(&mut harness, 1, send(7));
         for msg in [echo(7), ready(7)] {
             for from in 0..4 {
                 receive(&mut harness, from, msg.clone());
             }
         }
-        let mut expected = DoubleEcho::new(Quorums::new(None, None), Amplification::On);
+        let mut expected = DoubleEcho::new(Quorums::new(None, None), None);
         expected.send_phase.sent_echo.insert(ID);
         expected.echoes.close(ID);
         expected.readies.close(ID);

@@ -11,7 +11,7 @@ mod send_phase;
 mod signed_echo;
 mod votes;
 
-pub use double_echo::{Amplification, DoubleEcho, DoubleEchoMessage, DoubleEchoSettings};
+pub use double_echo::{Bug as DoubleEchoBug, DoubleEcho, DoubleEchoMessage, DoubleEchoSettings};
 pub use echo::{AuthenticatedEcho, EchoMessage, EchoSettings};
 pub use quorums::Quorums;
 pub use signed_echo::{EchoSignature, SignedEcho, SignedEchoMessage, SignedEchoSettings};

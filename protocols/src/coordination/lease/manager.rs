@@ -22,8 +22,8 @@
 //! * The holder is paused until after its lease has expired. When it resumes, it acts without checking its clock, and
 //!   no fencing token protects against a former holder.
 //!
-//! Two settings demonstrate common bugs: `use_wall_clock` makes safety depend on synchronized clocks, and disabling
-//! `checks_owner` lets any client release the lease.
+//! Two settings demonstrate common bugs: `use_wall_clock` makes safety depend on synchronized clocks, and
+//! [`Bug::SkipsOwnerCheck`] lets any client release the lease.
 
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -69,11 +69,16 @@ pub struct Settings {
     /// own.
     #[setting(name = "wall_clock", default = false)]
     pub use_wall_clock: bool,
-    /// Whether the manager accepts a release only from the current holder.
-    ///
-    /// If not, a late release frees another client's lease.
-    #[setting(name = "check_owner", default = true)]
-    pub checks_owner: bool,
+    /// Bug to plant in the protocol.
+    pub bug: Option<Bug>,
+}
+
+/// A deliberate bug, named after the faulty behavior.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(example = "protocol: LeaseManager(bug: ..)")]
+pub enum Bug {
+    /// The manager accepts a release from any client, so a late release frees another client's lease.
+    SkipsOwnerCheck,
 }
 
 /// The ID of a lease request. A client's later requests have higher IDs.
@@ -284,7 +289,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
 
     fn on_release(&mut self, fx: &mut impl Effects<Self>) {
         match self.client {
-            ClientState::Idle if self.settings.checks_owner => return,
+            ClientState::Idle if self.settings.bug != Some(Bug::SkipsOwnerCheck) => return,
             // Without owner checks, the client sends a release even though its lease has already expired.
             ClientState::Idle => {
                 return fx.send(
@@ -408,7 +413,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
         request_id: RequestId,
         fx: &mut impl Effects<Self>,
     ) {
-        let checks_owner = self.settings.checks_owner;
+        let checks_owner = self.settings.bug != Some(Bug::SkipsOwnerCheck);
         let is_released =
             |to: NodeId, known_id: RequestId| !checks_owner || to == from && known_id <= request_id;
         self.manager
@@ -555,7 +560,7 @@ mod tests {
             margin: SimDuration::from_millis(2),
             max_queue_length: 1,
             use_wall_clock: false,
-            checks_owner: true,
+            bug: None,
         }));
         harness.as_node(NodeId(me), 3).boot();
         harness

@@ -2,5 +2,5 @@
 
 mod manager;
 
-pub use manager::{LeaseManager, Message, RequestId, Settings, Timer};
+pub use manager::{Bug, LeaseManager, Message, RequestId, Settings, Timer};
 pub use spec::lease::*;

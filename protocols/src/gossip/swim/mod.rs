@@ -75,14 +75,12 @@ pub enum ProbeOrder {
     RoundRobin,
 }
 
-/// Controls whether a member refutes suspicions about itself.
+/// A deliberate bug, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-#[settings(flag)]
-pub enum Refutation {
-    /// Refutation is enabled, as in the paper.
-    On,
-    /// Refutation is disabled, for teaching. Every suspicion ends with the member confirmed as failed.
-    Off,
+#[settings(example = "protocol: Swim(bug: ..)")]
+pub enum Bug {
+    /// A falsely suspected member does not refute the suspicion, so it is declared failed.
+    NeverRefutes,
 }
 
 /// SWIM settings. All members must use the same values.
@@ -120,9 +118,6 @@ pub struct Settings {
     #[setting(vary = ["8s"], forfeits = &["strong_completeness"], from = Option<SimDuration>)]
     #[setting(map = max_suspicion_timeout.unwrap_or(SimDuration::ZERO))]
     pub max_suspicion_timeout: SimDuration,
-    /// Whether a falsely suspected member refutes the suspicion.
-    #[setting(name = "refute", default = true)]
-    pub refutation: Refutation,
     /// Retransmission multiplier: each update is gossiped lambda * log(n) times.
     #[setting(default = 3, range = 0..=1_000, vary = [2, 5])]
     pub lambda: u32,
@@ -144,6 +139,8 @@ pub struct Settings {
     #[setting(range = 0..=1_000, vary = [1, 2], forfeits = &["strong_completeness"])]
     #[setting(from = Option<u32>, map = max_health_multiplier.unwrap_or(0))]
     pub max_health_multiplier: u32,
+    /// Bug to plant in the protocol.
+    pub bug: Option<Bug>,
 }
 
 /// Timers of SWIM.
@@ -549,7 +546,7 @@ impl Swim {
     fn on_update_about_self(&mut self, received_record: MemberRecord, fx: &mut impl Effects<Self>) {
         let needs_refutation = received_record.state > MemberState::Alive
             && received_record.incarnation >= self.incarnation;
-        if !needs_refutation || self.settings.refutation == Refutation::Off {
+        if !needs_refutation || self.settings.bug == Some(Bug::NeverRefutes) {
             return;
         }
         fx.mark("suspicion_refuted");

@@ -10,12 +10,12 @@ fn settings() -> Settings {
         proxies: 1,
         probe_order: ProbeOrder::Random,
         suspicion_timeout: MS(500),
-        refutation: Refutation::On,
         lambda: 3,
         max_piggyback: 8,
         reconnect_interval: SimDuration::ZERO,
         max_suspicion_timeout: SimDuration::ZERO,
         max_health_multiplier: 0,
+        bug: None,
     }
 }
 
