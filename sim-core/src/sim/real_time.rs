@@ -22,7 +22,7 @@ use crate::kernel::id::NodeId;
 use crate::kernel::time::{SimDuration, SimTime};
 
 use super::engine::AnyEngine;
-use super::faults::fault::{Action, Fault, FaultDuration, Trigger};
+use super::faults::fault::{Fault, FaultDuration, Trigger};
 use super::interpret::EventCause;
 use super::outcome::{SimOutcome, StopReason};
 use super::processes::busy::PendingInput;
@@ -306,13 +306,7 @@ impl AnyEngine<'_> {
         };
         let has_ended = start < instance.start_time
             && match fault.duration {
-                _ if matches!(
-                    fault.action,
-                    Action::Crash { .. } | Action::Leave(_) | Action::Join(_)
-                ) =>
-                {
-                    true
-                }
+                _ if fault.action.traits().changes_node_status => true,
                 FaultDuration::Forever => false,
                 FaultDuration::Until(end) => SimTime::ZERO.after(end) <= instance.start_time,
                 FaultDuration::For(duration) | FaultDuration::Recurring(duration) => {

@@ -51,10 +51,7 @@ impl AnyEngine<'_> {
             Phase::Begin(fault) => {
                 self.begin_fault(fault, 0);
                 let action = &self.faults.definitions[fault as usize].action;
-                let changes_node_status = matches!(
-                    action,
-                    Action::Crash { .. } | Action::Leave(_) | Action::Join(_)
-                );
+                let changes_node_status = action.traits().changes_node_status;
                 if !changes_node_status || self.event_log.last_event() == previous_event {
                     self.idle_period.extend(
                         previous_time,
@@ -118,7 +115,7 @@ impl AnyEngine<'_> {
             _ => end,
         };
         if let Some(until) = until {
-            let can_wake_system = matches!(action, Action::Crash { .. } | Action::Partition { .. });
+            let can_wake_system = action.traits().can_wake_system;
             self.faults.dormant_faults.insert(
                 number,
                 DormantFault {

@@ -245,6 +245,39 @@ impl Action {
             Action::Partition { .. } | Action::Targeted { .. } => None,
         }
     }
+
+    /// Returns the properties of the action that the engine depends on.
+    pub(crate) const fn traits(&self) -> ActionTraits {
+        let (changes_node_status, can_wake_system) = match self {
+            Action::Crash { .. } => (true, true),
+            Action::Leave(_) | Action::Join(_) => (true, false),
+            Action::Partition { .. } => (false, true),
+            Action::Pause(_)
+            | Action::Slow { .. }
+            | Action::BrownOut { .. }
+            | Action::Omit { .. }
+            | Action::Byzantine { .. }
+            | Action::DelaySends { .. }
+            | Action::ForgeSender { .. }
+            | Action::Disk { .. }
+            | Action::ClockSkew { .. }
+            | Action::ClockDrift { .. }
+            | Action::ClockStep { .. }
+            | Action::Targeted { .. } => (false, false),
+        };
+        ActionTraits {
+            changes_node_status,
+            can_wake_system,
+        }
+    }
+}
+
+/// The properties of an [`Action`] that the engine depends on.
+pub(crate) struct ActionTraits {
+    /// Whether the action takes a node down or brings it up.
+    pub(crate) changes_node_status: bool,
+    /// Whether the end of the action can wake an idle system.
+    pub(crate) can_wake_system: bool,
 }
 
 /// Returns the nodes that join without having left before, each with the number of the fault that adds it. These nodes
