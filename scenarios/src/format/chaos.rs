@@ -1,7 +1,5 @@
 //! The `Chaos(..)` fault, which configures the random faults that a search injects.
 
-use super::faults::{FaultKind, FaultSpec};
-use super::scenario::Scenario;
 use crate::syntax::choices::options;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
@@ -21,20 +19,6 @@ pub struct ChaosSettings {
     pub max_faulty: Option<u32>,
 }
 
-impl Scenario {
-    /// Returns the settings of the scenario's `Chaos(..)` fault, if it has one.
-    #[must_use]
-    pub fn chaos(&self) -> Option<&ChaosSettings> {
-        self.faults.iter().find_map(|fault| fault.kind.chaos())
-    }
-
-    /// Returns a warning that sweeps ignore `Chaos(..)`, if the scenario uses it.
-    pub(crate) fn unused_chaos_warning(&self) -> Option<Diagnostic> {
-        let chaos = self.faults.last().filter(|_| self.chaos().is_some())?;
-        let diagnostic = Diagnostic::warning(Code::W201, chaos.span, "sweeps ignore `Chaos`");
-        Some(diagnostic.label("only `stormglass check` injects random faults"))
-    }
-}
 
 options! {
     FAMILIES: FaultFamily = {
@@ -63,7 +47,7 @@ options! {
     "Byzantine" => FaultFamily::Byzantine,
 }
 
-pub(super) fn chaos(f: &mut Fields<'_>) -> FaultKind {
+pub(super) fn chaos(f: &mut Fields<'_>) -> ChaosSettings {
     let doc = "Fault families to inject. An empty list enables all families.";
     let only = f.field("only", list(FAMILIES.choice()), doc);
     let except = f.field(
@@ -85,24 +69,9 @@ pub(super) fn chaos(f: &mut Fields<'_>) -> FaultKind {
         );
         f.report(diagnostic.label("all fault families are excluded"));
     }
-    FaultKind::Chaos(ChaosSettings {
+    ChaosSettings {
         is_explicit: !only.is_empty(),
         families,
         max_faulty,
-    })
-}
-
-/// Reports an error if a fault follows `Chaos`. The generated faults replace `Chaos` in the list, which would change
-/// the index of any later fault.
-pub(super) fn check_chaos_is_last(f: &Fields<'_>, faults: &[FaultSpec]) {
-    let mut rest = faults
-        .iter()
-        .skip_while(|fault| fault.kind.chaos().is_none());
-    if let (Some(chaos), Some(next)) = (rest.next(), rest.next()) {
-        let diagnostic = Diagnostic::error(Code::S106, next.span, "`Chaos` must be the last fault");
-        let diagnostic = diagnostic
-            .label("listed after `Chaos`")
-            .secondary_label(chaos.span, "random faults are inserted here");
-        f.report(diagnostic.help("use a single `Chaos` at the end of the list", Vec::new()));
     }
 }

@@ -1,7 +1,7 @@
 //! Declares the `faults` field. Each kind of fault has its own fields, followed by the shared fields that define when
 //! it starts and ends.
 
-use super::chaos::{chaos, check_chaos_is_last};
+use super::chaos::chaos;
 use super::declare_byzantine::{BEHAVIORS_MAX, parse_byzantine};
 use super::declare_churn::parse_churn;
 use super::declare_delay::delay_distribution;
@@ -173,7 +173,7 @@ options! {
         flap: parse_flap(f),
     }),
     /// `stormglass check` injects different random faults in each run
-    "Chaos(except: [Clocks])" => declare_fault(AtStart, Never, chaos),
+    "Chaos(except: [Clocks])" => declare_fault(AtStart, Never, |f| FaultKind::Chaos(chaos(f))),
 }
 
 options! {
@@ -224,6 +224,21 @@ pub(super) fn parse_faults(
     check_behavior_limits(f, &faults);
     check_chaos_is_last(f, &faults);
     faults
+}
+
+/// Reports an error if a fault follows `Chaos`. The generated faults replace `Chaos` in the list, which would change
+/// the index of any later fault.
+fn check_chaos_is_last(f: &Fields<'_>, faults: &[FaultSpec]) {
+    let mut rest = faults
+        .iter()
+        .skip_while(|fault| fault.kind.chaos().is_none());
+    if let (Some(chaos), Some(next)) = (rest.next(), rest.next()) {
+        let diagnostic = Diagnostic::error(Code::S106, next.span, "`Chaos` must be the last fault");
+        let diagnostic = diagnostic
+            .label("listed after `Chaos`")
+            .secondary_label(chaos.span, "random faults are inserted here");
+        f.report(diagnostic.help("use a single `Chaos` at the end of the list", Vec::new()));
+    }
 }
 
 /// Maximum number of copies of one message. With several `Flood` behaviors, the total is the product of their `copies`

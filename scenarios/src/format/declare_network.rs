@@ -9,10 +9,10 @@ use super::scripted::{DelayedMessage, MessageSelector, ScriptedDelivery, Scripte
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::file::file;
+use crate::syntax::file_form::file;
 use crate::syntax::forms::{Constructor, Form, Leaf, either, list, structure};
 use crate::syntax::message_text::{closest_match, sanitize_input};
-use crate::syntax::rate::rate;
+use crate::syntax::rate_form::rate;
 use crate::syntax::scalars::{flag, positive_time, probability, size, time, to_quoted_ron};
 use sim_core::kernel::random::{Delay, Probability};
 use sim_core::kernel::time::SimDuration;

@@ -8,7 +8,7 @@ use crate::overlay::duration_from_nanos;
 use crate::overlay::file::row;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::file::file;
+use crate::syntax::file_form::file;
 use crate::syntax::forms::{Form, list};
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::scalars::{flag, positive_time, text};

@@ -9,7 +9,7 @@ use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::context::ClusterSize;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::file::file;
+use crate::syntax::file_form::file;
 use crate::syntax::scalars::{integer, positive_time, probability, to_unquoted_ron};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;

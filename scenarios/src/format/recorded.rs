@@ -15,7 +15,7 @@ use crate::overlay::is_round_trip;
 use crate::syntax::amount::{Amount, Dimension};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::file::LoadedFile;
+use crate::syntax::file_form::LoadedFile;
 use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::rate::Rate;
 use sim_core::kernel::random::Probability;

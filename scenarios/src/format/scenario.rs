@@ -1,5 +1,6 @@
 //! A parsed and validated scenario, with all defaults filled in.
 
+use super::chaos::ChaosSettings;
 use super::entry::ConfiguredProtocol;
 use super::expect::Assertion;
 use super::faults::FaultSpec;
@@ -8,6 +9,7 @@ use super::network::{NetworkSpec, Routing, Timing};
 use super::nodes::NodeSet;
 use super::sweep::Sweep;
 use crate::overlay::TopologySpec;
+use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::file::FileReference;
 use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::{SourceSpan, Sources};
@@ -104,6 +106,19 @@ impl Scenario {
             return Vec::new();
         }
         (0..self.nodes).map(|node| role(node).to_owned()).collect()
+    }
+
+    /// Returns the settings of the scenario's `Chaos(..)` fault, if it has one.
+    #[must_use]
+    pub fn chaos(&self) -> Option<&ChaosSettings> {
+        self.faults.iter().find_map(|fault| fault.kind.chaos())
+    }
+
+    /// Returns a warning that sweeps ignore `Chaos(..)`, if the scenario uses it.
+    pub(crate) fn unused_chaos_warning(&self) -> Option<Diagnostic> {
+        let chaos = self.faults.last().filter(|_| self.chaos().is_some())?;
+        let diagnostic = Diagnostic::warning(Code::W201, chaos.span, "sweeps ignore `Chaos`");
+        Some(diagnostic.label("only `stormglass check` injects random faults"))
     }
 
     /// Returns the resolved scenario as RON. Parsing the result yields the same scenario and the same resolved text.

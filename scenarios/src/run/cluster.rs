@@ -12,7 +12,7 @@ use spec::link::{
     RetransmitUntil, Rto, StubbornConfig, Ttl,
 };
 
-use super::plan::{self, PlannedFaults};
+use super::plan::{self, LatencyMode, PlannedFaults};
 
 use crate::engine_builder::{Experiment, Keys, Links, MonitorConfig, RequestedProperty};
 use crate::format::{
@@ -35,15 +35,6 @@ pub(super) struct RecordingOptions {
 
 /// Recording options, and the sink that receives the trace if it is not kept in memory.
 pub(super) type RecordingTarget<'s> = (RecordingOptions, Option<&'s mut dyn TraceSink>);
-
-/// The source of message latencies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LatencyMode {
-    /// The latencies that the scenario specifies.
-    Configured,
-    /// One millisecond per message, for counting communication steps.
-    Unit,
-}
 
 /// Builds the protocol-independent part of a cluster from a scenario.
 pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode, keys: Keys) -> Experiment {

@@ -6,7 +6,8 @@ use sim_core::kernel::property;
 use sim_core::sim::SimOutcome;
 
 use super::assertions::{AssertionResult, ExplanationStep};
-use super::cluster::{LatencyMode, build_cluster, keys_from_seed};
+use super::cluster::{build_cluster, keys_from_seed};
+use super::plan::LatencyMode;
 use super::simulate::simulate;
 use super::time_series::MetricSampler;
 use crate::format::Scenario;

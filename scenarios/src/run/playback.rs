@@ -11,7 +11,8 @@ use sim_core::kernel::property;
 use sim_core::sim::PropertyVerdict;
 use sim_core::trace::Trace;
 
-use super::cluster::{LatencyMode, build_cluster, keys_from_seed, property_assertions};
+use super::cluster::{build_cluster, keys_from_seed, property_assertions};
+use super::plan::LatencyMode;
 use super::{AssertionStatus, FULL_RECORDING, rerun};
 use crate::format::Scenario;
 

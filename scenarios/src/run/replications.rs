@@ -9,7 +9,8 @@ use sim_core::sim::AnyEngine;
 use spec::byzantine::ByzantineBehavior;
 use spec::link::Keyring;
 
-use super::cluster::{LatencyMode, build_cluster};
+use super::cluster::build_cluster;
+use super::plan::LatencyMode;
 use super::{Run, RunOptions, plan, run_on};
 use crate::format::Scenario;
 

@@ -8,9 +8,8 @@ use sim_core::kernel::property::{CheckResult, Moment};
 use sim_core::sim::{AnyEngine, CurrentActivity, SimOutcome};
 
 use super::ExplanationStep;
-use super::cluster::{
-    LatencyMode, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
-};
+use super::cluster::{RecordingTarget, build_cluster, enable_recording, keys_from_seed};
+use super::plan::LatencyMode;
 use super::time_series::MetricSampler;
 use crate::format::Scenario;
 

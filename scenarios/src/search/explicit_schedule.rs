@@ -33,9 +33,6 @@ const PAIRS_MAX: usize = 24;
 /// Maximum length of a schedule, in steps, for which the shrinker tries to replace deliveries with alternative events.
 const REPLACEMENT_STEPS_MAX: usize = 48;
 
-/// The factor by which all times in an explicit schedule can be multiplied, so that longer timers have time to fire.
-pub(super) const STRETCH_FACTOR: u64 = 4;
-
 /// The faults that are kept in an explicit schedule because they do more than delay events. Pure delays are captured by
 /// the event times.
 const PRESERVED_FAULTS: [&str; 9] = [

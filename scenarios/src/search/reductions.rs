@@ -7,7 +7,6 @@ use sim_core::kernel::time::SimDuration;
 
 use super::failure::Failure;
 use super::remove_node::NODE_FIELDS;
-use super::shrink::NODES_MAX;
 use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer};
 use crate::syntax::resolved::RonValue;
 
@@ -27,6 +26,9 @@ const PRESERVED_FIELDS: [&str; 13] = [
     "routing",
     "stop",
 ];
+
+/// Maximum number of candidate nodes to try when the shrinker removes a node or replaces a random node selection.
+pub(super) const NODES_MAX: usize = 9;
 
 /// Maximum length of a list for which the shrinker tries to remove pairs of items. Pairs matter because one item is
 /// often the response to another.

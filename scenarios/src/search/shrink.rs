@@ -16,9 +16,8 @@ use sim_core::trace::TraceEventKind;
 
 use super::ScenarioLoader;
 use super::constraints::Constraints;
-use super::explicit_schedule::STRETCH_FACTOR;
 use super::failure::Failure;
-use super::reductions::reductions;
+use super::reductions::{NODES_MAX, reductions};
 use super::remove_node::{node_count, without_node};
 use crate::format::{Scenario, TraceLevel as Level};
 use crate::pool::run_in_order;
@@ -31,8 +30,8 @@ const LARGE_SCHEDULE_STEPS: usize = 100;
 /// A run with fewer steps than this is not converted to an explicit schedule.
 const SMALL_SCHEDULE_STEPS: usize = 12;
 
-/// Maximum number of candidate nodes to try when the shrinker removes a node or replaces a random node selection.
-pub(super) const NODES_MAX: usize = 9;
+/// The factor by which all times in an explicit schedule can be multiplied, so that longer timers have time to fire.
+const STRETCH_FACTOR: u64 = 4;
 
 /// Runs a scenario without explaining its violations.
 pub(super) fn run_without_explanations(scenario: &Scenario, record: bool) -> Run {

@@ -6,7 +6,7 @@ use super::overrides::Node;
 use super::raw::{Origin, RawRon, ShallowValue};
 use super::resolved::RonValue;
 use super::source_span::SourceSpan;
-use super::variation::{Variation, Varied};
+use super::variation::Variation;
 use super::vocabulary::Vocabulary;
 
 /// A parser for a field's value, together with its documentation.
@@ -244,6 +244,45 @@ impl<F: Form> Form for Spanned<F> {
     fn fallback(&mut self, field: FieldContext<'_, '_>) -> (Self::Value, Option<RonValue>) {
         let (value, ron) = self.0.fallback(field);
         ((field.parent.opening_span, value), ron)
+    }
+}
+
+/// A field that declares a [`Variation`]; see [`Form::vary`].
+#[derive(Debug)]
+pub struct Varied<F> {
+    form: F,
+    variation: Variation,
+}
+
+impl<F> Varied<F> {
+    /// See [`Variation::forfeits`].
+    #[must_use]
+    pub fn forfeits(mut self, properties: &'static [&'static str]) -> Varied<F> {
+        self.variation = self.variation.forfeits(properties);
+        self
+    }
+}
+
+impl<F: Form> Form for Varied<F> {
+    type Value = F::Value;
+
+    fn notation(&self) -> FieldType {
+        FieldType {
+            variation: Some(self.variation).filter(|it| !it.values.is_empty()),
+            ..self.form.notation()
+        }
+    }
+
+    fn read<'r>(
+        &mut self,
+        at: FieldContext<'_, 'r>,
+        node: Node<'r>,
+    ) -> Option<(F::Value, RonValue)> {
+        self.form.read(at, node)
+    }
+
+    fn fallback(&mut self, at: FieldContext<'_, '_>) -> (F::Value, Option<RonValue>) {
+        self.form.fallback(at)
     }
 }
 

@@ -13,14 +13,13 @@ use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{self, Action, Limits, Repeat, ScriptedTimers, Setup, SimOutcome};
 
 use super::FaultReport;
-use super::cluster::LatencyMode;
 use crate::engine_builder::ScheduledJob;
 use crate::format::{
     RequestInterval, RequestSchedule, Scenario, ScriptedTimer, SourceSpan, StopWhen, Timing,
 };
 
 pub(super) use faults::{PlannedFaults, plan_faults};
-pub(super) use network::has_uniform_latency;
+pub(super) use network::{LatencyMode, has_uniform_latency};
 pub use partitions::PartitionLayout;
 pub(super) use partitions::partition_layouts;
 

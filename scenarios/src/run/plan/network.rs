@@ -12,13 +12,21 @@ use sim_core::sim::{
 };
 
 use super::super::FaultReport;
-use super::super::cluster::LatencyMode;
 use super::{count_equal, draw_key, to_u32};
 use crate::format::{
     AssumedGuarantee, ChannelSpec, LinkSpec, Loss, MessageSelector, Regions, Scenario,
     ScriptedDelivery, SourceSpan, Timing,
 };
 use crate::overlay::TopologySpec;
+
+/// The source of message latencies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::run) enum LatencyMode {
+    /// The latencies that the scenario specifies.
+    Configured,
+    /// One millisecond per message, for counting communication steps.
+    Unit,
+}
 
 /// Builds the network model. Network faults are numbered after the scenario's faults.
 pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::NetworkModel {

@@ -1,0 +1,106 @@
+//! The form for file paths, which loads the referenced file.
+
+use std::io;
+use std::path::{Component, MAIN_SEPARATOR, Path};
+
+use super::diagnostic::{Code, Diagnostic};
+use super::fields::FieldContext;
+use super::file::{
+    BUNDLE_MANIFEST, FileLocation, FileReference, LENGTH_MAX, digest, read_text_file,
+};
+use super::forms::Leaf;
+use super::message_text::sanitize_input;
+use super::resolved::RonValue;
+use super::units::format_size;
+
+/// A referenced file and its content.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LoadedFile {
+    pub(crate) name: FileReference,
+    pub(crate) text: String,
+}
+
+/// Returns a form for the path of a text file, relative to the scenario. The path can come from a parameter.
+pub(crate) fn file() -> Leaf<LoadedFile> {
+    let ron = |file: &LoadedFile| RonValue::File(file.name.clone());
+    Leaf::new("string", LoadedFile::default(), ron, |field, raw| {
+        let source_path = field.read_string(raw)?;
+        let params = field.parent.cx.params.borrow();
+        let param_value = params
+            .get(&source_path)
+            .and_then(|param| param.value.as_ref());
+        let source_path = param_value.map_or(source_path, ToString::to_string);
+        read(field, source_path)
+    })
+}
+
+/// Reads a built-in file or a file relative to the scenario. Reports an error and returns `None` on failure.
+fn read(field: FieldContext<'_, '_>, source_path: String) -> Option<LoadedFile> {
+    let (sources, path) = (
+        field.parent.cx.sources,
+        field.parent.cx.directory().join(&source_path),
+    );
+    // A built-in scenario refers to a built-in file by a relative path, whereas other scenarios use the file's full
+    // name. Try both.
+    let find_builtin = || {
+        let joined = path.to_str()?.replace(MAIN_SEPARATOR, "/");
+        let names = [joined.as_str(), source_path.as_str()];
+        let location = |name: &str| {
+            Some((
+                sources.text_by_name(name)?.to_owned(),
+                FileLocation::BuiltIn(name.to_owned()),
+            ))
+        };
+        names.into_iter().find_map(location)
+    };
+    let total = &field.parent.cx.file_bytes;
+    // An earlier file already exceeded the total size limit, and that error has been reported.
+    if total.get() > LENGTH_MAX {
+        return None;
+    }
+    let leaves_directory = |part| !matches!(part, Component::Normal(_) | Component::CurDir);
+    let escapes_bundle = Path::new(&source_path).components().any(leaves_directory)
+        && field.parent.cx.directory().join(BUNDLE_MANIFEST).exists();
+    let text = if escapes_bundle {
+        Err(io::Error::other(
+            "a scenario from a bundle can read only the files in that bundle",
+        ))
+    } else {
+        read_text_file(&path)
+    };
+    let result = match text {
+        Ok(text) => Ok((text, FileLocation::Disk(path.clone()))),
+        Err(error) => find_builtin().ok_or(error),
+    };
+    let (text, location) = result
+        .map_err(|error| {
+            let title = format!(
+                "cannot read `{}`",
+                sanitize_input(&path.display().to_string())
+            );
+            let diagnostic = Diagnostic::error(Code::S107, field.parent.span_of(field.name), title);
+            field.parent.report(diagnostic.label(error.to_string()));
+        })
+        .ok()?;
+    total.set(total.get() + text.len() as u64);
+    if total.get() > LENGTH_MAX {
+        let title = format!(
+            "the files of this scenario total more than {}",
+            format_size(LENGTH_MAX)
+        );
+        let diagnostic = Diagnostic::error(Code::S004, field.parent.span_of(field.name), title);
+        let help = "use smaller files, or reference each file fewer times";
+        field.parent.report(
+            diagnostic
+                .label("each reference counts")
+                .help(help, Vec::new()),
+        );
+        return None;
+    }
+    let name = FileReference {
+        source_path,
+        location,
+        digest: digest(&text),
+    };
+    Some(LoadedFile { name, text })
+}
