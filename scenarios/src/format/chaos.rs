@@ -1,10 +1,12 @@
 //! The `Chaos(..)` fault, which configures the random faults that a search injects.
 
+use super::fault_value::FaultValue;
 use crate::syntax::choices::options;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::list;
-use crate::syntax::scalars::integer;
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{integer, to_unquoted_ron};
 
 pub use sim_core::kernel::protocol_spec::FaultFamily;
 
@@ -18,7 +20,6 @@ pub struct ChaosSettings {
     /// The maximum number of faulty nodes. `None` uses the number that the protocol claims to tolerate.
     pub max_faulty: Option<u32>,
 }
-
 
 options! {
     FAMILIES: FaultFamily = {
@@ -73,5 +74,15 @@ pub(super) fn chaos(f: &mut Fields<'_>) -> ChaosSettings {
         is_explicit: !only.is_empty(),
         families,
         max_faulty,
+    }
+}
+
+impl FaultValue for ChaosSettings {
+    fn write(&self, _: &'static str, parent: &mut RonValue) {
+        let listed = FAMILIES.names().zip(FAMILIES.values);
+        let listed = listed.filter(|(_, it)| self.families.contains(it) == self.is_explicit);
+        let listed = RonValue::List(listed.map(|(name, _)| to_unquoted_ron(&name)).collect());
+        parent.set(if self.is_explicit { "only" } else { "except" }, listed);
+        self.max_faulty.map(u64::from).write("faulty", parent);
     }
 }

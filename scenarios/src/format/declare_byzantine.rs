@@ -1,77 +1,81 @@
-//! Declares the `Byzantine` fault and its behaviors.
+//! Declares the behaviors of the `Byzantine` fault.
 
-use super::faults::{BehaviorSpec, FaultKind};
+use super::fault_value::{FaultValue, NodeFilter, declare_keywords};
 use super::nodes::{NodeSet, node, nodes};
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::{Form, list};
+use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{integer, positive_time, text};
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimDuration;
 
-options! {
-    BEHAVIORS: OptionParser<BehaviorSpec> = {
+declare_keywords! {
+    /// A behavior of a Byzantine node.
+    pub enum BehaviorSpec in BEHAVIORS: () = {
         list_command: "explain behavior",
         example_template: "faults: [Byzantine(node: 7, behavior: [..])]",
     }
     /// Drops outgoing messages
-    "Silent(to: [0, 1])" => |f| BehaviorSpec::Silent {
-        kinds: parse_kinds(f),
-        to: f.field("to", nodes().or(NodeSet::All), "Receivers whose messages are dropped"),
-    },
+    Silent("Silent(to: [0, 1])") {
+        /// Affected message kinds. An empty list matches all kinds.
+        kinds: Vec<String> = list(text()),
+        /// Receivers whose messages are dropped
+        to: NodeSet = nodes().or(NodeSet::All),
+    }
     /// Sends conflicting messages to different nodes
-    "Equivocate(values: [\"a\", \"b\"])" => |f| {
-        let (kinds, values) = (parse_kinds(f), parse_values(f));
-        let doc = "Receivers of the altered message. `All` stands for the second half of the nodes.";
-        let to = f.field("to", nodes().or(NodeSet::All), doc);
-        BehaviorSpec::Equivocate { kinds, values, to }
-    },
+    Equivocate("Equivocate(values: [\"a\", \"b\"])") {
+        /// Affected message kinds. An empty list matches all kinds.
+        kinds: Vec<String> = list(text()),
+        /// Original value and its replacement. `None` flips a bit instead.
+        values: Option<[String; 2]> => parse_values,
+        /// Receivers of the altered message. `All` stands for the second half of the nodes.
+        to: NodeSet = nodes().or(NodeSet::All),
+    }
     /// Corrupts outgoing messages
-    "Mutate()" => |f| BehaviorSpec::Mutate { kinds: parse_kinds(f) },
+    Mutate("Mutate()") {
+        /// Affected message kinds. An empty list matches all kinds.
+        kinds: Vec<String> = list(text()),
+    }
     /// Resends earlier messages
-    "Replay()" => |f| BehaviorSpec::Replay { kinds: parse_kinds(f) },
+    Replay("Replay()") {
+        /// Affected message kinds. An empty list matches all kinds.
+        kinds: Vec<String> = list(text()),
+    }
     /// Delays outgoing messages
-    "Delay(by: \"200ms\")" => |f| BehaviorSpec::Delay {
-        by: f.field("by", positive_time(), "Delay added to every message"),
-    },
+    Delay("Delay(by: \"200ms\")") {
+        /// Delay added to every message
+        by: SimDuration = positive_time(),
+    }
     /// Impersonates another node. Authenticated links reject these messages.
-    "Forge(sender: 0)" => |f| BehaviorSpec::Forge {
-        sender: f.field("sender", node(), "Node to impersonate").0,
-    },
+    Forge("Forge(sender: 0)") {
+        /// Node to impersonate
+        sender: NodeId = node(),
+    }
     /// Sends each message multiple times
-    "Flood(copies: 10)" => |f| BehaviorSpec::Flood {
-        copies: f.field("copies", integer(2..=1000), "Number of copies of each message"),
-        kinds: parse_kinds(f),
-    },
+    Flood("Flood(copies: 10)") {
+        /// Number of copies of each message
+        copies: u64 = integer(2..=1000),
+        /// Affected message kinds. An empty list matches all kinds.
+        kinds: Vec<String> = list(text()),
+    }
+}
+
+impl FaultValue for Vec<BehaviorSpec> {
+    fn write(&self, name: &'static str, parent: &mut RonValue) {
+        let behaviors = self.iter().map(BehaviorSpec::to_ron);
+        parent.set(name, RonValue::List(behaviors.collect()));
+    }
+
+    fn retain_nodes(&mut self, _: &'static str, filter: &mut NodeFilter<'_>) -> bool {
+        self.retain_mut(|behavior| behavior.retain_nodes(filter));
+        !self.is_empty()
+    }
 }
 
 /// Maximum number of behaviors in a scenario. Each process tracks its behaviors in a 64-bit mask.
 pub(super) const BEHAVIORS_MAX: usize = 64;
-
-pub(super) fn parse_byzantine(f: &mut Fields<'_>) -> FaultKind {
-    let node = f.field("node", nodes(), "Nodes that the adversary controls");
-    let errors_before = f.cx.diagnostic_count();
-    let behaviors = f.field(
-        "behavior",
-        list(BEHAVIORS.form()).required(),
-        "Behaviors of the Byzantine nodes",
-    );
-    if !f.is_describing() && f.cx.diagnostic_count() == errors_before && behaviors.is_empty() {
-        let span = f.span_of("behavior");
-        let diagnostic = Diagnostic::error(
-            Code::S103,
-            span,
-            "`Byzantine` requires at least one behavior",
-        );
-        let help = "add a behavior, such as `behavior: [Silent()]`";
-        f.report(diagnostic.label("empty list").help(help, Vec::new()));
-    }
-    FaultKind::Byzantine { node, behaviors }
-}
-
-fn parse_kinds(f: &mut Fields<'_>) -> Vec<String> {
-    let doc = "Affected message kinds. An empty list matches all kinds.";
-    f.field("kinds", list(text()), doc)
-}
 
 fn parse_values(f: &mut Fields<'_>) -> Option<[String; 2]> {
     let doc =

@@ -1,55 +1,17 @@
-//! Declares the `Churn` fault, and limits the number of activations of repeating faults.
+//! Limits the number of activations of `Churn` and of other repeating faults.
 
-use super::declare_delay::delay_distribution;
 use super::faults::{FaultKind, FaultSpec};
-use super::nodes::nodes;
 use super::scenario::Scenario;
 use super::triggers::TriggerSpec;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::scalars::{probability, time};
-use sim_core::kernel::random::{Delay, DrawKey, Probability, Purpose};
-use sim_core::kernel::time::SimDuration;
+use sim_core::kernel::random::{Delay, DrawKey, Purpose};
 
 /// Maximum number of activations of repeating faults per run. All of them are scheduled before the run starts.
 const ACTIVATIONS_MAX: u64 = 1_000_000;
 
 /// Number of samples used to estimate the mean length of a churn cycle (one session plus one downtime).
 const SAMPLES: u64 = 4_096;
-
-pub(super) fn parse_churn(f: &mut Fields<'_>) -> FaultKind {
-    let doc = "Nodes that leave and rejoin. All of them are members initially.";
-    let node = f.field("node", nodes(), doc);
-    let session_length = f.field(
-        "session_length",
-        delay_distribution(),
-        "Distribution of session lengths",
-    );
-    let downtime = f.field(
-        "downtime",
-        delay_distribution(),
-        "Distribution of downtimes",
-    );
-    let doc = "Probability that a node crashes instead of leaving gracefully, so that its peers must detect the failure";
-    let crash_probability = f.field("crashes", probability().or(Probability::NEVER), doc);
-    let doc = "Start time of the churn";
-    let from = f.field("from", time().or(SimDuration::ZERO), doc);
-    let doc = "Time after which no node leaves. Absent nodes still rejoin.";
-    let until = f.optional("until", time(), doc);
-    if until.is_some_and(|until| until <= from) && !f.is_describing() {
-        let title = "this churn ends before it starts";
-        let diagnostic = Diagnostic::error(Code::S105, f.span_of("until"), title);
-        f.report(diagnostic.label(format!("the churn starts at {from}")));
-    }
-    FaultKind::Churn {
-        node,
-        session_length,
-        downtime,
-        crash_probability,
-        from,
-        until,
-    }
-}
 
 /// Rejects a scenario whose repeating faults fire too often to be scheduled.
 pub(super) fn check_activation_limit(f: &mut Fields<'_>, scenario: &Scenario) {
@@ -90,10 +52,10 @@ fn estimate_activations(fault: &FaultSpec, scenario: &Scenario) -> u64 {
         (_, Some(every), Some(TriggerSpec::At(at))) => (*at, stop, every.as_nanos()),
         _ => return 0,
     };
-    let nodes = fault
-        .kind
-        .nodes()
-        .map_or(1, |nodes| nodes.size(scenario.nodes));
+    let targets = fault.kind.node_sets();
+    let nodes = targets
+        .first()
+        .map_or(1, |(_, set)| set.size(scenario.nodes));
     let duration = end.as_nanos().saturating_sub(begin.as_nanos());
     nodes.saturating_mul(duration / period.max(1))
 }

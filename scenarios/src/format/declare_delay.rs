@@ -4,7 +4,8 @@ use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::{Constructor, list};
-use crate::syntax::scalars::{number, time};
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{number, time, to_quoted_ron, to_unquoted_ron};
 use sim_core::kernel::random::{Delay, DelayError};
 use sim_core::kernel::time::SimDuration;
 
@@ -105,6 +106,48 @@ fn parse_delay(f: &mut Fields<'_>) -> Delay {
         f.report(diagnostic.label(error.to_string()));
     }
     delay
+}
+
+/// Returns a delay distribution in scenario syntax.
+pub(super) fn write_delay(delay: &Delay) -> RonValue {
+    let time = to_quoted_ron::<SimDuration>;
+    let (name, mut fields, max) = match delay {
+        Delay::Fixed(delay) => return RonValue::tuple("Fixed", [time(delay)]),
+        Delay::Uniform { min, max } => return RonValue::tuple("Uniform", [min, max].map(time)),
+        Delay::Empirical(delays) => return RonValue::tuple("Empirical", [RonValue::texts(delays)]),
+        Delay::Exponential { mean, min, max } => {
+            let fields = vec![("mean", time(mean)), ("min", time(min))];
+            ("Exponential", fields, max)
+        }
+        Delay::Normal { mean, sd, min, max } => {
+            let fields = vec![("mean", time(mean)), ("sd", time(sd)), ("min", time(min))];
+            ("Normal", fields, max)
+        }
+        Delay::LogNormal {
+            median,
+            p99,
+            min,
+            max,
+        } => {
+            let fields = [("median", median), ("p99", p99), ("min", min)];
+            (
+                "LogNormal",
+                fields.map(|(key, it)| (key, time(it))).into(),
+                max,
+            )
+        }
+        Delay::Pareto {
+            scale,
+            shape_ppm,
+            max,
+        } => {
+            let shape = to_unquoted_ron(&(f64::from(*shape_ppm) / 1e6));
+            let fields = vec![("scale", time(scale)), ("shape", shape)];
+            ("Pareto", fields, max)
+        }
+    };
+    fields.extend(max.map(|max| ("max", time(&max))));
+    RonValue::Struct(name.to_owned(), fields)
 }
 
 fn to_ppm(number: f64) -> u32 {

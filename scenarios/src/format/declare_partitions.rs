@@ -2,12 +2,43 @@
 
 use std::collections::BTreeMap;
 
-use super::faults::Flap;
+use super::fault_value::{FaultValue, NodeFilter, plain_values};
 use super::nodes::{NodeSet, nodes};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::forms::{Form, list, structure};
-use crate::syntax::scalars::positive_time;
+use crate::syntax::forms::{Form, list, optional, structure};
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{positive_time, to_quoted_ron};
+use sim_core::kernel::time::SimDuration;
+
+/// The pattern of a flapping partition. The links start down, then alternate between up and down. Both durations are
+/// positive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Flap {
+    /// The time for which the links are down in each cycle.
+    pub down: SimDuration,
+    /// The time for which the links are up in each cycle.
+    pub up: SimDuration,
+}
+
+plain_values! {
+    Flap => |Flap { down, up }| {
+        RonValue::Struct(String::new(), vec![("down", to_quoted_ron(down)), ("up", to_quoted_ron(up))])
+    },
+}
+
+/// The groups of a partition.
+impl FaultValue for Vec<NodeSet> {
+    fn write(&self, name: &'static str, parent: &mut RonValue) {
+        let groups = self.iter().map(NodeSet::to_ron);
+        parent.set(name, RonValue::List(groups.collect()));
+    }
+
+    fn retain_nodes(&mut self, name: &'static str, filter: &mut NodeFilter<'_>) -> bool {
+        self.retain_mut(|group| filter(name, group));
+        self.len() >= 2
+    }
+}
 
 /// Parses the groups of a partition, and checks that the groups with fixed members are disjoint.
 pub(super) fn parse_groups(f: &mut Fields<'_>) -> Vec<NodeSet> {
@@ -47,8 +78,8 @@ pub(super) fn parse_groups(f: &mut Fields<'_>) -> Vec<NodeSet> {
     groups.into_iter().map(|(_, group)| group).collect()
 }
 
-pub(super) fn parse_flap(f: &mut Fields<'_>) -> Option<Flap> {
-    let flap = structure(|f| Flap {
+pub(super) fn flap() -> impl Form<Value = Option<Flap>> {
+    optional(structure(|f| Flap {
         down: f.field(
             "down",
             positive_time(),
@@ -59,17 +90,12 @@ pub(super) fn parse_flap(f: &mut Fields<'_>) -> Option<Flap> {
             positive_time(),
             "Time for which the links are up in each cycle",
         ),
-    });
-    f.optional(
-        "flap",
-        flap,
-        "Alternate between partitioned and connected while the fault is active",
-    )
+    }))
 }
 
 pub(super) fn require_nodes(f: &mut Fields<'_>, minimum: u32) {
     let nodes = f.cluster_size();
-    if nodes < minimum && !f.is_describing() {
+    if nodes < minimum {
         let title = format!("`{}` requires at least {minimum} nodes", f.name());
         let diagnostic = Diagnostic::error(Code::S105, f.span(), title);
         f.report_with_cluster_size(diagnostic.label(format!("the cluster has {nodes}")));

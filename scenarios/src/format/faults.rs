@@ -1,20 +1,56 @@
-//! Faults, as specified in a scenario.
+//! Faults, as specified in a scenario. The parser, the planner and search share these types.
 
-use super::chaos::ChaosSettings;
-use super::nodes::NodeSet;
+use std::ops::Deref;
+
+use super::chaos::{ChaosSettings, chaos};
+use super::declare_byzantine::{BEHAVIORS, BehaviorSpec};
+use super::declare_clocks::{Drift, Skew, parse_drift, parse_skew};
+use super::declare_delay::delay_distribution;
+use super::declare_partitions::{Flap, flap, parse_groups};
+use super::fault_value::{FaultValue, NodeFilter, declare_keywords, plain_values};
+use super::nodes::{NodeSet, fault_targets, node, nodes};
 use super::triggers::TriggerSpec;
+use crate::syntax::choices::{OptionParser, options};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::{list, optional};
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{
+    integer, number, probability, signed_time, size, time, to_unquoted_ron,
+};
 use crate::syntax::source_span::SourceSpan;
-use crate::syntax::units::Offset;
+use crate::syntax::units::{Offset, format_size};
+use FaultEnd::{Never, Optional, Required};
+use FaultStart::{AtStart, AtTime, OnTrigger, OptionalTrigger, Simultaneous};
+use sim_core::kernel::id::NodeId;
 use sim_core::kernel::random::{Delay, Probability};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::FaultDuration;
 
-/// A fault to inject. Its ID is `faults[index]`.
+/// A fault of a scenario. Its ID is `faults[index]`. Dereferences to its [`FaultDefinition`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct FaultSpec {
     /// The zero-based index in the file's `faults` list. Removing a fault with `--without` does not renumber the
     /// others.
     pub index: usize,
+    /// The kind and timing of the fault.
+    pub definition: FaultDefinition,
+    /// The fault as one line of RON, with all defaults filled in. The fault's random draws are keyed by this text.
+    pub text: String,
+    /// The source location of the fault.
+    pub span: SourceSpan,
+}
+
+impl Deref for FaultSpec {
+    type Target = FaultDefinition;
+
+    fn deref(&self) -> &FaultDefinition {
+        &self.definition
+    }
+}
+
+/// A kind of fault with its timing. The parser reads these values, and a search generates and edits them.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FaultDefinition {
     /// The kind of fault and its parameters.
     pub kind: FaultKind,
     /// The period at which the fault repeats, measured from one activation to the next.
@@ -26,177 +62,339 @@ pub struct FaultSpec {
     pub trigger: Option<TriggerSpec>,
     /// The duration or end time of the fault.
     pub end: FaultDuration,
-    /// The fault as one line of RON, with all defaults filled in. The fault's random draws are keyed by this text.
-    pub text: String,
-    /// The source location of the fault.
-    pub span: SourceSpan,
 }
 
-/// A kind of fault with its parameters.
-#[derive(Clone, Debug, PartialEq)]
-pub enum FaultKind {
-    /// The nodes crash and lose their volatile state. When the fault ends, they restart from their disks.
-    Crash {
-        /// The target nodes.
-        node: NodeSet,
-        /// The state of the disks after the crash.
-        disk: DiskAfterCrash,
-    },
-    /// The nodes leave the group. They keep their disk contents in case they rejoin.
-    Leave {
-        /// The target nodes.
-        node: NodeSet,
-    },
-    /// The nodes join the group. If no earlier fault makes a node leave, that node starts the run outside the group.
-    Join {
-        /// The target nodes.
-        node: NodeSet,
-    },
-    /// The nodes repeatedly leave and rejoin. All of them are members initially.
-    Churn {
-        /// The target nodes.
-        node: NodeSet,
-        /// The distribution of session lengths.
-        session_length: Delay,
-        /// The distribution of downtimes.
-        downtime: Delay,
-        /// The probability that a node crashes instead of leaving gracefully.
-        crash_probability: Probability,
-        /// The start of the first session. No node leaves earlier.
-        from: SimDuration,
-        /// The time after which no node leaves. Absent nodes still rejoin.
-        until: Option<SimDuration>,
-    },
-    /// The nodes stop processing events. Incoming events are queued until the fault ends.
-    Pause {
-        /// The target nodes.
-        node: NodeSet,
-        /// The order in which queued events are processed after the pause.
-        resume_order: ResumeOrder,
-    },
-    /// The nodes take time to process each event.
-    Slow {
-        /// The target nodes.
-        node: NodeSet,
-        /// The processing time per event.
-        processing: Delay,
-    },
-    /// All service times on the nodes increase, such as the time to handle a call.
-    BrownOut {
-        /// The target nodes.
-        node: NodeSet,
-        /// The multiplier for service times, in thousandths. At least 1000.
-        factor_permille: u32,
-    },
-    /// The nodes drop messages that they send or receive. At least one of the probabilities is positive.
-    Omission {
-        /// The target nodes.
-        node: NodeSet,
-        /// The probability of dropping an outgoing message.
-        send: Probability,
-        /// The probability of dropping an incoming message.
-        receive: Probability,
-    },
-    /// An adversary controls the nodes. This fault is permanent.
-    Byzantine {
-        /// The target nodes.
-        node: NodeSet,
-        /// The behaviors of the nodes. The list has 1 to 64 entries.
-        behaviors: Vec<BehaviorSpec>,
-    },
-    /// Disk writes take time.
-    SlowDisk {
-        /// The target nodes.
-        node: NodeSet,
-        /// The latency of one write.
-        latency: Delay,
-    },
-    /// The disk acknowledges writes before they are durable, so a crash loses the most recent writes.
-    LostWrites {
-        /// The target nodes.
-        node: NodeSet,
-        /// The number of lost writes. At least 1.
-        count: u64,
-    },
-    /// The last write before a crash is torn.
-    TornWrite {
-        /// The target nodes.
-        node: NodeSet,
-    },
-    /// Writes fail once the disk is full. A failed write stops the process.
-    FullDisk {
-        /// The target nodes.
-        node: NodeSet,
-        /// The disk capacity in bytes.
-        capacity: u64,
-    },
-    /// Writes may fail. A failed write stops the process.
-    FailingDisk {
-        /// The target nodes.
-        node: NodeSet,
-        /// The probability that a write fails. Always positive.
-        p: Probability,
-    },
-    /// Wall clocks have a constant offset for the whole run.
-    Skew {
-        /// The target nodes.
-        node: NodeSet,
-        /// The clock offset.
-        offset: Skew,
-    },
-    /// Clocks run too fast or too slow.
-    Drift {
-        /// The target nodes.
-        node: NodeSet,
-        /// The drift rate.
-        rate: Drift,
-    },
-    /// Wall clocks jump. The offset is permanent.
-    Step {
-        /// The target nodes.
-        node: NodeSet,
-        /// The size of the jump. Never zero.
-        by: Offset,
-    },
-    /// Nodes in different groups cannot communicate. Nodes that are in no group are unaffected.
-    Partition {
-        /// The groups. There are at least two.
-        groups: Vec<NodeSet>,
-        /// The flapping pattern, if the partition is intermittent.
-        flap: Option<Flap>,
-    },
-    /// An asymmetric partition, which blocks messages in one direction only.
-    OneWay {
-        /// The senders whose messages are dropped.
-        from: NodeSet,
-        /// The receivers that the senders cannot reach.
-        to: NodeSet,
-        /// The flapping pattern, if the partition is intermittent.
-        flap: Option<Flap>,
-    },
-    /// The cluster splits into two halves that can both reach one bridge node but cannot reach each other. Requires at
-    /// least 3 nodes.
-    Bridge {
-        /// The bridge node.
-        node: u32,
-        /// The flapping pattern, if the partition is intermittent.
-        flap: Option<Flap>,
-    },
-    /// The nodes form a ring. Each node can reach only its nearest neighbors, just enough of them to form a majority.
-    /// No two nodes see the same majority. Requires at least 4 nodes.
-    MajorityRing {
-        /// The flapping pattern, if the partition is intermittent.
-        flap: Option<Flap>,
-    },
-    /// Each target node is disconnected from all other nodes.
-    Isolate {
-        /// The target nodes.
-        node: NodeSet,
-        /// The flapping pattern, if the partition is intermittent.
-        flap: Option<Flap>,
-    },
-    /// A placeholder that a search replaces with random faults. It has no effect in a single run.
-    Chaos(ChaosSettings),
+impl FaultDefinition {
+    /// Creates a fault that is active for the whole run.
+    pub(crate) const fn new(kind: FaultKind) -> FaultDefinition {
+        FaultDefinition {
+            kind,
+            every: None,
+            repeat_until: None,
+            trigger: None,
+            end: FaultDuration::Forever,
+        }
+    }
+
+    /// Sets the trigger.
+    pub(crate) fn starting(mut self, trigger: TriggerSpec) -> FaultDefinition {
+        self.trigger = Some(trigger);
+        self
+    }
+
+    /// Ends the fault `duration` after it starts.
+    pub(crate) const fn lasting(mut self, duration: SimDuration) -> FaultDefinition {
+        self.end = FaultDuration::For(duration);
+        self
+    }
+
+    /// Ends the fault at the time `end`.
+    pub(crate) const fn until(mut self, end: SimDuration) -> FaultDefinition {
+        self.end = FaultDuration::Until(end);
+        self
+    }
+
+    /// Returns the fault in scenario syntax. Parsing the result yields the same definition.
+    pub(crate) fn to_ron(&self) -> RonValue {
+        let mut fault = self.kind.to_ron();
+        if let Some((name, value)) = self.trigger.as_ref().map(TriggerSpec::to_field) {
+            fault.set(name, value);
+        }
+        match (self.end, self.kind.info().end.field()) {
+            (FaultDuration::Forever, _) | (_, None) => {}
+            (FaultDuration::Until(at), Some(name)) => at.write(name, &mut fault),
+            (FaultDuration::For(length) | FaultDuration::Recurring(length), _) => {
+                length.write("for", &mut fault)
+            }
+        }
+        self.every.write("every", &mut fault);
+        self.repeat_until.write("until", &mut fault);
+        fault
+    }
+}
+
+declare_keywords! {
+    /// A kind of fault with its parameters.
+    pub enum FaultKind in FAULTS: FaultInfo = {
+        noun: "fault",
+        list_command: "list faults",
+        example_template: "faults: [..]",
+    }
+    /// A node crashes, either permanently or until it restarts from its disk
+    Crash("Crash(node: 0, at: \"5ms\", for: \"1s\")", timing(OnTrigger, Optional("restart"))) {
+        /// Nodes to crash
+        node: NodeSet = fault_targets(),
+        /// State of the disks after the crash. It is parsed after the timing, because it requires a restart.
+        disk: DiskAfterCrash => |_| DiskAfterCrash::Durable,
+    }
+    /// A node leaves the group, and notifies its peers if the protocol supports that
+    /// The node keeps its disk contents in case it rejoins.
+    Leave("Leave(node: 3, at: \"5s\")", timing(OnTrigger, Never)) {
+        /// Nodes that leave the group
+        node: NodeSet = fault_targets(),
+    }
+    /// A node joins the group for the first time, or rejoins after leaving
+    /// If no earlier fault makes the node leave, it starts the run outside the group.
+    Join("Join(node: 3, at: \"10s\")", timing(AtTime, Never)) {
+        /// Nodes that join the group
+        node: NodeSet = nodes(),
+    }
+    /// Nodes leave and rejoin at random times
+    Churn(
+        "Churn(node: 4..=7, session_length: Exponential(mean: \"30s\"), downtime: Exponential(mean: \"10s\"), until: \"5min\")",
+        timing(AtStart, Never)
+    ) {
+        /// Nodes that leave and rejoin. All of them are members initially.
+        node: NodeSet = nodes(),
+        /// Distribution of session lengths
+        session_length: Delay = delay_distribution(),
+        /// Distribution of downtimes
+        downtime: Delay = delay_distribution(),
+        /// Probability that a node crashes instead of leaving gracefully, so that its peers must detect the failure
+        crashes: Probability = probability().or(Probability::NEVER),
+        /// Start time of the churn
+        from: SimDuration = time().or(SimDuration::ZERO),
+        /// Time after which no node leaves. Absent nodes still rejoin.
+        until: Option<SimDuration> = optional(time()),
+    }
+    /// A node stops processing events temporarily, and incoming events are queued
+    Pause("Pause(node: 1, at: \"2ms\", for: \"500ms\")", timing(OnTrigger, Required("until"))) {
+        /// Nodes to pause. Their incoming events are queued.
+        node: NodeSet = fault_targets(),
+        /// Order in which queued events are processed after the pause
+        resume_order: ResumeOrder = RESUME_ORDERS.choice().or(ResumeOrder::InOrder),
+    }
+    /// A node takes time to process each event
+    Slow("Slow(node: 1, processing: Exponential(mean: \"20ms\"))", ONGOING) {
+        /// Nodes to slow down
+        node: NodeSet = fault_targets(),
+        /// Processing time per event
+        processing: Delay = delay_distribution(),
+    }
+    /// A node's service times increase by a factor
+    BrownOut("BrownOut(node: 0, factor: 4, at: \"2s\", for: \"5s\")", ONGOING) {
+        /// Multiplier for service times, such as the time to handle a call
+        factor: f64 = number(1.0..=1000.0),
+        /// Nodes whose service times increase
+        node: NodeSet = fault_targets(),
+    }
+    /// A node drops messages that it sends or receives
+    /// At least one of the probabilities is positive.
+    Omission("Omission(node: 2, send: 0.3, receive: 0.1, until: \"5s\")", ONGOING) {
+        /// Nodes that drop messages
+        node: NodeSet = fault_targets(),
+        /// Probability of dropping an outgoing message
+        send: Probability = probability().or(Probability::NEVER),
+        /// Probability of dropping an incoming message
+        receive: Probability = probability().or(Probability::NEVER),
+    }
+    /// An adversary controls a node
+    Byzantine("Byzantine(node: 7, behavior: [Silent(to: [0, 1]), Replay()], at: \"1ms\")", timing(OptionalTrigger, Never)) {
+        /// Nodes that the adversary controls
+        node: NodeSet = nodes(),
+        /// Behaviors of the Byzantine nodes
+        /// The list has 1 to 64 entries.
+        behavior: Vec<BehaviorSpec> = list(BEHAVIORS.form_with(BehaviorSpec::parse)).required(),
+    }
+    /// Every disk write takes time
+    SlowDisk("SlowDisk(node: All, latency: Uniform(\"1ms\", \"20ms\"))", ONGOING) {
+        /// Nodes with slow disks
+        node: NodeSet = fault_targets(),
+        /// Latency of one write
+        latency: Delay = delay_distribution(),
+    }
+    /// A disk acknowledges writes before they are durable, so a crash loses the most recent writes
+    LostWrites("LostWrites(node: 0, count: 2), Crash(node: 0, at: \"5ms\", for: \"1s\")", ONGOING) {
+        /// Nodes whose disks lose acknowledged writes
+        node: NodeSet = fault_targets(),
+        /// Number of most recent writes that a crash loses
+        count: u64 = integer(1..=u64::MAX),
+    }
+    /// The last write before a crash is torn
+    TornWrite("TornWrite(node: 0), Crash(node: 0, at: \"5ms\", for: \"1s\")", ONGOING) {
+        /// Nodes whose last write before a crash is torn
+        node: NodeSet = fault_targets(),
+    }
+    /// A disk has limited capacity, and a failed write stops the process
+    FullDisk("FullDisk(node: 0, capacity: \"4KiB\")", ONGOING) {
+        /// Nodes with limited disk space. A failed write stops the process.
+        node: NodeSet = fault_targets(),
+        /// Disk capacity
+        capacity: DiskCapacity => |f| DiskCapacity(f.field("capacity", size(), "Disk capacity")),
+    }
+    /// Disk writes fail at random, and a failed write stops the process
+    FailingDisk("FailingDisk(node: 0, p: 0.01)", ONGOING) {
+        /// Nodes with failing disks. A failed write stops the process.
+        node: NodeSet = fault_targets(),
+        /// Probability that a write fails
+        /// Always positive.
+        p: Probability = probability(),
+    }
+    /// A wall clock has a constant offset
+    Skew("Skew(node: All, within: \"50ms\")", timing(AtStart, Never)) {
+        /// Nodes with skewed wall clocks
+        node: NodeSet = nodes(),
+        /// Clock offset
+        offset: Skew => parse_skew,
+    }
+    /// A clock runs too fast or too slow
+    Drift("Drift(node: 0, ppm: -200)", ONGOING) {
+        /// Nodes whose clocks drift
+        node: NodeSet = fault_targets(),
+        /// Drift rate
+        rate: Drift => parse_drift,
+    }
+    /// A wall clock jumps forward or backward
+    /// The offset is permanent, and never zero.
+    Step("Step(node: 0, by: \"-500ms\", at: \"1s\")", timing(OnTrigger, Never)) {
+        /// Nodes whose wall clocks jump
+        node: NodeSet = fault_targets(),
+        /// Size of the jump. Positive values move the clock forward.
+        by: Offset = signed_time(),
+    }
+    /// Nodes in different groups cannot communicate
+    Partition("Partition(groups: [0..=3, 4..=7], at: \"1s\", heal: \"3s\")", PARTITION) {
+        /// At least two groups. Nodes that are in no group are unaffected.
+        groups: Vec<NodeSet> => parse_groups,
+        /// Alternate between partitioned and connected while the fault is active
+        flap: Option<Flap> = flap(),
+    }
+    /// Messages are blocked in one direction only (asymmetric partition)
+    OneWay("OneWay(from: 0, to: [1, 2], at: \"0s\", for: \"2s\")", PARTITION) {
+        /// Senders whose messages are dropped
+        from: NodeSet = fault_targets(),
+        /// Receivers that the senders cannot reach
+        to: NodeSet = fault_targets(),
+        /// Alternate between partitioned and connected while the fault is active
+        flap: Option<Flap> = flap(),
+    }
+    /// Two halves of the cluster can reach one bridge node, but not each other
+    /// Requires at least 3 nodes.
+    Bridge("Bridge(node: 4, at: \"1s\", heal: \"3s\")", PARTITION) {
+        /// Node that both halves can reach
+        node: NodeId = node(),
+        /// Alternate between partitioned and connected while the fault is active
+        flap: Option<Flap> = flap(),
+    }
+    /// Every node can reach a majority, but no two nodes reach the same majority
+    /// The nodes form a ring, and each can reach only its nearest neighbors. Requires at least 4 nodes.
+    MajorityRing("MajorityRing(at: \"1s\", heal: \"3s\")", PARTITION) {
+        /// Alternate between partitioned and connected while the fault is active
+        flap: Option<Flap> = flap(),
+    }
+    /// A node is disconnected from all other nodes
+    Isolate("Isolate(node: 2, at: \"0s\", heal: \"4s\", flap: (down: \"300ms\", up: \"200ms\"))", PARTITION) {
+        /// Nodes to isolate
+        node: NodeSet = fault_targets(),
+        /// Alternate between partitioned and connected while the fault is active
+        flap: Option<Flap> = flap(),
+    }
+    /// `stormglass check` injects different random faults in each run
+    /// This placeholder has no effect in a single run.
+    Chaos("Chaos(except: [Clocks])", timing(AtStart, Never)) {
+        /// Fault families and the maximum number of faulty nodes
+        settings: ChaosSettings => chaos,
+    }
+}
+
+impl FaultKind {
+    /// Returns the properties of this kind of fault.
+    pub(crate) fn traits(&self) -> FaultTraits {
+        let mut traits = FaultTraits::default();
+        match self {
+            FaultKind::Pause { .. }
+            | FaultKind::Slow { .. }
+            | FaultKind::BrownOut { .. }
+            | FaultKind::SlowDisk { .. } => {
+                (traits.delays_timers, traits.delays_receipt) = (true, true)
+            }
+            FaultKind::Drift { .. } => traits.delays_timers = true,
+            FaultKind::Omission { .. } => traits.makes_node_faulty = true,
+            FaultKind::Byzantine { .. } => {
+                (traits.makes_node_faulty, traits.stays_in_schedule) = (true, true)
+            }
+            FaultKind::LostWrites { .. } | FaultKind::TornWrite { .. } => {
+                (traits.loses_writes, traits.stays_in_schedule) = (true, true);
+            }
+            FaultKind::Leave { .. }
+            | FaultKind::Join { .. }
+            | FaultKind::Churn { .. }
+            | FaultKind::FullDisk { .. }
+            | FaultKind::FailingDisk { .. }
+            | FaultKind::Skew { .. } => traits.stays_in_schedule = true,
+            FaultKind::Partition { .. }
+            | FaultKind::OneWay { .. }
+            | FaultKind::Bridge { .. }
+            | FaultKind::MajorityRing { .. }
+            | FaultKind::Isolate { .. } => traits.is_partition = true,
+            FaultKind::Crash { .. } | FaultKind::Step { .. } | FaultKind::Chaos { .. } => {}
+        }
+        traits
+    }
+
+    /// Returns the start and end rules.
+    pub(super) fn info(&self) -> FaultInfo {
+        FAULTS.value_of(self.name()).0
+    }
+
+    /// Returns the name in lowercase words for use in messages, such as `crash` or `slow disk`.
+    #[must_use]
+    pub fn display_name(&self) -> String {
+        let mut words = String::new();
+        for c in self.name().chars() {
+            if c.is_ascii_uppercase() && !words.is_empty() {
+                words.push(' ');
+            }
+            words.push(c.to_ascii_lowercase());
+        }
+        words
+    }
+
+    /// Returns all node sets in the fault, each with the name of its field. The targets come first.
+    pub(crate) fn node_sets(&self) -> Vec<(&'static str, NodeSet)> {
+        let mut all = Vec::new();
+        self.clone().retain_nodes(&mut |name, set| {
+            all.push((name, set.clone()));
+            true
+        });
+        all
+    }
+
+    /// Returns the mark that selects the fault's target at run time, if the target is `Marked(..)`.
+    #[must_use]
+    pub fn target_mark(&self) -> Option<String> {
+        self.node_sets().into_iter().find_map(|(_, set)| match set {
+            NodeSet::Marked(name) => Some(name),
+            _ => None,
+        })
+    }
+
+    /// Returns the settings if this fault is `Chaos(..)`.
+    #[must_use]
+    pub const fn chaos(&self) -> Option<&ChaosSettings> {
+        match self {
+            FaultKind::Chaos { settings } => Some(settings),
+            _ => None,
+        }
+    }
+}
+
+/// The properties of a kind of fault that verdicts, explanations and the shrinker depend on.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct FaultTraits {
+    /// Whether the fault affects links instead of nodes.
+    pub(crate) is_partition: bool,
+    /// Whether the target counts against the protocol's fault tolerance even while it is up.
+    pub(crate) makes_node_faulty: bool,
+    /// Whether the target's timers can fire late.
+    pub(crate) delays_timers: bool,
+    /// Whether the target can handle incoming messages late.
+    pub(crate) delays_receipt: bool,
+    /// Whether a crash of the target can lose acknowledged writes.
+    pub(crate) loses_writes: bool,
+    /// Whether the shrinker keeps the fault in an explicit schedule. The schedule replaces the other faults with the
+    /// times of deliveries, timers and crashes.
+    pub(crate) stays_in_schedule: bool,
 }
 
 /// The order in which a node processes the events that were queued while it was paused.
@@ -208,6 +406,16 @@ pub enum ResumeOrder {
     TimersFirst,
 }
 
+options! {
+    RESUME_ORDERS: ResumeOrder = {
+        example_template: "faults: [Pause(node: 1, at: \"1s\", for: \"1s\", resume_order: ..)]",
+    }
+    /// Process events in arrival order
+    "InOrder" => ResumeOrder::InOrder,
+    /// Process timers before messages, as in a runtime with a dedicated timer thread
+    "TimersFirst" => ResumeOrder::TimersFirst,
+}
+
 /// The state of a node's disk after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskAfterCrash {
@@ -217,96 +425,22 @@ pub enum DiskAfterCrash {
     Lost,
 }
 
-/// A behavior of a Byzantine node. An empty list of message kinds matches all kinds.
-#[derive(Clone, Debug, PartialEq)]
-pub enum BehaviorSpec {
-    /// Drops outgoing messages.
-    Silent {
-        /// The message kinds to drop.
-        kinds: Vec<String>,
-        /// The receivers whose messages are dropped.
-        to: NodeSet,
-    },
-    /// Sends conflicting messages to different nodes.
-    Equivocate {
-        /// The message kinds to alter.
-        kinds: Vec<String>,
-        /// The original value and its replacement. `None` flips a bit instead.
-        values: Option<[String; 2]>,
-        /// The receivers of the altered message. `All` stands for the second half of the nodes.
-        to: NodeSet,
-    },
-    /// Corrupts outgoing messages.
-    Mutate {
-        /// The message kinds to corrupt.
-        kinds: Vec<String>,
-    },
-    /// Resends earlier messages.
-    Replay {
-        /// The message kinds to replay.
-        kinds: Vec<String>,
-    },
-    /// Delays outgoing messages.
-    Delay {
-        /// The added delay. Always positive.
-        by: SimDuration,
-    },
-    /// Impersonates another node.
-    Forge {
-        /// The node to impersonate.
-        sender: u32,
-    },
-    /// Sends each message multiple times.
-    Flood {
-        /// The number of copies of each message. At least 2.
-        copies: u64,
-        /// The message kinds to duplicate.
-        kinds: Vec<String>,
-    },
-}
-
-impl BehaviorSpec {
-    /// Returns the behavior's keyword in scenario files.
-    #[must_use]
-    pub const fn name(&self) -> &'static str {
-        match self {
-            BehaviorSpec::Silent { .. } => "Silent",
-            BehaviorSpec::Equivocate { .. } => "Equivocate",
-            BehaviorSpec::Mutate { .. } => "Mutate",
-            BehaviorSpec::Replay { .. } => "Replay",
-            BehaviorSpec::Delay { .. } => "Delay",
-            BehaviorSpec::Forge { .. } => "Forge",
-            BehaviorSpec::Flood { .. } => "Flood",
+impl FaultValue for DiskAfterCrash {
+    fn write(&self, name: &'static str, parent: &mut RonValue) {
+        // A crash without a restart does not accept this field, not even with its default value.
+        if *self == DiskAfterCrash::Lost {
+            parent.set(name, to_unquoted_ron(&"Lost"));
         }
     }
 }
 
-/// The offset of a skewed clock.
+/// The capacity of a disk in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Skew {
-    /// A fixed, nonzero offset.
-    By(Offset),
-    /// A random offset for each node, in either direction. Holds the maximum offset, which is positive.
-    Within(SimDuration),
-}
+pub struct DiskCapacity(pub u64);
 
-/// The drift rate of a clock in parts per million. A clock with +100 gains 100 µs per second.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Drift {
-    /// A fixed, nonzero rate. It is greater than -1,000,000, so the clock never stops.
-    Ppm(i32),
-    /// A random rate for each node, in either direction, up to this bound. The bound is from 1 to 999,999.
-    Within(u32),
-}
-
-/// The pattern of a flapping partition. The links start down, then alternate between up and down. Both durations are
-/// positive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Flap {
-    /// The time for which the links are down in each cycle.
-    pub down: SimDuration,
-    /// The time for which the links are up in each cycle.
-    pub up: SimDuration,
+plain_values! {
+    ResumeOrder => |order| RonValue::Leaf(format!("{order:?}")),
+    DiskCapacity => |capacity| RonValue::text(&format_size(capacity.0)),
 }
 
 /// The ways in which a kind of fault can start.
@@ -335,6 +469,16 @@ pub enum FaultEnd {
     Never,
 }
 
+impl FaultEnd {
+    /// Returns the name of the field that holds the end time, if the fault can end.
+    pub(super) const fn field(self) -> Option<&'static str> {
+        match self {
+            FaultEnd::Required(name) | FaultEnd::Optional(name) => Some(name),
+            FaultEnd::Never => None,
+        }
+    }
+}
+
 /// The start and end rules for a kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FaultInfo {
@@ -344,92 +488,11 @@ pub struct FaultInfo {
     pub end: FaultEnd,
 }
 
-impl FaultKind {
-    /// Returns the fault's keyword in scenario files, which is the name of the enum variant.
-    #[must_use]
-    pub fn name(&self) -> String {
-        let text = format!("{self:?}");
-        text.chars()
-            .take_while(char::is_ascii_alphanumeric)
-            .collect()
-    }
+/// An optional trigger and an optional end. By default, the fault lasts for the whole run.
+const ONGOING: FaultInfo = timing(OptionalTrigger, Optional("until"));
 
-    /// Returns the name in lowercase words for use in messages, such as `crash` or `slow disk`.
-    #[must_use]
-    pub fn display_name(&self) -> String {
-        let mut words = String::new();
-        for c in self.name().chars() {
-            if c.is_ascii_uppercase() && !words.is_empty() {
-                words.push(' ');
-            }
-            words.push(c.to_ascii_lowercase());
-        }
-        words
-    }
+const PARTITION: FaultInfo = timing(Simultaneous, Optional("heal"));
 
-    /// Returns the target nodes, or `None` for partitions and `Chaos`.
-    #[must_use]
-    pub const fn nodes(&self) -> Option<&NodeSet> {
-        match self {
-            FaultKind::Crash { node, .. }
-            | FaultKind::Leave { node }
-            | FaultKind::Join { node }
-            | FaultKind::Churn { node, .. }
-            | FaultKind::Pause { node, .. }
-            | FaultKind::Slow { node, .. }
-            | FaultKind::BrownOut { node, .. }
-            | FaultKind::Omission { node, .. }
-            | FaultKind::Byzantine { node, .. }
-            | FaultKind::SlowDisk { node, .. }
-            | FaultKind::LostWrites { node, .. }
-            | FaultKind::TornWrite { node }
-            | FaultKind::FullDisk { node, .. }
-            | FaultKind::FailingDisk { node, .. }
-            | FaultKind::Skew { node, .. }
-            | FaultKind::Drift { node, .. }
-            | FaultKind::Step { node, .. } => Some(node),
-            FaultKind::Partition { .. }
-            | FaultKind::OneWay { .. }
-            | FaultKind::Bridge { .. }
-            | FaultKind::MajorityRing { .. }
-            | FaultKind::Isolate { .. }
-            | FaultKind::Chaos(_) => None,
-        }
-    }
-
-    /// Returns the settings if this fault is `Chaos(..)`.
-    #[must_use]
-    pub const fn chaos(&self) -> Option<&ChaosSettings> {
-        match self {
-            FaultKind::Chaos(settings) => Some(settings),
-            _ => None,
-        }
-    }
-
-    /// Returns the mark that selects the fault's target at run time, if the target is `Marked(..)`.
-    #[must_use]
-    pub fn target_mark(&self) -> Option<&str> {
-        let sets = match self {
-            FaultKind::OneWay { from, to, .. } => [Some(from), Some(to)],
-            FaultKind::Isolate { node, .. } => [Some(node), None],
-            kind => [kind.nodes(), None],
-        };
-        sets.into_iter().flatten().find_map(|set| match set {
-            NodeSet::Marked(name) => Some(name.as_str()),
-            _ => None,
-        })
-    }
-
-    /// Returns the flapping pattern if this fault is a flapping partition.
-    #[must_use]
-    pub const fn flap(&self) -> Option<Flap> {
-        match self {
-            FaultKind::Partition { flap, .. }
-            | FaultKind::OneWay { flap, .. }
-            | FaultKind::Bridge { flap, .. }
-            | FaultKind::MajorityRing { flap }
-            | FaultKind::Isolate { flap, .. } => *flap,
-            _ => None,
-        }
-    }
+const fn timing(start: FaultStart, end: FaultEnd) -> FaultInfo {
+    FaultInfo { start, end }
 }

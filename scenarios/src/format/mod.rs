@@ -17,6 +17,7 @@ mod columns;
 mod declare;
 mod declare_byzantine;
 mod declare_churn;
+mod declare_clocks;
 mod declare_delay;
 mod declare_faults;
 mod declare_links;
@@ -30,6 +31,7 @@ mod declare_workload;
 mod entry;
 mod examples;
 mod expect;
+mod fault_value;
 mod faults;
 mod links;
 mod network;
@@ -65,8 +67,12 @@ pub use crate::syntax::variation::Variation;
 pub use crate::syntax::vocabulary::{FieldDoc, Vocabulary, Word};
 pub use chaos::{ChaosSettings, FaultFamily};
 pub use declare::NODES_MAX;
+pub use declare_byzantine::BehaviorSpec;
+pub use declare_clocks::{Drift, Skew};
 pub use declare_delay::delay_distribution;
 pub use declare_faults::fault_kinds;
+pub(crate) use declare_faults::is_fault_end_field;
+pub use declare_partitions::Flap;
 pub use entry::{
     ConfiguredProtocol, FaultTolerance, LinkGuarantee, MarkInfo, MessageComplexity, MessageCost,
     MetricInfo, MetricKind, MetricUnit, ProtocolInfo, RegistryEntry, Template,
@@ -75,9 +81,10 @@ pub use examples::examples;
 pub use expect::{
     Assertion, AssertionKind, Comparison, MetricExpr, Statistic, Threshold, TimeWindow,
 };
+pub(crate) use fault_value::FaultValue;
 pub use faults::{
-    BehaviorSpec, DiskAfterCrash, Drift, FaultEnd, FaultInfo, FaultKind, FaultSpec, FaultStart,
-    Flap, ResumeOrder, Skew,
+    DiskAfterCrash, DiskCapacity, FaultDefinition, FaultEnd, FaultInfo, FaultKind, FaultSpec,
+    FaultStart, ResumeOrder,
 };
 pub use links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
 pub use network::{
@@ -101,4 +108,4 @@ pub use sweep_assertions::{
 pub use triggers::{TriggerEvent, TriggerSpec};
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

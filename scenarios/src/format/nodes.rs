@@ -100,7 +100,8 @@ impl NodeSet {
         }
     }
 
-    fn to_ron(&self) -> RonValue {
+    /// Returns the set in scenario syntax.
+    pub(crate) fn to_ron(&self) -> RonValue {
         let list = |nodes: &[u32]| RonValue::List(nodes.iter().map(to_unquoted_ron).collect());
         let random = |key, value, except| {
             RonValue::Struct("Random".to_owned(), vec![(key, value), ("except", except)])

@@ -3,7 +3,7 @@
 use super::chaos::ChaosSettings;
 use super::entry::ConfiguredProtocol;
 use super::expect::Assertion;
-use super::faults::FaultSpec;
+use super::faults::{FaultDefinition, FaultSpec};
 use super::links::LinkSpec;
 use super::network::{NetworkSpec, Routing, Timing};
 use super::nodes::NodeSet;
@@ -119,6 +119,23 @@ impl Scenario {
         let chaos = self.faults.last().filter(|_| self.chaos().is_some())?;
         let diagnostic = Diagnostic::warning(Code::W201, chaos.span, "sweeps ignore `Chaos`");
         Some(diagnostic.label("only `stormglass check` injects random faults"))
+    }
+
+    /// Returns the syntax tree after `edit` has changed the faults. It receives each fault with its number in a trace,
+    /// and returns whether to keep the fault.
+    pub(crate) fn with_edited_faults(
+        &self,
+        mut edit: impl FnMut(u32, &mut FaultDefinition) -> bool,
+    ) -> RonValue {
+        let faults = (0..).zip(&self.faults).filter_map(|(number, fault)| {
+            let mut fault = fault.definition.clone();
+            edit(number, &mut fault).then(|| fault.to_ron())
+        });
+        let mut tree = self.tree.clone();
+        if !self.faults.is_empty() {
+            tree.set("faults", RonValue::List(faults.collect()));
+        }
+        tree
     }
 
     /// Returns the resolved scenario as RON. Parsing the result yields the same scenario and the same resolved text.

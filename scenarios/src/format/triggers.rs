@@ -1,6 +1,7 @@
 //! Fault triggers, as specified in a scenario.
 
-use crate::syntax::message_text::sanitize_input;
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{to_quoted_ron, to_unquoted_ron};
 use sim_core::kernel::time::SimDuration;
 use std::fmt;
 
@@ -43,38 +44,48 @@ pub enum TriggerEvent {
     },
 }
 
+impl TriggerSpec {
+    /// Returns the name and the value of the field that specifies this trigger.
+    pub(super) fn to_field(&self) -> (&'static str, RonValue) {
+        let (keyword, subject, count) = match self {
+            TriggerSpec::At(at) => return ("at", to_quoted_ron(at)),
+            TriggerSpec::Between(first, last) => {
+                let range = RonValue::tuple("", [first, last].map(to_quoted_ron));
+                return ("between", range);
+            }
+            TriggerSpec::When(event) => match event {
+                TriggerEvent::AfterSends(count) => ("AfterSends", None, count),
+                TriggerEvent::AfterReceipts(count) => ("AfterReceipts", None, count),
+                TriggerEvent::AfterRecv { kind, count } => ("AfterRecv", Some(kind), count),
+                TriggerEvent::AfterWrites(count) => ("AfterWrites", None, count),
+                TriggerEvent::AfterEffects(count) => ("AfterEffects", None, count),
+                TriggerEvent::Mark { name, count } => ("Mark", Some(name), count),
+            },
+        };
+        let subject = subject.map(to_quoted_ron).into_iter();
+        let arguments = subject.chain([to_unquoted_ron(count)]);
+        ("when", RonValue::tuple(keyword, arguments))
+    }
+}
+
 /// Describes the trigger in words, such as `at 5ms` or `after 2 sends`.
 impl fmt::Display for TriggerSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut after = |count: u64, noun: &str| {
-            let plural = if count == 1 { "" } else { "s" };
-            write!(f, "after {count} {noun}{plural}")
-        };
-        match self {
-            TriggerSpec::At(at) => write!(f, "at {at}"),
-            TriggerSpec::Between(first, last) => write!(f, "between {first} and {last}"),
-            TriggerSpec::When(TriggerEvent::AfterSends(copies)) => after(*copies, "send"),
-            TriggerSpec::When(TriggerEvent::AfterReceipts(copies)) => after(*copies, "receipt"),
-            TriggerSpec::When(TriggerEvent::AfterWrites(writes)) => after(*writes, "write"),
-            TriggerSpec::When(TriggerEvent::AfterEffects(effects)) => after(*effects, "effect"),
-            TriggerSpec::When(TriggerEvent::AfterRecv { kind, count }) => {
-                let noun = format!("receipt of {}", sanitize_input(kind));
-                if *count == 1 {
-                    write!(f, "after a {noun}")
-                } else {
-                    write!(
-                        f,
-                        "after {count} {}",
-                        noun.replacen("receipt", "receipts", 1)
-                    )
+        let (count, noun) = match self {
+            TriggerSpec::At(at) => return write!(f, "at {at}"),
+            TriggerSpec::Between(first, last) => return write!(f, "between {first} and {last}"),
+            TriggerSpec::When(event) => match event {
+                TriggerEvent::AfterSends(count) => (count, "send".to_owned()),
+                TriggerEvent::AfterReceipts(count) => (count, "received message".to_owned()),
+                TriggerEvent::AfterRecv { kind, count } => {
+                    (count, format!("received {kind} message"))
                 }
-            }
-            TriggerSpec::When(TriggerEvent::Mark { name, count: 1 }) => {
-                write!(f, "after the mark {}", sanitize_input(name))
-            }
-            TriggerSpec::When(TriggerEvent::Mark { name, count }) => {
-                write!(f, "after {count} marks {}", sanitize_input(name))
-            }
-        }
+                TriggerEvent::AfterWrites(count) => (count, "write".to_owned()),
+                TriggerEvent::AfterEffects(count) => (count, "effect".to_owned()),
+                TriggerEvent::Mark { name, count } => (count, format!("{name} mark")),
+            },
+        };
+        let plural = if *count == 1 { "" } else { "s" };
+        write!(f, "after {count} {noun}{plural}")
     }
 }

@@ -6,11 +6,12 @@ use sim_core::sim::{FaultRepair, SimOutcome, StopReason};
 
 use super::breakdown;
 use super::cluster::property_assertions;
+use super::plan::FaultWording;
 use super::time_series::TimeSeries;
 use super::{Verdict, format_instant};
 use crate::format::{
-    Assertion, AssertionKind, Comparison, FaultKind, MetricExpr, Scenario, SourceSpan, Statistic,
-    StopWhen, Threshold, Timing,
+    Assertion, AssertionKind, Comparison, MetricExpr, Scenario, SourceSpan, Statistic, StopWhen,
+    Threshold, Timing,
 };
 use crate::metrics::{self, MetricValue};
 
@@ -316,18 +317,7 @@ fn describe_last_repair(scenario: &Scenario, repair: FaultRepair) -> String {
             _ => "after the last fault ended".to_owned(),
         };
     };
-    match &fault.kind {
-        FaultKind::Crash { .. } => "after the last restart".to_owned(),
-        FaultKind::Join { .. } => "after the last node joined".to_owned(),
-        FaultKind::Slow { .. } => "after the node returned to normal speed".to_owned(),
-        FaultKind::SlowDisk { .. } => "after the disk returned to normal speed".to_owned(),
-        FaultKind::FullDisk { .. } => "after disk space became available again".to_owned(),
-        FaultKind::LostWrites { .. } | FaultKind::FailingDisk { .. } => {
-            "after the disk fault ended".to_owned()
-        }
-        kind if kind.nodes().is_none() => "after the partition healed".to_owned(),
-        kind => format!("after the {} fault ended", kind.display_name()),
-    }
+    format!("after {}", FaultWording::of(&fault.kind).repair)
 }
 
 /// The reason why a run ended while its results could still change.

@@ -226,10 +226,13 @@ impl Chaos {
     }
 
     /// Replaces the scenario's `Chaos(..)` with random faults, which are a deterministic function of `run`.
-    pub(super) fn inject(&self, tree: &mut RonValue, run: u64) {
+    pub(super) fn inject(&self, scenario: &Scenario, tree: &mut RonValue, run: u64) {
         self.set_limits(tree);
-        if let Some(RonValue::List(faults)) = tree.field_mut("faults") {
-            faults.retain(|fault| !matches!(fault, RonValue::Struct(name, _) if name == "Chaos"));
+        // The parser accepts `Chaos` only as the last fault.
+        if scenario.chaos().is_some()
+            && let Some(RonValue::List(faults)) = tree.field_mut("faults")
+        {
+            faults.pop();
         }
         self.generate(run).apply(tree);
     }
@@ -252,5 +255,6 @@ fn workload_payloads(scenario: &Scenario) -> Vec<String> {
         Some(arguments.split('"').skip(1).step_by(2))
     });
     let all: BTreeSet<&str> = arguments.flatten().collect();
-    all.into_iter().map(str::to_owned).collect()
+    let unescape = |text| ron::from_str(&format!("\"{text}\"")).ok();
+    all.into_iter().filter_map(unescape).collect()
 }

@@ -63,10 +63,9 @@ fn is_fault_free(run: &Run) -> bool {
     run.faults.iter().all(|fault| fault.fired == 0)
 }
 
-/// Returns whether the scenario scripts its timers, pauses or slows a node, or makes a clock drift.
+/// Returns whether the scenario scripts its timers or has a fault that delays them.
 fn delays_timers(scenario: &Scenario) -> bool {
-    let timing_faults = ["Pause", "Slow", "BrownOut", "Drift"];
-    let mut texts = scenario.faults.iter().map(|fault| fault.text.as_str());
+    let mut faults = scenario.faults.iter();
     matches!(scenario.timing, Timing::Scripted { .. })
-        || texts.any(|text| timing_faults.iter().any(|name| text.starts_with(name)))
+        || faults.any(|fault| fault.kind.traits().delays_timers)
 }

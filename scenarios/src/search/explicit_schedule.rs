@@ -12,10 +12,13 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
 use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
 
+use super::generate::crash;
 use super::requests::{expand_workload, redirect_request};
 use super::schedule::{EditedSchedule, RunSchedule};
 use super::shrink::Shrinker;
-use crate::format::{Scenario, TraceLevel as Level};
+use crate::format::{
+    FaultDefinition, FaultDuration, NodeSet, Scenario, TraceLevel as Level, TriggerSpec,
+};
 use crate::syntax::resolved::RonValue;
 
 /// Maximum number of steps in an explicit schedule.
@@ -32,20 +35,6 @@ const PAIRS_MAX: usize = 24;
 
 /// Maximum length of a schedule, in steps, for which the shrinker tries to replace deliveries with alternative events.
 const REPLACEMENT_STEPS_MAX: usize = 48;
-
-/// The faults that are kept in an explicit schedule because they do more than delay events. Pure delays are captured by
-/// the event times.
-const PRESERVED_FAULTS: [&str; 9] = [
-    "Leave",
-    "Join",
-    "Churn",
-    "Byzantine",
-    "LostWrites",
-    "TornWrite",
-    "FullDisk",
-    "FailingDisk",
-    "Skew",
-];
 
 impl Shrinker<'_> {
     /// Runs a scenario and returns three things: the schedule up to the violation, the trace, and the number of the
@@ -69,15 +58,10 @@ impl Shrinker<'_> {
         let mut scenario = self.loader.read(tree)?;
         let (schedule, ..) = self.record_schedule(&mut scenario)?;
         let mut messages = schedule.without_steps(&BTreeSet::new(), 1).messages;
-        if let RonValue::List(messages) = &mut messages
-            && !with_times
-        {
-            for message in messages {
-                let text = message.to_line();
-                let text = text.trim_matches('"');
-                *message = RonValue::text(text.split(" at ").next().unwrap_or(text));
-            }
+        for message in &mut messages {
+            message.at = message.at.filter(|_| with_times);
         }
+        let messages = RonValue::texts(&messages);
         let mut tree = scenario.tree.clone();
         let network = tree.field_mut("network")?;
         let field_names = ["latency", "between", "fifo"];
@@ -177,9 +161,10 @@ impl Shrinker<'_> {
                     tree.set("workload", workload);
                 }
                 if let Some(offset) = crash {
-                    let fault_list = explicit_faults(&mut tree, &events, stretch, offset);
+                    let fault_list = explicit_faults(&scenario, &events, offset);
                     tree.set("faults", fault_list);
-                } else if let Some(faults) = tree.field_mut("faults") {
+                }
+                if let Some(faults) = tree.field_mut("faults") {
                     stretch_times(faults, stretch);
                 }
                 if let Some(stop) = tree.field_mut("stop") {
@@ -226,12 +211,12 @@ impl Shrinker<'_> {
         };
         let mut timed = tree.clone();
         let edited = schedule.without_steps(&BTreeSet::new(), 1);
-        let (messages, jobs) = (edited.messages.item_lines().len(), edited.requests.len());
+        let (messages, jobs) = (edited.messages.clone(), edited.requests.len());
         apply_schedule(&mut timed, edited);
-        let all = (0..messages).flat_map(|message| (0..jobs).map(move |job| (message, job)));
+        let all = (0..messages.len()).flat_map(|message| (0..jobs).map(move |job| (message, job)));
         for other in all
             .rev()
-            .filter_map(|(message, job)| redirect_request(&timed, message, job))
+            .filter_map(|(message, job)| redirect_request(&timed, &messages, message, job))
         {
             if !self.should_stop()
                 && let Some(other) = self.test_candidate(&other)
@@ -328,12 +313,16 @@ impl Shrinker<'_> {
 
 /// Writes an edited schedule into the scenario, and deletes the jobs of removed requests.
 fn apply_schedule(tree: &mut RonValue, edited: EditedSchedule) {
+    let (messages, timers) = (
+        RonValue::texts(&edited.messages),
+        RonValue::texts(&edited.timers),
+    );
     // Preserve the FIFO order of links if the network guarantees it.
     let network = tree.field_mut("network");
     let fifo = network.and_then(|network| Some(("fifo", network.field_mut("fifo")?.clone())));
-    let fields = fifo.into_iter().chain([("deliver", edited.messages)]);
+    let fields = fifo.into_iter().chain([("deliver", messages)]);
     let network = RonValue::Struct(String::new(), fields.collect());
-    let timing = RonValue::Struct("Scripted".to_owned(), vec![("timers", edited.timers)]);
+    let timing = RonValue::Struct("Scripted".to_owned(), vec![("timers", timers)]);
     tree.set("network", network);
     tree.set("timing", timing);
     if let Some(RonValue::List(jobs)) = tree.field_mut("workload").map(RonValue::expand_default)
@@ -344,10 +333,6 @@ fn apply_schedule(tree: &mut RonValue, edited: EditedSchedule) {
     }
 }
 
-fn stretched_time(at: SimDuration, stretch: u64) -> RonValue {
-    RonValue::text(&at.saturating_mul(stretch).to_string())
-}
-
 /// Multiplies all durations in a value by the stretch factor.
 fn stretch_times(value: &mut RonValue, stretch: u64) {
     match value {
@@ -356,7 +341,7 @@ fn stretch_times(value: &mut RonValue, stretch: u64) {
             if quoted.len() < text.len()
                 && let Ok(at) = quoted.parse::<SimDuration>()
             {
-                *value = stretched_time(at, stretch);
+                *value = RonValue::text(&at.saturating_mul(stretch).to_string());
             }
         }
         RonValue::Struct(_, fields) => fields
@@ -373,44 +358,27 @@ fn stretch_times(value: &mut RonValue, stretch: u64) {
 
 /// Returns the fault list for an explicit schedule: each recorded crash at its time, and the faults that do more than
 /// delay events.
-fn explicit_faults(
-    tree: &mut RonValue,
-    events: &[&TraceEvent],
-    stretch: u64,
-    offset: u64,
-) -> RonValue {
-    let Some(RonValue::List(faults)) = tree.field_mut("faults").map(RonValue::expand_default)
-    else {
-        return RonValue::List(Vec::new());
-    };
-    let is_preserved = |fault: &&RonValue| matches!(fault, RonValue::Struct(name, _) if PRESERVED_FAULTS.contains(&name.as_str()));
-    let mut all: Vec<RonValue> = faults.iter().filter(is_preserved).cloned().collect();
-    all.iter_mut()
-        .for_each(|fault| stretch_times(fault, stretch));
-    let mut down: BTreeMap<NodeId, (usize, SimDuration)> = BTreeMap::new();
+fn explicit_faults(scenario: &Scenario, events: &[&TraceEvent], offset: u64) -> RonValue {
+    let faults = scenario.faults.iter();
+    let kept = faults.filter(|fault| fault.kind.traits().stays_in_schedule);
+    let mut all: Vec<FaultDefinition> = kept.map(|fault| fault.definition.clone()).collect();
+    let mut down: BTreeMap<NodeId, (usize, u64)> = BTreeMap::new();
     for event in events {
-        let at = SimDuration::from_nanos(event.at.as_nanos());
         match event.kind {
             TraceEventKind::Crash(_) => {
-                let fields = vec![
-                    ("node", RonValue::Leaf(event.node.0.to_string())),
-                    (
-                        "at",
-                        stretched_time(at.saturating_add(SimDuration::from_nanos(offset)), stretch),
-                    ),
-                ];
+                let at = event.at.as_nanos().saturating_add(offset);
                 down.insert(event.node, (all.len(), at));
-                all.push(RonValue::Struct("Crash".to_owned(), fields));
+                let trigger = TriggerSpec::At(SimDuration::from_nanos(at));
+                all.push(crash(NodeSet::One(event.node.0)).starting(trigger));
             }
             TraceEventKind::Recover(_) => {
                 if let Some((index, since)) = down.remove(&event.node) {
-                    let downtime = (at.as_nanos() - since.as_nanos()).saturating_sub(offset);
-                    let downtime = SimDuration::from_nanos(downtime);
-                    all[index].set("for", stretched_time(downtime, stretch));
+                    let downtime = event.at.as_nanos().saturating_sub(since);
+                    all[index].end = FaultDuration::For(SimDuration::from_nanos(downtime));
                 }
             }
             _ => {}
         }
     }
-    RonValue::List(all)
+    RonValue::List(all.iter().map(FaultDefinition::to_ron).collect())
 }

@@ -1,12 +1,16 @@
 //! Generates the random faults of a run: either a few faults from a random subset of the families, or a fault storm.
 
+use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
 
 use super::chaos::Chaos;
-use super::perturbation::Perturbation;
+use super::perturbation::{LinkLatency, Perturbation};
 use super::rng::FaultRng;
-use crate::format::FaultFamily;
-use crate::syntax::resolved::RonValue;
+use crate::format::{
+    BehaviorSpec, Delay, DelayedMessage, DiskAfterCrash, Drift, FaultDefinition, FaultFamily,
+    FaultKind, Flap, MessageSelector, NodeSet, Offset, ResumeOrder, Skew, TriggerEvent,
+    TriggerSpec,
+};
 
 /// Maximum number of nodes that are assigned a priority.
 const PRIORITIZED_NODES_MAX: u32 = 5;
@@ -52,18 +56,8 @@ impl Chaos {
                 round_duration((quarter * (1 + rng.below(6))).max(1))
             }
         };
-        let distribution = format!("Uniform(\"0s\", \"{max}\")");
-        perturbation
-            .network
-            .push(("latency", RonValue::Leaf(distribution)));
-        perturbation.timing = Some(self.partial_synchrony());
-    }
-
-    fn partial_synchrony(&self) -> RonValue {
-        let (gst, bound) = (self.horizon, self.latency_bound);
-        RonValue::Leaf(format!(
-            "PartiallySynchronous(gst: \"{gst}\", bound: \"{bound}\")"
-        ))
+        perturbation.latency = Some(up_to(max));
+        perturbation.stabilization = Some((self.horizon, self.latency_bound));
     }
 
     /// Selects the nodes that may be faulty in this run.
@@ -89,64 +83,34 @@ impl Chaos {
         perturbation: &mut Perturbation,
     ) {
         let faults = &mut perturbation.faults;
-        let random_node = |rng: &mut FaultRng| rng.below(self.nodes.into());
         let count = 1 + rng.below(3);
         match family {
             FaultFamily::Crashes => {
                 for node in faulty_nodes {
-                    faults.push(format!("Crash(node: {node}, {})", self.node_trigger(rng)));
+                    faults.push(crash(NodeSet::One(*node)).starting(self.node_trigger(rng)));
                 }
             }
             FaultFamily::Restarts => {
                 for _ in 0..count {
                     let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
                     let node = self.random_target(&trigger, rng);
-                    let may_fail = faulty_nodes
-                        .iter()
-                        .any(|faulty_node| faulty_node.to_string() == node);
+                    let may_fail = matches!(&node, NodeSet::One(id) if faulty_nodes.contains(id));
                     let disk = match self.overrides_tolerance && may_fail && rng.below(2) == 0 {
-                        true => ", disk: Lost",
-                        false => "",
+                        true => DiskAfterCrash::Lost,
+                        false => DiskAfterCrash::Durable,
                     };
-                    let fault =
-                        format!("Crash(node: {node}, {trigger}, for: \"{duration}\"{disk})");
-                    faults.push(fault);
+                    let fault = FaultDefinition::new(FaultKind::Crash { node, disk });
+                    faults.push(fault.starting(trigger).lasting(duration));
                 }
             }
             FaultFamily::Partitions => {
-                for _ in 0..count {
-                    let (node, other) = (random_node(rng), random_node(rng));
-                    let (trigger, duration) = (self.global_trigger(rng), self.random_duration(rng));
-                    if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.below(2) == 0 {
-                        let faulty_node = rng.choose(faulty_nodes);
-                        faults.push(format!("Isolate(node: {faulty_node}, {trigger})"));
-                        continue;
-                    }
-                    let timing = format!("{trigger}, for: \"{duration}\"");
-                    let last = self.nodes - 1;
-                    faults.push(match rng.below(3) {
-                        0 if node != other => {
-                            format!("OneWay(from: {node}, to: {other}, {timing})")
-                        }
-                        1 if self.nodes > 2 => {
-                            let split = rng.below(last.into());
-                            let next = split + 1;
-                            format!("Partition(groups: [0..={split}, {next}..={last}], {timing})")
-                        }
-                        _ => {
-                            let node = self.random_target(&trigger, rng);
-                            format!("Isolate(node: {node}, {timing})")
-                        }
-                    });
-                }
+                faults.extend((0..count).map(|_| self.partition(faulty_nodes, rng)));
             }
             FaultFamily::Pauses => {
                 for _ in 0..count {
                     let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
                     let node = self.random_target(&trigger, rng);
-                    faults.push(format!(
-                        "Pause(node: {node}, {trigger}, for: \"{duration}\")"
-                    ));
+                    faults.push(pause(node).starting(trigger).lasting(duration));
                 }
             }
             FaultFamily::Delays => {
@@ -155,21 +119,17 @@ impl Chaos {
                     return self.delay_all(rng, perturbation);
                 }
                 let links = (0..count).map(|_| {
-                    let from = random_node(rng);
-                    let to = self.other_node(from, rng);
-                    let duration = self.random_duration(rng);
-                    format!("(from: {from}, to: {to}, latency: Uniform(\"0s\", \"{duration}\"))")
+                    let from = rng.node(self.nodes);
+                    let to = NodeSet::One(self.other_node(from, rng));
+                    let latency = up_to(self.random_duration(rng));
+                    LinkLatency { from, to, latency }
                 });
-                let links = links.collect::<Vec<_>>().join(", ");
-                let between = RonValue::Leaf(format!("[{links}]"));
-                perturbation.network.push(("between", between));
-                perturbation.timing = Some(self.partial_synchrony());
+                perturbation.links = links.collect();
+                perturbation.stabilization = Some((self.horizon, self.latency_bound));
             }
             FaultFamily::TargetedDelays => {
-                if rng.below(2) == 0 && perturbation.network.is_empty() {
-                    perturbation
-                        .network
-                        .extend(self.random_priorities(rng).map(|links| ("between", links)));
+                if rng.below(2) == 0 && !perturbation.changes_links() && !self.has_link_overrides {
+                    perturbation.links = self.random_priorities(rng);
                 }
                 for _ in 0..=count {
                     self.delay_message(rng, perturbation);
@@ -182,41 +142,22 @@ impl Chaos {
                 };
                 let (loses, duplicates) = (choice != 0, choice != 1);
                 if duplicates {
-                    let chance = format!("0.{}", 1 + rng.below(5));
-                    perturbation
-                        .network
-                        .push(("duplicate", RonValue::Leaf(chance)));
+                    perturbation.duplicate = Some(rng.probability());
                 }
                 if !loses {
                     return;
                 }
-                let (down, up) = (
-                    self.percent_of_horizon(1 + rng.below(5)),
-                    self.percent_of_horizon(1 + rng.below(10)),
-                );
-                let (node, end) = (rng.choose(&["All", "0", "1"]), self.horizon);
-                let flap = format!("flap: (down: \"{down}\", up: \"{up}\")");
-                faults.push(format!(
-                    "Isolate(node: {node}, at: \"0s\", heal: \"{end}\", {flap})"
-                ));
+                let flap = Some(Flap {
+                    down: self.percent_of_horizon(1 + rng.below(5)),
+                    up: self.percent_of_horizon(1 + rng.below(10)),
+                });
+                let targets = [NodeSet::All, NodeSet::One(0), NodeSet::One(1)];
+                let node = rng.choose(&targets).clone();
+                let fault = FaultDefinition::new(FaultKind::Isolate { node, flap });
+                let start = TriggerSpec::At(SimDuration::ZERO);
+                faults.push(fault.starting(start).until(self.horizon));
             }
-            FaultFamily::Clocks => {
-                for _ in 0..count {
-                    let (node, offset) = (random_node(rng), self.random_duration(rng));
-                    let sign = rng.choose(&["", "-"]);
-                    faults.push(match rng.below(3) {
-                        0 => format!("Skew(node: {node}, by: \"{sign}{offset}\")"),
-                        1 => format!(
-                            "Drift(node: {node}, ppm: {sign}{})",
-                            10_000 * (1 + rng.below(10))
-                        ),
-                        _ => {
-                            let at = self.random_time(rng);
-                            format!("Step(node: {node}, by: \"{sign}{offset}\", at: \"{at}\")")
-                        }
-                    });
-                }
-            }
+            FaultFamily::Clocks => faults.extend((0..count).map(|_| self.clock_fault(rng))),
             FaultFamily::Disks => faults.extend(self.disk_fault(faulty_nodes, rng)),
             FaultFamily::Byzantine => {
                 if rng.below(3) == 0
@@ -225,91 +166,142 @@ impl Chaos {
                     return faults.push(collusion);
                 }
                 for node in faulty_nodes {
-                    let to = random_node(rng);
-                    let behavior = match rng.below(if self.overrides_tolerance { 6 } else { 5 }) {
-                        0 => format!("Silent(to: [{to}])"),
-                        1 => self.equivocation(rng),
-                        2 => "Mutate()".to_owned(),
-                        3 => "Replay()".to_owned(),
-                        5 => format!("Forge(sender: {to})"),
-                        _ => format!("Delay(by: \"{}\")", self.random_duration(rng)),
-                    };
-                    faults.push(format!("Byzantine(node: {node}, behavior: [{behavior}])"));
+                    faults.push(byzantine(NodeSet::One(*node), self.random_behavior(rng)));
                 }
             }
+        }
+    }
+
+    /// Generates a temporary partition. If the user overrode the fault tolerance, a faulty node may also be isolated
+    /// permanently.
+    fn partition(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
+        let (node, other) = (rng.node(self.nodes), rng.node(self.nodes));
+        let (trigger, duration) = (self.global_trigger(rng), self.random_duration(rng));
+        if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.below(2) == 0 {
+            return isolate(NodeSet::One(*rng.choose(faulty_nodes))).starting(trigger);
+        }
+        let fault = match rng.below(3) {
+            0 if node != other => FaultDefinition::new(FaultKind::OneWay {
+                from: NodeSet::One(node),
+                to: NodeSet::One(other),
+                flap: None,
+            }),
+            1 if self.nodes > 2 => {
+                let last = self.nodes - 1;
+                let split = rng.node(last);
+                let groups = vec![NodeSet::Range(0, split), NodeSet::Range(split + 1, last)];
+                FaultDefinition::new(FaultKind::Partition { groups, flap: None })
+            }
+            _ => isolate(self.random_target(&trigger, rng)),
+        };
+        fault.starting(trigger).lasting(duration)
+    }
+
+    /// Generates a skew, a drift or a step of one node's clock.
+    fn clock_fault(&self, rng: &mut FaultRng) -> FaultDefinition {
+        let node = NodeSet::One(rng.node(self.nodes));
+        let nanos = i64::try_from(self.random_duration(rng).as_nanos()).unwrap_or(i64::MAX);
+        let sign: i32 = *rng.choose(&[1, -1]);
+        let by = Offset::from_nanos(i64::from(sign) * nanos);
+        match rng.below(3) {
+            0 => {
+                let offset = Skew::By(by);
+                FaultDefinition::new(FaultKind::Skew { node, offset })
+            }
+            1 => {
+                let percent = i32::try_from(1 + rng.below(10)).unwrap_or(1);
+                let rate = Drift::Ppm(sign * 10_000 * percent);
+                FaultDefinition::new(FaultKind::Drift { node, rate })
+            }
+            _ => FaultDefinition::new(FaultKind::Step { node, by })
+                .starting(TriggerSpec::At(self.random_time(rng))),
         }
     }
 
     /// Generates a disk fault: temporarily slow disks, or failing writes on a faulty node.
     ///
     /// If the user overrode the fault tolerance, a faulty node may also lose writes in a crash.
-    fn disk_fault(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Vec<String> {
+    fn disk_fault(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Vec<FaultDefinition> {
         let choice = rng.below(if self.overrides_tolerance { 5 } else { 3 });
         let faulty_node = faulty_nodes.get(rng.index(faulty_nodes));
         // A failed write stops the node permanently, so it counts as a crash.
         let may_stop = self.families.contains(&FaultFamily::Crashes);
-        match (choice, faulty_node) {
-            (2, Some(node)) if may_stop => vec![format!(
-                "FailingDisk(node: {node}, p: 0.{})",
-                1 + rng.below(5)
-            )],
+        match (choice, faulty_node.copied().map(NodeSet::One)) {
+            (2, Some(node)) if may_stop => {
+                let p = rng.probability();
+                vec![FaultDefinition::new(FaultKind::FailingDisk { node, p })]
+            }
             (3 | 4, Some(node)) => {
-                let fault = match choice {
-                    3 => format!("TornWrite(node: {node})"),
-                    _ => format!("LostWrites(node: {node}, count: {})", 1 + rng.below(3)),
+                let restart = crash(node.clone());
+                let kind = match choice {
+                    3 => FaultKind::TornWrite { node },
+                    _ => FaultKind::LostWrites {
+                        node,
+                        count: 1 + rng.below(3),
+                    },
                 };
                 let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
-                vec![
-                    fault,
-                    format!("Crash(node: {node}, {trigger}, for: \"{duration}\")"),
-                ]
+                let restart = restart.starting(trigger).lasting(duration);
+                vec![FaultDefinition::new(kind), restart]
             }
             _ => {
                 let node = match choice {
-                    0 => "All".to_owned(),
-                    _ => rng.below(self.nodes.into()).to_string(),
+                    0 => NodeSet::All,
+                    _ => NodeSet::One(rng.node(self.nodes)),
                 };
                 // A slow write that starts just before the fault ends completes afterward, when liveness deadlines are
                 // already running. Limit the latency so that this write does not use up a deadline.
-                let (max, end) = (
-                    self.random_duration(rng).min(self.percent_of_horizon(10)),
-                    self.horizon,
-                );
-                let latency = format!("Uniform(\"0s\", \"{max}\")");
-                vec![format!(
-                    "SlowDisk(node: {node}, latency: {latency}, until: \"{end}\")"
-                )]
+                let latency = up_to(self.random_duration(rng).min(self.percent_of_horizon(10)));
+                let fault = FaultDefinition::new(FaultKind::SlowDisk { node, latency });
+                vec![fault.until(self.horizon)]
             }
+        }
+    }
+
+    /// Generates the behavior of one Byzantine node.
+    fn random_behavior(&self, rng: &mut FaultRng) -> BehaviorSpec {
+        let (other, kinds) = (rng.node(self.nodes), Vec::new());
+        match rng.below(if self.overrides_tolerance { 6 } else { 5 }) {
+            0 => BehaviorSpec::Silent {
+                kinds,
+                to: NodeSet::List(vec![other]),
+            },
+            1 => self.equivocation(rng),
+            2 => BehaviorSpec::Mutate { kinds },
+            3 => BehaviorSpec::Replay { kinds },
+            5 => BehaviorSpec::Forge {
+                sender: NodeId(other),
+            },
+            _ => BehaviorSpec::Delay {
+                by: self.random_duration(rng),
+            },
         }
     }
 
     /// Generates an `Equivocate` behavior, usually with plausible values from the workload.
-    fn equivocation(&self, rng: &mut FaultRng) -> String {
-        if self.payloads.is_empty() || rng.below(4) == 0 {
-            return "Equivocate()".to_owned();
+    fn equivocation(&self, rng: &mut FaultRng) -> BehaviorSpec {
+        let (kinds, mut values, mut to) = (Vec::new(), None, NodeSet::All);
+        if !self.payloads.is_empty() && rng.below(4) > 0 {
+            values = Some(self.conflicting_values(rng));
+            if rng.below(2) > 0 {
+                to = NodeSet::One(rng.node(self.nodes));
+            }
         }
-        let values = self.conflicting_values(rng);
-        let to = match rng.below(2) {
-            0 => "All".to_owned(),
-            _ => rng.below(self.nodes.into()).to_string(),
-        };
-        format!("Equivocate(values: {values}, to: {to})")
+        BehaviorSpec::Equivocate { kinds, values, to }
     }
 
-    /// Returns a RON list with two strings: a payload from the workload, and the value that a Byzantine node sends
-    /// instead.
-    fn conflicting_values(&self, rng: &mut FaultRng) -> String {
+    /// Returns a payload from the workload, and the value that a Byzantine node sends instead.
+    fn conflicting_values(&self, rng: &mut FaultRng) -> [String; 2] {
         let text = rng.choose(&self.payloads);
         let others = self.payloads.iter().filter(|other| *other != text);
         let others: Vec<&str> = others.map(String::as_str).chain(["a lie"]).collect();
-        let other = rng.choose(&others);
-        format!("[\"{text}\", \"{other}\"]")
+        [text.as_str(), *rng.choose(&others)].map(str::to_owned)
     }
 
     /// Makes all Byzantine nodes collude by sending the same false value to the same half of the other nodes.
     ///
     /// Together they can complete a quorum that none of them could complete alone.
-    fn collusion(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Option<String> {
+    fn collusion(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Option<FaultDefinition> {
         let mut deceived: Vec<u32> = (0..self.nodes).collect();
         deceived.retain(|node| !faulty_nodes.contains(node));
         if faulty_nodes.len() < 2 || self.payloads.is_empty() || deceived.is_empty() {
@@ -319,43 +311,41 @@ impl Chaos {
             let index = rng.index(&deceived);
             deceived.swap_remove(index);
         }
-        let values = self.conflicting_values(rng);
-        Some(format!(
-            "Byzantine(node: {faulty_nodes:?}, behavior: [Equivocate(values: {values}, to: {deceived:?})])"
-        ))
+        let sorted = |mut nodes: Vec<u32>| {
+            nodes.sort();
+            NodeSet::List(nodes)
+        };
+        let behavior = BehaviorSpec::Equivocate {
+            kinds: Vec::new(),
+            values: Some(self.conflicting_values(rng)),
+            to: sorted(deceived),
+        };
+        Some(byzantine(sorted(faulty_nodes.to_vec()), behavior))
     }
 
     /// Assigns random priorities to nodes, as in probabilistic concurrency testing (Burckhardt et al. 2010).
     ///
     /// Messages from a node have a quarter of the latency of messages from the node with the next lower priority. The
-    /// messages that `delay_message` delays play the role of the paper's priority change points. Returns `None` if the
-    /// scenario sets `network.between`.
-    fn random_priorities(&self, rng: &mut FaultRng) -> Option<RonValue> {
-        if self.has_link_overrides {
-            return None;
-        }
+    /// messages that `delay_message` delays play the role of the paper's priority change points.
+    fn random_priorities(&self, rng: &mut FaultRng) -> Vec<LinkLatency> {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
         let mut nanos = self
             .latency_bound
             .min(self.percent_of_horizon(10))
             .as_nanos();
         let links = (0..self.nodes.min(PRIORITIZED_NODES_MAX)).map(|_| {
-            let (from, latency) = (
-                nodes.swap_remove(rng.index(&nodes)),
-                round_duration(nanos.max(1)),
-            );
+            let (from, to) = (nodes.swap_remove(rng.index(&nodes)), NodeSet::All);
+            let latency = Delay::Fixed(round_duration(nanos.max(1)));
             nanos /= 4;
-            RonValue::Leaf(format!(
-                "(from: {from}, to: All, latency: Fixed(\"{latency}\"))"
-            ))
+            LinkLatency { from, to, latency }
         });
-        Some(RonValue::List(links.collect()))
+        links.collect()
     }
 
     /// Delays one copy of a message, or all copies except one. In the second case, a single node receives the message
     /// before the others.
     pub(super) fn delay_message(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
-        let from = rng.below(self.nodes.into());
+        let from = rng.node(self.nodes);
         let to = self.other_node(from, rng);
         // Some message kinds are only sent after a fault, so the baseline run does not contain them.
         let kind = match (&self.kinds[..], &self.messages[..]) {
@@ -366,52 +356,59 @@ impl Chaos {
         // Favor the first messages of a kind, which tend to matter more than later ones.
         let doublings = rng.below(5);
         let number = 1 + rng.below(1 << doublings);
-        let duration = self.random_duration(rng);
+        let extra_delay = self.random_duration(rng);
         let delays_one_copy = self.nodes < 3 || rng.below(3) > 0;
-        let late = (0..u64::from(self.nodes))
+        let late = (0..self.nodes)
             .filter(|other| *other != from && (*other == to) == delays_one_copy)
-            .map(|to| format!("{from}->{to} {kind} #{number} by {duration}"));
+            .map(|to| DelayedMessage {
+                message: MessageSelector {
+                    from,
+                    to,
+                    kind: kind.to_owned(),
+                    number,
+                },
+                extra_delay,
+            });
         perturbation.late.extend(late);
     }
 
     /// Generates a trigger: a time, or an action of the target node.
     ///
     /// Most bugs appear when a fault interrupts an operation, often right after a disk write.
-    fn node_trigger(&self, rng: &mut FaultRng) -> String {
-        match rng.below(7) {
-            0 => format!("when: AfterSends({})", 1 + rng.below(6)),
-            1 if self.writes_to_disk => format!("when: AfterWrites({})", 1 + rng.below(8)),
-            2 => format!("when: AfterEffects({})", 1 + rng.below(20)),
-            _ => self.global_trigger(rng),
-        }
+    fn node_trigger(&self, rng: &mut FaultRng) -> TriggerSpec {
+        TriggerSpec::When(match rng.below(7) {
+            0 => TriggerEvent::AfterSends(1 + rng.below(6)),
+            1 if self.writes_to_disk => TriggerEvent::AfterWrites(1 + rng.below(8)),
+            2 => TriggerEvent::AfterEffects(1 + rng.below(20)),
+            _ => return self.global_trigger(rng),
+        })
     }
 
     /// Selects a random node other than `node`.
-    fn other_node(&self, node: u64, rng: &mut FaultRng) -> u64 {
-        let nodes = u64::from(self.nodes);
-        (node + 1 + rng.below(nodes - 1)) % nodes
+    fn other_node(&self, node: u32, rng: &mut FaultRng) -> u32 {
+        (node + 1 + rng.node(self.nodes - 1)) % self.nodes
     }
 
     /// Selects the target of a fault: a random node, or whichever node emits the triggering mark, such as a new leader.
-    fn random_target(&self, trigger: &str, rng: &mut FaultRng) -> String {
-        match trigger.contains("Mark") && rng.below(2) == 0 {
-            true => "All".to_owned(),
-            false => rng.below(self.nodes.into()).to_string(),
+    fn random_target(&self, trigger: &TriggerSpec, rng: &mut FaultRng) -> NodeSet {
+        match trigger {
+            TriggerSpec::When(TriggerEvent::Mark { .. }) if rng.below(2) == 0 => NodeSet::All,
+            _ => NodeSet::One(rng.node(self.nodes)),
         }
     }
 
     /// Generates a trigger that is not tied to one node: a time, a received message or a mark.
-    fn global_trigger(&self, rng: &mut FaultRng) -> String {
+    fn global_trigger(&self, rng: &mut FaultRng) -> TriggerSpec {
         match rng.below(4) {
-            0 | 1 if !self.kinds.is_empty() => {
-                let kind = rng.choose(&self.kinds);
-                format!("when: AfterRecv(\"{kind}\", {})", 1 + rng.below(6))
-            }
-            2 if !self.marks.is_empty() => {
-                let (mark, count) = (rng.choose(&self.marks), 1 + rng.below(4) / 2);
-                format!("when: Mark(\"{mark}\", {count})")
-            }
-            _ => format!("at: \"{}\"", self.random_time(rng)),
+            0 | 1 if !self.kinds.is_empty() => TriggerSpec::When(TriggerEvent::AfterRecv {
+                kind: (*rng.choose(&self.kinds)).to_owned(),
+                count: 1 + rng.below(6),
+            }),
+            2 if !self.marks.is_empty() => TriggerSpec::When(TriggerEvent::Mark {
+                name: (*rng.choose(&self.marks)).to_owned(),
+                count: 1 + rng.below(4) / 2,
+            }),
+            _ => TriggerSpec::At(self.random_time(rng)),
         }
     }
 
@@ -440,6 +437,32 @@ impl Chaos {
     fn percent_of_horizon(&self, percent: u64) -> SimDuration {
         round_duration(self.horizon.as_nanos() / 100 * percent)
     }
+}
+
+/// Returns a crash that keeps the disk.
+pub(super) const fn crash(node: NodeSet) -> FaultDefinition {
+    let disk = DiskAfterCrash::Durable;
+    FaultDefinition::new(FaultKind::Crash { node, disk })
+}
+
+pub(super) const fn pause(node: NodeSet) -> FaultDefinition {
+    let resume_order = ResumeOrder::InOrder;
+    FaultDefinition::new(FaultKind::Pause { node, resume_order })
+}
+
+pub(super) const fn isolate(node: NodeSet) -> FaultDefinition {
+    FaultDefinition::new(FaultKind::Isolate { node, flap: None })
+}
+
+fn byzantine(node: NodeSet, behavior: BehaviorSpec) -> FaultDefinition {
+    let behavior = vec![behavior];
+    FaultDefinition::new(FaultKind::Byzantine { node, behavior })
+}
+
+/// Returns the uniform distribution from zero to `max`.
+const fn up_to(max: SimDuration) -> Delay {
+    let min = SimDuration::ZERO;
+    Delay::Uniform { min, max }
 }
 
 /// Rounds a duration down to two significant digits.

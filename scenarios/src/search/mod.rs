@@ -4,8 +4,9 @@
 //! Scenario ──search (seeds, random faults)──▶ distinct Failures ──shrink──▶ minimized scenario for each Failure
 //! ```
 //!
-//! Both steps edit the scenario's syntax tree (`RonValue`), so they can add or remove anything that a scenario file can
-//! express. The scenario parser rejects invalid edits.
+//! Both steps generate and edit faults as typed values (`FaultDefinition`), and write them into the scenario's syntax
+//! tree (`RonValue`). Generic reductions edit that tree, so they can remove anything that a scenario file can express.
+//! The scenario parser rejects invalid edits.
 
 mod baseline;
 mod chaos;

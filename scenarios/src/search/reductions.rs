@@ -6,8 +6,7 @@ use std::ops::Range;
 use sim_core::kernel::time::SimDuration;
 
 use super::failure::Failure;
-use super::remove_node::NODE_FIELDS;
-use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer};
+use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer, is_fault_end_field};
 use crate::syntax::resolved::RonValue;
 
 /// The top-level fields that reductions never change, because they define the test.
@@ -33,9 +32,6 @@ pub(super) const NODES_MAX: usize = 9;
 /// Maximum length of a list for which the shrinker tries to remove pairs of items. Pairs matter because one item is
 /// often the response to another.
 const PAIRS_MAX: usize = 24;
-
-/// The fields that specify when a fault ends.
-const FAULT_END_FIELDS: [&str; 5] = ["for", "heal", "restart", "until", "flap"];
 
 /// One reduction of a syntax tree. It stores only the edit, because a large tree has many reductions.
 #[derive(Clone, Debug)]
@@ -89,8 +85,12 @@ impl Reduction {
 ///
 /// If `failure` is a failed metric assertion, the nodes and the workload are kept, because changing them would change
 /// the meaning of the metric. If it is a liveness violation, the end of each fault is kept, because liveness is not
-/// guaranteed under permanent faults.
-pub(super) fn reductions(tree: &RonValue, failure: &Failure) -> Vec<Reduction> {
+/// guaranteed under permanent faults. `node_fields` are the fields in which the faults refer to nodes.
+pub(super) fn reductions(
+    tree: &RonValue,
+    failure: &Failure,
+    node_fields: &[&str],
+) -> Vec<Reduction> {
     let RonValue::Struct(_, fields) = tree else {
         return Vec::new();
     };
@@ -106,7 +106,7 @@ pub(super) fn reductions(tree: &RonValue, failure: &Failure) -> Vec<Reduction> {
             continue;
         }
         // Never retarget a fault: that could produce a different failure.
-        all.keeps_targets = *key == "faults";
+        all.target_fields = if *key == "faults" { node_fields } else { &[] };
         all.visit_child(index, value);
         if !matches!(*key, "nodes" | "expect" | "workload") && !is_fifo(value) {
             all.add(Edit::Remove(index..index + 1));
@@ -130,14 +130,15 @@ fn is_fifo(network: &RonValue) -> bool {
 
 /// A tree visitor that collects reductions and tracks its current path.
 #[derive(Default)]
-struct ReductionCollector {
+struct ReductionCollector<'f> {
     reductions: Vec<Reduction>,
     path: Vec<usize>,
     keeps_fault_ends: bool,
-    keeps_targets: bool,
+    /// The fields whose nodes may be removed, but not replaced with other nodes.
+    target_fields: &'f [&'f str],
 }
 
-impl ReductionCollector {
+impl ReductionCollector<'_> {
     fn add(&mut self, edit: Edit) {
         let path = self.path.clone();
         self.reductions.push(Reduction { path, edit });
@@ -166,10 +167,10 @@ impl ReductionCollector {
                     if value.is_default() || matches!(*key, "do" | "fifo") {
                         continue;
                     }
-                    if !(self.keeps_fault_ends && FAULT_END_FIELDS.contains(key)) {
+                    if !(self.keeps_fault_ends && is_fault_end_field(key)) {
                         self.add(Edit::Remove(index..index + 1));
                     }
-                    match self.keeps_targets && NODE_FIELDS.contains(key) {
+                    match self.target_fields.contains(key) {
                         true => self.add_node_subsets(index, value),
                         false => self.visit_child(index, value),
                     }
@@ -398,7 +399,7 @@ mod tests {
             String::new(),
             vec![("nodes", RonValue::Leaf("2".to_owned())), faults],
         );
-        let all = reductions(&tree, &Failure::from_name("agreement", false));
+        let all = reductions(&tree, &Failure::from_name("agreement", false), &["node"]);
         let texts = all.iter().map(|reduction| match &reduction.edit {
             Edit::Replace(other) => other.to_line().len(),
             Edit::Remove(_) | Edit::RemovePair(..) => 0,
@@ -437,7 +438,7 @@ mod tests {
         };
         let others = |text: &str| {
             let tree = RonValue::Struct(String::new(), vec![("faults", crash(text))]);
-            let all = reductions(&tree, &Failure::from_name("agreement", false));
+            let all = reductions(&tree, &Failure::from_name("agreement", false), &["node"]);
             let all = all.iter().map(|reduction| reduction.apply(&tree).to_line());
             all.filter(|line| line.contains("node")).collect::<Vec<_>>()
         };

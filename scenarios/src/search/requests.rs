@@ -73,17 +73,16 @@ pub(super) fn expand_workload(
 /// Removes the delivery at index `message` and sends the request of `job` directly to that message's receiver.
 ///
 /// Returns `None` if the job does not target the sender of the message.
-pub(super) fn redirect_request(tree: &RonValue, message: usize, job: usize) -> Option<RonValue> {
-    let mut tree = tree.clone();
-    let RonValue::List(messages) = tree.field_mut("network")?.field_mut("deliver")? else {
-        return None;
-    };
-    let ScriptedDelivery { message, at } = messages
-        .remove(message)
-        .to_line()
-        .trim_matches('"')
-        .parse()
-        .ok()?;
+pub(super) fn redirect_request(
+    tree: &RonValue,
+    deliveries: &[ScriptedDelivery],
+    message: usize,
+    job: usize,
+) -> Option<RonValue> {
+    let (mut tree, mut deliveries) = (tree.clone(), deliveries.to_vec());
+    let ScriptedDelivery { message, at } = deliveries.remove(message);
+    let network = tree.field_mut("network")?;
+    network.set("deliver", RonValue::texts(&deliveries));
     let RonValue::List(jobs) = tree.field_mut("workload")? else {
         return None;
     };

@@ -6,7 +6,7 @@
 use sim_core::kernel::time::SimDuration;
 
 use super::shrink::Shrinker;
-use crate::format::{LinkLayerSpec, LinkSpec};
+use crate::format::{LinkLayerSpec, LinkSpec, TriggerSpec};
 use crate::syntax::resolved::RonValue;
 
 /// The number of received messages above which a run counts as long.
@@ -41,7 +41,7 @@ impl Shrinker<'_> {
         // Convert event triggers to times, because a fault may be triggered by an acknowledgment, which an assumed
         // link never sends.
         let mut candidate = self
-            .replace_trigger_with_time(tree, "when")
+            .replace_triggers_with_times(tree, |it| matches!(it, TriggerSpec::When(_)))
             .unwrap_or_else(|| tree.clone());
         candidate.set(
             "links",

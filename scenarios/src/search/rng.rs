@@ -1,6 +1,6 @@
 //! The random number generator of a search.
 
-use sim_core::kernel::random::{DrawKey, Draws, Purpose};
+use sim_core::kernel::random::{DrawKey, Draws, Probability, Purpose};
 
 /// A sequential random number generator built on keyed draws.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +22,16 @@ impl FaultRng {
     pub(super) fn below(&mut self, n: u64) -> u64 {
         self.lane += 1;
         self.draws.below(self.lane, n.max(1))
+    }
+
+    /// Returns a random node of a cluster of size `nodes`.
+    pub(super) fn node(&mut self, nodes: u32) -> u32 {
+        u32::try_from(self.below(nodes.into())).unwrap_or(0)
+    }
+
+    /// Returns a random probability from 0.1 to 0.5.
+    pub(super) fn probability(&mut self) -> Probability {
+        Probability::ratio(1 + self.below(5), 10).expect("the ratio should be below 1")
     }
 
     /// Returns a random index into `items`, or 0 if the slice is empty.

@@ -229,7 +229,7 @@ impl Search<'_> {
         let mut tree = self.scenario.tree.clone();
         tree.set("seed", RonValue::Leaf(seed.to_string()));
         if let Some(chaos) = self.chaos {
-            chaos.inject(&mut tree, seed);
+            chaos.inject(self.scenario, &mut tree, seed);
         }
         tree
     }

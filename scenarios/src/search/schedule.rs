@@ -12,7 +12,6 @@ use sim_core::sim::MessageScript;
 use sim_core::trace::{Trace, TraceEventKind};
 
 use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer};
-use crate::syntax::resolved::RonValue;
 
 /// The sender, receiver and kind of a message.
 type MessageKey = (NodeId, NodeId, String);
@@ -46,9 +45,9 @@ enum StepKind {
 /// An edited schedule, in the form that a scenario uses.
 pub(super) struct EditedSchedule {
     /// The list of message deliveries.
-    pub(super) messages: RonValue,
+    pub(super) messages: Vec<ScriptedDelivery>,
     /// The list of timer firings.
-    pub(super) timers: RonValue,
+    pub(super) timers: Vec<ScriptedTimer>,
     /// For each request, whether it is kept.
     pub(super) requests: Vec<bool>,
 }
@@ -310,7 +309,7 @@ impl RunSchedule {
                         StepKind::Message(copy) => match copies[*copy].clone() {
                             Some(message) => {
                                 let at = Some(at);
-                                messages.push(ScriptedDelivery { message, at }.to_string());
+                                messages.push(ScriptedDelivery { message, at });
                             }
                             None => {
                                 removed.insert(number);
@@ -318,18 +317,16 @@ impl RunSchedule {
                         },
                         StepKind::Timer(kind) => {
                             let (node, kind) = (node.0, kind.clone());
-                            timers.push(ScriptedTimer { node, kind, at }.to_string());
+                            timers.push(ScriptedTimer { node, kind, at });
                         }
                     }
                     number += 1;
                 }
             }
         }
-        let list =
-            |all: Vec<String>| RonValue::List(all.iter().map(|one| RonValue::text(one)).collect());
         EditedSchedule {
-            messages: list(messages),
-            timers: list(timers),
+            messages,
+            timers,
             requests,
         }
     }
@@ -338,6 +335,7 @@ impl RunSchedule {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::syntax::resolved::RonValue;
 
     fn sent(from: u32, to: u32, kind: &str, step: usize) -> ScheduleEntry {
         ScheduleEntry::Sent((NodeId(from), NodeId(to), kind.to_owned()), Some(step))
@@ -367,8 +365,12 @@ mod tests {
     }
 
     fn without_steps(schedule: &RunSchedule, removed: &[usize]) -> [String; 2] {
-        let edited = schedule.without_steps(&removed.iter().copied().collect(), 1);
-        [edited.messages.to_line(), edited.timers.to_line()]
+        lines(schedule.without_steps(&removed.iter().copied().collect(), 1))
+    }
+
+    fn lines(edited: EditedSchedule) -> [String; 2] {
+        let messages = RonValue::texts(&edited.messages).to_line();
+        [messages, RonValue::texts(&edited.timers).to_line()]
     }
 
     #[test]
@@ -401,9 +403,7 @@ mod tests {
         let schedule = two_requests();
         let all = schedule.replacements();
         let all = all.iter().map(|other| schedule.with_replacement(other));
-        let all: Vec<[String; 2]> = all
-            .map(|edited| [edited.messages.to_line(), edited.timers.to_line()])
-            .collect();
+        let all: Vec<[String; 2]> = all.map(lines).collect();
         // The first `Ask` replaces the second, and its receiver sends the same response.
         let first = r#"["0->1 Ask #1 at 3ms", "#;
         assert!(

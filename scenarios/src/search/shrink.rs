@@ -18,8 +18,8 @@ use super::ScenarioLoader;
 use super::constraints::Constraints;
 use super::failure::Failure;
 use super::reductions::{NODES_MAX, reductions};
-use super::remove_node::{node_count, without_node};
-use crate::format::{Scenario, TraceLevel as Level};
+use super::remove_node::without_node;
+use crate::format::{NodeSet, Scenario, TraceLevel as Level, TriggerSpec};
 use crate::pool::run_in_order;
 use crate::run::{Run, RunOptions, run};
 use crate::syntax::resolved::RonValue;
@@ -241,12 +241,15 @@ pub(super) struct Shrinker<'s> {
 impl Shrinker<'_> {
     /// Applies reductions until none of them preserves the failure.
     pub(super) fn reduce(&mut self, tree: &mut RonValue) {
+        let faults = self.loader.read(tree).map_or(Vec::new(), |it| it.faults);
+        let node_sets = faults.iter().flat_map(|fault| fault.kind.node_sets());
+        let node_fields: Vec<&str> = node_sets.map(|(name, _)| name).collect();
         loop {
             while let Some(smaller_cluster) = self.without_one_node(tree) {
                 *tree = smaller_cluster;
             }
             let (mut index, mut changed) = (0, false);
-            let mut candidates = reductions(tree, self.failure);
+            let mut candidates = reductions(tree, self.failure, &node_fields);
             while let Some(reduction) = candidates.get(index) {
                 if self.should_stop() {
                     return;
@@ -255,7 +258,7 @@ impl Shrinker<'_> {
                     Some(smaller) => {
                         (*tree, changed) = (smaller, true);
                         // Reductions that were rejected earlier are retried in the next pass.
-                        candidates = reductions(tree, self.failure);
+                        candidates = reductions(tree, self.failure, &node_fields);
                     }
                     None => index += 1,
                 }
@@ -284,11 +287,13 @@ impl Shrinker<'_> {
     }
 
     /// Returns the scenario with one node removed, if the failure persists.
-    fn without_one_node(&mut self, tree: &mut RonValue) -> Option<RonValue> {
+    fn without_one_node(&mut self, tree: &RonValue) -> Option<RonValue> {
+        // A metric depends on the number of nodes.
+        let scenario = self.loader.read(tree).filter(|_| !self.failure.is_metric)?;
         // Try only the nodes with the highest IDs. If none of them can be removed, the others rarely can.
-        let mut all = (0..node_count(tree)?).rev().take(NODES_MAX);
+        let mut all = (0..scenario.nodes).rev().take(NODES_MAX);
         all.find_map(|node| {
-            let smaller_cluster = without_node(tree, node, self.failure)?;
+            let smaller_cluster = without_node(&scenario, node)?;
             self.test_candidate(&smaller_cluster)
         })
     }
@@ -430,40 +435,37 @@ impl Shrinker<'_> {
 
     /// Replaces each random fault time with the time that was sampled, if the failure persists.
     fn pin_fault_times(&mut self, tree: &RonValue) -> Option<RonValue> {
-        let timed = self.replace_trigger_with_time(tree, "between")?;
+        let timed =
+            self.replace_triggers_with_times(tree, |it| matches!(it, TriggerSpec::Between(..)))?;
         self.test_candidate(&timed)
     }
 
-    /// In each fault, replaces the field whose name is `trigger` with the time at which the fault first fired. Returns
-    /// `None` if no fault with that field fired.
-    pub(super) fn replace_trigger_with_time(
+    /// Replaces each trigger that `is_selected` accepts with the time at which its fault first fired. Returns `None` if
+    /// no such fault fired.
+    pub(super) fn replace_triggers_with_times(
         &mut self,
         tree: &RonValue,
-        trigger: &str,
+        is_selected: fn(&TriggerSpec) -> bool,
     ) -> Option<RonValue> {
         let mut scenario = self.loader.read(tree)?;
         scenario.trace = Level::Messages;
         let trace = self.run(&scenario, true)?.trace?;
-        let mut tree = tree.clone();
-        let RonValue::List(faults) = tree.field_mut("faults").map(RonValue::expand_default)? else {
-            return None;
-        };
         let mut changed = false;
-        for (number, fault) in (0..).zip(faults) {
+        let tree = scenario.with_edited_faults(|number, fault| {
             let fires = |kind| matches!(kind, TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Absent(it) if it == number);
             let joins = |kind| kind == TraceEventKind::Join(number);
             // A `Join` fault first records that the node is absent, so prefer the join event.
             let first = |is_match: &dyn Fn(TraceEventKind) -> bool| {
                 trace.events.iter().find(|record| is_match(record.kind))
             };
-            let fired = first(&joins).or_else(|| first(&fires));
-            if let (Some(record), RonValue::Struct(_, fields)) = (fired, fault.expand_default()) {
-                let at = SimDuration::from_nanos(record.at.as_nanos()).to_string();
-                for (name, value) in fields.iter_mut().filter(|(name, _)| *name == trigger) {
-                    (*name, *value, changed) = ("at", RonValue::text(&at), true);
-                }
+            if fault.trigger.as_ref().is_some_and(is_selected)
+                && let Some(record) = first(&joins).or_else(|| first(&fires))
+            {
+                let at = SimDuration::from_nanos(record.at.as_nanos());
+                (fault.trigger, changed) = (Some(TriggerSpec::At(at)), true);
             }
-        }
+            true
+        });
         changed.then_some(tree)
     }
 
@@ -479,22 +481,19 @@ impl Shrinker<'_> {
                 targets.entry(fault).or_default().insert(record.node.0);
             }
         }
-        let mut tree = tree.clone();
-        let RonValue::List(faults) = tree.field_mut("faults").map(RonValue::expand_default)? else {
-            return None;
-        };
         let mut changed = false;
-        for (number, fault) in (0..).zip(faults) {
-            // `Isolate` affects the links to other nodes, so the trace does not identify its targets.
-            let is_isolation = matches!(fault, RonValue::Struct(name, _) if name == "Isolate");
-            let (Some(nodes), Some(node)) = (targets.get(&number), fault.field_mut("node")) else {
-                continue;
-            };
-            if !is_isolation && matches!(node, RonValue::Leaf(text) if text == "All") {
-                let nodes = nodes.iter().map(|node| RonValue::Leaf(node.to_string()));
-                (*node, changed) = (RonValue::List(nodes.collect()), true);
-            }
-        }
+        let tree = scenario.with_edited_faults(|number, fault| {
+            // A partition affects the links to other nodes, so the trace does not identify its targets.
+            let is_partition = fault.kind.traits().is_partition;
+            let mut affected = targets.remove(&number).filter(|_| !is_partition);
+            fault.kind.retain_nodes(&mut |_, nodes| {
+                // Only the first node set contains the targets.
+                if let Some(affected) = affected.take().filter(|_| *nodes == NodeSet::All) {
+                    (*nodes, changed) = (NodeSet::List(affected.into_iter().collect()), true);
+                }
+                true
+            })
+        });
         changed.then(|| self.test_candidate(&tree)).flatten()
     }
 }

@@ -2,10 +2,11 @@
 //! order.
 
 use super::chaos::Chaos;
+use super::generate::{crash, isolate, pause};
 use super::perturbation::Perturbation;
 use super::rng::FaultRng;
-use crate::format::FaultFamily;
-use crate::syntax::resolved::RonValue;
+use crate::format::FaultFamily::{Partitions, Pauses, Restarts};
+use crate::format::{FaultFamily, NodeSet, TriggerEvent, TriggerSpec};
 
 impl Chaos {
     /// Generates a storm: a fault that fires again after every few events of one kind. Most storms also raise message
@@ -13,15 +14,8 @@ impl Chaos {
     ///
     /// Returns `None` if no repeatable fault family is enabled or no event can serve as a trigger.
     pub(super) fn generate_storm(&self, rng: &mut FaultRng) -> Option<Perturbation> {
-        let repeatable = [
-            ("Crash", FaultFamily::Restarts),
-            ("Pause", FaultFamily::Pauses),
-            ("Isolate", FaultFamily::Partitions),
-        ];
-        let faults = repeatable
-            .iter()
-            .filter(|(_, family)| self.families.contains(family));
-        let faults: Vec<&str> = faults.map(|(name, _)| *name).collect();
+        let mut faults = vec![Restarts, Pauses, Partitions];
+        faults.retain(|family| self.families.contains(family));
         if faults.is_empty() || self.marks.len() + self.baseline_kinds.len() == 0 {
             return None;
         }
@@ -35,10 +29,7 @@ impl Chaos {
             self.delay_all(rng, &mut perturbation);
         }
         if self.may_duplicate && self.families.contains(&FaultFamily::Losses) && rng.below(4) == 0 {
-            let chance = format!("0.{}", 1 + rng.below(5));
-            perturbation
-                .network
-                .push(("duplicate", RonValue::Leaf(chance)));
+            perturbation.duplicate = Some(rng.probability());
         }
         if self.families.contains(&FaultFamily::TargetedDelays) && rng.below(6) == 0 {
             self.delay_message(rng, &mut perturbation);
@@ -49,7 +40,7 @@ impl Chaos {
     /// Adds a series of identical faults, triggered at evenly spaced counts of one kind of event.
     fn add_fault_series(
         &self,
-        faults: &[&str],
+        faults: &[FaultFamily],
         rng: &mut FaultRng,
         perturbation: &mut Perturbation,
     ) {
@@ -63,32 +54,37 @@ impl Chaos {
             false => 1 + rng.below(6),
         };
         // A short crash tests the loss of volatile state. A long one tests the absence of the node.
-        let duration = match fault == "Crash" && rng.below(2) == 0 {
+        let duration = match fault == Restarts && rng.below(2) == 0 {
             true => self.latency_bound,
             false => self.random_duration(rng),
         };
         // Isolate either the node that last emitted a mark, such as the leader, or a random node.
-        let target_mark = match fault == "Isolate" && rng.below(2) == 0 {
+        let target_mark = match fault == Partitions && rng.below(2) == 0 {
             true => self.marks.get(rng.index(&self.marks)),
             false => None,
         };
         for repetition in 0..repetitions {
             let count = first + repetition * step;
-            let trigger = match self.marks.get(event) {
-                Some(mark) => format!("Mark(\"{mark}\", {count})"),
-                None => {
-                    let kind = self.baseline_kinds[event - self.marks.len()];
-                    format!("AfterRecv(\"{kind}\", {count})")
-                }
-            };
+            let trigger = TriggerSpec::When(match self.marks.get(event) {
+                Some(mark) => TriggerEvent::Mark {
+                    name: (*mark).to_owned(),
+                    count,
+                },
+                None => TriggerEvent::AfterRecv {
+                    kind: self.baseline_kinds[event - self.marks.len()].to_owned(),
+                    count,
+                },
+            });
             // An event on any node can trigger an isolation. A crash or pause targets the node where the event occurs.
-            let node = match (fault, target_mark) {
-                ("Isolate", Some(mark)) => format!("Marked(\"{mark}\")"),
-                ("Isolate", None) => rng.below(self.nodes.into()).to_string(),
-                _ => "All".to_owned(),
+            let fault = match (fault, target_mark) {
+                (Restarts, _) => crash(NodeSet::All),
+                (Pauses, _) => pause(NodeSet::All),
+                (_, Some(mark)) => isolate(NodeSet::Marked((*mark).to_owned())),
+                (_, None) => isolate(NodeSet::One(rng.node(self.nodes))),
             };
-            let fault = format!("{fault}(node: {node}, when: {trigger}, for: \"{duration}\")");
-            perturbation.faults.push(fault);
+            perturbation
+                .faults
+                .push(fault.starting(trigger).lasting(duration));
         }
     }
 }

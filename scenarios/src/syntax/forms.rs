@@ -113,8 +113,7 @@ impl Fields<'_> {
         form: F,
         doc: &'static str,
     ) -> Option<F::Value> {
-        let when_omitted = Some(WhenOmitted::Unset);
-        self.field(name, Optional { form, when_omitted }, doc)
+        self.field(name, optional(form), doc)
     }
 }
 
@@ -189,6 +188,12 @@ pub struct Optional<F> {
     form: F,
     /// Overrides the inner form's behavior for an omitted field. `None` keeps that behavior.
     when_omitted: Option<WhenOmitted>,
+}
+
+/// Wraps a form so that its field may be omitted.
+pub(crate) const fn optional<F: Form>(form: F) -> Optional<F> {
+    let when_omitted = Some(WhenOmitted::Unset);
+    Optional { form, when_omitted }
 }
 
 impl<F: Form> Form for Optional<F> {

@@ -52,6 +52,17 @@ impl RonValue {
         RonValue::Leaf(out)
     }
 
+    /// Creates `name(1, 2, ..)`.
+    pub(crate) fn tuple(name: &str, items: impl IntoIterator<Item = RonValue>) -> RonValue {
+        RonValue::Tuple(name.to_owned(), items.into_iter().collect())
+    }
+
+    /// Creates a list of quoted strings.
+    pub(crate) fn texts<T: ToString>(items: &[T]) -> RonValue {
+        let text = |item: &T| RonValue::text(&item.to_string());
+        RonValue::List(items.iter().map(text).collect())
+    }
+
     /// Formats the value as a file, with one top-level field per line.
     pub(crate) fn to_file_text(&self) -> String {
         let mut out = String::new();

@@ -173,14 +173,14 @@ Scenario(
 "#;
 
 /// A scenario file and its overrides, ready to be read.
-pub(super) struct Fixture {
+pub(crate) struct Fixture {
     pub(super) sources: Sources,
     pub(super) file: SourceId,
     pub(super) overrides: Overrides,
 }
 
 impl Fixture {
-    pub(super) fn new(text: &str) -> Fixture {
+    pub(crate) fn new(text: &str) -> Fixture {
         Fixture::with_path("test.ron", text)
     }
 
@@ -227,7 +227,7 @@ impl Fixture {
     }
 
     /// Returns the scenario. Panics with the diagnostics if it is invalid.
-    pub(super) fn scenario(&self) -> Scenario {
+    pub(crate) fn scenario(&self) -> Scenario {
         let result = self.read();
         let diagnostics: Vec<_> = result
             .diagnostics

@@ -193,7 +193,7 @@ impl CausalHistory<'_> {
         predicate: impl Fn(&BehaviorSpec) -> bool,
     ) -> bool {
         match self.index.fault_kind(fault) {
-            Some(FaultKind::Byzantine { behaviors, .. }) => behaviors.iter().any(predicate),
+            Some(FaultKind::Byzantine { behavior, .. }) => behavior.iter().any(predicate),
             _ => false,
         }
     }

@@ -9,9 +9,10 @@ use sim_core::trace::{TraceEvent, TraceEventKind};
 
 use super::super::assertions::ExplanationStep;
 use super::super::format_instant;
+use super::super::plan::FaultWording;
 use super::undelivered::UndeliveredMessage;
 use super::{CausalHistory, LISTED_MAX, remote_receiver};
-use crate::format::{BehaviorSpec, Drift, FaultKind, Skew};
+use crate::format::{BehaviorSpec, FaultKind};
 
 impl<'a> CausalHistory<'a> {
     pub(super) fn describe_relevant_faults(
@@ -121,14 +122,10 @@ impl<'a> CausalHistory<'a> {
                     1 => "after sending 1 message".to_owned(),
                     n => format!("after sending {n} messages"),
                 };
-                let description = match self.index.fault_kind(fault) {
-                    Some(FaultKind::FullDisk { .. }) => {
-                        format!("node {node} stopped {sent} because its disk was full")
-                    }
-                    Some(FaultKind::FailingDisk { .. }) => {
-                        format!("node {node} stopped {sent} because its disk failed")
-                    }
-                    _ => format!("node {node} crashed {sent}"),
+                let wording = self.index.fault_kind(fault).map(FaultWording::of);
+                let description = match wording.and_then(|wording| wording.stop_reason) {
+                    Some(reason) => format!("node {node} stopped {sent} because {reason}"),
+                    None => format!("node {node} crashed {sent}"),
                 };
                 let mut steps = vec![self.index.fault_step(event, fault, description)];
                 steps.extend(self.describe_lost_writes(event));
@@ -163,10 +160,8 @@ impl<'a> CausalHistory<'a> {
     /// Describes the loss of acknowledged disk writes in this crash, if there was any.
     fn describe_lost_writes(&self, crash: &TraceEvent) -> Option<ExplanationStep> {
         let loses_writes = |fault: &u32| {
-            matches!(
-                self.index.fault_kind(*fault),
-                Some(FaultKind::LostWrites { .. } | FaultKind::TornWrite { .. })
-            )
+            let kind = self.index.fault_kind(*fault);
+            kind.is_some_and(|kind| kind.traits().loses_writes)
         };
         let first = |fault: &u32| self.index.counts[*fault as usize].first;
         let fault = (0..)
@@ -250,7 +245,7 @@ impl<'a> CausalHistory<'a> {
             let TraceEventKind::Fault(fault) = event.kind else {
                 continue;
             };
-            let Some(FaultKind::Byzantine { behaviors, .. }) = self.index.fault_kind(fault) else {
+            let Some(FaultKind::Byzantine { behavior, .. }) = self.index.fault_kind(fault) else {
                 continue;
             };
             let (count, first, is_reported) = activations
@@ -260,14 +255,14 @@ impl<'a> CausalHistory<'a> {
             let is_network_level = |it: &BehaviorSpec| {
                 matches!(it, BehaviorSpec::Delay { .. } | BehaviorSpec::Forge { .. })
             };
-            let is_activation = *count <= behaviors.len();
+            let is_activation = *count <= behavior.len();
             let deviates =
                 !is_activation && (root == self.root || self.chain_nodes.contains(&event.node));
             // Delays and forged senders are implemented by the network, so these behaviors produce no deviation
             // events.
             let acts_in_network = is_activation
                 && *count == 1
-                && behaviors.iter().any(is_network_level)
+                && behavior.iter().any(is_network_level)
                 && self.index.has_fired(fault)
                 && self.chain_nodes.contains(&event.node);
             if (deviates || acts_in_network) && !*is_reported {
@@ -385,25 +380,8 @@ impl<'a> CausalHistory<'a> {
             if !self.involves(event.node) || !self.index.has_fired(fault) {
                 return None;
             }
-            let node = event.node.0;
-            let description = match self.index.fault_kind(fault)? {
-                FaultKind::Skew { offset, .. } => match offset {
-                    Skew::By(by) => format!("the wall clock of node {node} was skewed by {by}"),
-                    Skew::Within(width) => {
-                        format!("the wall clock of node {node} was skewed by up to {width}")
-                    }
-                },
-                FaultKind::Drift { rate, .. } => match rate {
-                    Drift::Ppm(ppm) => format!("the clocks of node {node} drifted by {ppm} ppm"),
-                    Drift::Within(width) => {
-                        format!("the clocks of node {node} drifted by up to {width} ppm")
-                    }
-                },
-                FaultKind::Step { by, .. } => {
-                    format!("the wall clock of node {node} jumped by {by}")
-                }
-                _ => return None,
-            };
+            let (clocks, change) = FaultWording::of(self.index.fault_kind(fault)?).clock_change?;
+            let description = format!("the {clocks} of node {} {change}", event.node.0);
             Some(self.index.fault_step(event, fault, description))
         });
         steps.take(LISTED_MAX).collect()

@@ -219,17 +219,11 @@ impl<'a> TraceIndex<'a> {
     /// The fault either paused or slowed the receiver, or made a Byzantine sender delay the message.
     fn delaying_fault(&self, send: &TraceEvent, to: NodeId, at: Option<SimTime>) -> Option<u32> {
         let is_delaying = |event: &TraceEvent, fault: u32| match self.fault_kind(fault) {
-            Some(
-                FaultKind::Pause { .. }
-                | FaultKind::Slow { .. }
-                | FaultKind::BrownOut { .. }
-                | FaultKind::SlowDisk { .. },
-            ) => event.node == to,
-            Some(FaultKind::Byzantine { behaviors, .. }) => {
+            Some(FaultKind::Byzantine { behavior, .. }) => {
                 let delays = |it: &BehaviorSpec| matches!(it, BehaviorSpec::Delay { .. });
-                event.node == send.node && behaviors.iter().any(delays)
+                event.node == send.node && behavior.iter().any(delays)
             }
-            _ => false,
+            kind => event.node == to && kind.is_some_and(|kind| kind.traits().delays_receipt),
         };
         let mut active = None;
         for event in &self.trace.events {

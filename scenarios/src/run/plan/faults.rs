@@ -50,14 +50,15 @@ pub(in crate::run) struct PlannedFaults {
 /// change the others.
 pub(in crate::run) fn plan_faults(scenario: &Scenario) -> PlannedFaults {
     let mut all = PlannedFaults::default();
-    for (index, fault) in scenario.faults.iter().enumerate() {
-        FaultPlanner::new(scenario, index).plan(fault, &mut all);
+    for index in 0..scenario.faults.len() {
+        FaultPlanner::new(scenario, index).plan(&mut all);
     }
     all
 }
 
 struct FaultPlanner<'a> {
     scenario: &'a Scenario,
+    fault: &'a FaultSpec,
     number: u32,
     /// The key of this fault's draws: a hash of its text and the number of identical faults before it.
     key: u64,
@@ -70,6 +71,7 @@ impl<'a> FaultPlanner<'a> {
         let duplicates = count_equal(before.map(|other| other.text.as_str()), text);
         FaultPlanner {
             scenario,
+            fault: &scenario.faults[index],
             number: to_u32(index),
             key: draw_key(text, duplicates),
         }
@@ -88,67 +90,161 @@ impl<'a> FaultPlanner<'a> {
         set.resolve(self.scenario.nodes, self.draws(Purpose::Selection, stream))
     }
 
-    fn plan(&self, fault: &FaultSpec, all: &mut PlannedFaults) {
-        if fault.kind.chaos().is_some() {
-            return;
-        }
-        let duration = fault.end;
-        let fault_of = |trigger, action| sim::Fault {
-            number: self.number,
-            trigger,
-            action,
-            duration,
-        };
-        let retarget = |action| match fault.kind.target_mark() {
-            Some(mark) => Action::targeting(mark, action),
-            None => action,
-        };
-        if let Some((partition, flap)) = self.partition(&fault.kind) {
-            let flap = flap.map(|Flap { down, up }| (down, up));
-            let action = retarget(Action::Partition { partition, flap });
-            all.list.push(fault_of(self.trigger(fault, None), action));
-            return;
-        }
-        if fault.kind.target_mark().is_some() {
-            let action = retarget(self.action(NodeId(0), &fault.kind));
-            self.add(fault, self.trigger(fault, None), action, &mut all.list);
-            return;
-        }
-        let nodes = fault
-            .kind
-            .nodes()
-            .expect("every fault except a partition should target nodes");
-        for node in self.resolve(nodes, 0) {
-            if let FaultKind::Churn { .. } = &fault.kind {
-                self.add_churn(node, &fault.kind, &mut all.list);
-                continue;
+    fn plan(&self, all: &mut PlannedFaults) {
+        let (list, nodes) = (&mut all.list, self.scenario.nodes);
+        let bit_set = |set, index| -> NodeBitSet { self.resolve(set, index).into_iter().collect() };
+        match &self.fault.kind {
+            FaultKind::Crash { node, disk } => {
+                let disk_lost = *disk == DiskAfterCrash::Lost;
+                self.add_to_nodes(node, list, |node| Action::Crash { node, disk_lost });
             }
-            let trigger = self.trigger(fault, Some(node));
-            if let FaultKind::Byzantine {
-                behaviors: behavior,
-                ..
-            } = &fault.kind
-            {
-                for (index, behavior) in (1..).zip(behavior) {
-                    let node_behaviors = all.behaviors.entry(node).or_default();
-                    let action = self.byzantine_action(node, index, behavior, node_behaviors);
-                    all.list.push(fault_of(trigger.clone(), action));
+            FaultKind::Leave { node } => self.add_to_nodes(node, list, Action::Leave),
+            FaultKind::Join { node } => self.add_to_nodes(node, list, Action::Join),
+            FaultKind::Churn { node, .. } => {
+                for node in self.resolve(node, 0) {
+                    self.add_churn(node, list);
                 }
-            } else {
-                let action = self.action(node, &fault.kind);
-                self.add(fault, trigger, action, &mut all.list);
             }
+            FaultKind::Pause { node, .. } => self.add_to_nodes(node, list, Action::Pause),
+            FaultKind::Slow { node, processing } => self.add_to_nodes(node, list, |node| {
+                let processing = sampler(processing);
+                Action::Slow { node, processing }
+            }),
+            FaultKind::BrownOut { node, factor } => {
+                #[expect(
+                    clippy::cast_possible_truncation,
+                    clippy::cast_sign_loss,
+                    reason = "the factor is between 1 and 1000"
+                )]
+                let permille = (factor * 1_000.0).round() as u32;
+                self.add_to_nodes(node, list, |node| Action::BrownOut { node, permille });
+            }
+            FaultKind::Omission {
+                node,
+                send,
+                receive,
+            } => {
+                self.add_to_nodes(node, list, |node| Action::Omit {
+                    node,
+                    send: *send,
+                    receive: *receive,
+                });
+            }
+            FaultKind::Byzantine { node, behavior } => {
+                for node in self.resolve(node, 0) {
+                    for (index, behavior) in (1..).zip(behavior) {
+                        let node_behaviors = all.behaviors.entry(node).or_default();
+                        let action = self.byzantine_action(node, index, behavior, node_behaviors);
+                        self.add(self.trigger(Some(node)), action, list);
+                    }
+                }
+            }
+            FaultKind::SlowDisk { node, latency } => {
+                self.add_to_disks(node, list, &DiskFault::Slow(sampler(latency)));
+            }
+            FaultKind::LostWrites { node, count } => {
+                let count = u32::try_from(*count).unwrap_or(u32::MAX);
+                self.add_to_disks(node, list, &DiskFault::LosesWrites(count));
+            }
+            FaultKind::TornWrite { node } => self.add_to_disks(node, list, &DiskFault::TornWrite),
+            FaultKind::FullDisk { node, capacity } => {
+                self.add_to_disks(node, list, &DiskFault::Full(capacity.0));
+            }
+            FaultKind::FailingDisk { node, p } => {
+                self.add_to_disks(node, list, &DiskFault::Fails(*p));
+            }
+            FaultKind::Skew { node, offset } => self.add_to_nodes(node, list, |node| {
+                let offset = match offset {
+                    Skew::By(offset) => offset.as_nanos(),
+                    Skew::Within(width) => self.sample_within(node, width.as_nanos().min(1 << 61)),
+                };
+                Action::ClockSkew { node, offset }
+            }),
+            FaultKind::Drift { node, rate } => self.add_to_nodes(node, list, |node| {
+                let ppm = match rate {
+                    Drift::Ppm(ppm) => i64::from(*ppm),
+                    Drift::Within(width) => self.sample_within(node, u64::from(*width)),
+                };
+                Action::ClockDrift { node, ppm }
+            }),
+            FaultKind::Step { node, by } => {
+                let step = by.as_nanos();
+                self.add_to_nodes(node, list, |node| Action::ClockStep { node, step });
+            }
+            FaultKind::Partition { groups, flap } => {
+                let mut group_by_node = vec![u32::MAX; nodes as usize];
+                for (group, members) in (0_u32..).zip(groups) {
+                    for node in self.resolve(members, u64::from(group)) {
+                        group_by_node[node.index()] = group;
+                    }
+                }
+                self.add_partition(NetworkPartition::Groups(group_by_node), *flap, list);
+            }
+            FaultKind::OneWay { from, to, flap } => {
+                let partition = NetworkPartition::OneWay(bit_set(from, 0), bit_set(to, 1));
+                self.add_partition(partition, *flap, list);
+            }
+            FaultKind::Bridge { node, flap } => {
+                let half = (nodes - 1) / 2;
+                let rank = |other: u32| other - u32::from(other > node.0);
+                let side = |other: u32| match other {
+                    other if other == node.0 => u32::MAX,
+                    other => u32::from(rank(other) >= half),
+                };
+                let partition = NetworkPartition::Groups((0..nodes).map(side).collect());
+                self.add_partition(partition, *flap, list);
+            }
+            FaultKind::MajorityRing { flap } => {
+                let partition = NetworkPartition::MajorityRing((0..nodes).collect());
+                self.add_partition(partition, *flap, list);
+            }
+            FaultKind::Isolate { node, flap } => {
+                self.add_partition(NetworkPartition::Isolated(bit_set(node, 0)), *flap, list);
+            }
+            FaultKind::Chaos { .. } => {}
         }
     }
 
-    /// Adds a fault. A periodic fault is added once per period, until `repeat_until` or the end of the run.
-    fn add(
+    /// Adds an action for each target node.
+    fn add_to_nodes(
         &self,
-        fault: &FaultSpec,
-        trigger: sim::Trigger,
-        action: Action,
+        nodes: &NodeSet,
+        list: &mut Vec<sim::Fault>,
+        action: impl Fn(NodeId) -> Action,
+    ) {
+        if let NodeSet::Marked(mark) = nodes {
+            let action = Action::targeting(mark, action(NodeId(0)));
+            return self.add(self.trigger(None), action, list);
+        }
+        for node in self.resolve(nodes, 0) {
+            self.add(self.trigger(Some(node)), action(node), list);
+        }
+    }
+
+    fn add_to_disks(&self, nodes: &NodeSet, list: &mut Vec<sim::Fault>, kind: &DiskFault) {
+        self.add_to_nodes(nodes, list, |node| Action::Disk {
+            node,
+            kind: kind.clone(),
+        });
+    }
+
+    fn add_partition(
+        &self,
+        partition: NetworkPartition,
+        flap: Option<Flap>,
         list: &mut Vec<sim::Fault>,
     ) {
+        let flap = flap.map(|Flap { down, up }| (down, up));
+        let mut action = Action::Partition { partition, flap };
+        if let Some(mark) = self.fault.kind.target_mark() {
+            action = Action::targeting(&mark, action);
+        }
+        self.add(self.trigger(None), action, list);
+    }
+
+    /// Adds a fault. A periodic fault is added once per period, until `repeat_until` or the end of the run.
+    fn add(&self, trigger: sim::Trigger, action: Action, list: &mut Vec<sim::Fault>) {
+        let fault = self.fault;
         let (Some(interval), sim::Trigger::At(first), FaultDuration::For(length)) =
             (fault.every, &trigger, fault.end)
         else {
@@ -185,15 +281,15 @@ impl<'a> FaultPlanner<'a> {
 
     /// Adds the events in which one node leaves and rejoins under churn. Each node's draws are independent of the other
     /// nodes.
-    fn add_churn(&self, node: NodeId, kind: &FaultKind, list: &mut Vec<sim::Fault>) {
+    fn add_churn(&self, node: NodeId, list: &mut Vec<sim::Fault>) {
         let FaultKind::Churn {
             session_length,
             downtime,
-            crash_probability,
+            crashes,
             from,
             until,
             ..
-        } = kind
+        } = &self.fault.kind
         else {
             return;
         };
@@ -229,7 +325,7 @@ impl<'a> FaultPlanner<'a> {
                 node,
                 disk_lost: false,
             };
-            if draws_now.chance(2, *crash_probability) {
+            if draws_now.chance(2, *crashes) {
                 list.push(fault(at, crash));
             } else {
                 list.push(fault(at, Action::Leave(node)));
@@ -239,11 +335,11 @@ impl<'a> FaultPlanner<'a> {
         }
     }
 
-    fn trigger(&self, fault: &FaultSpec, node: Option<NodeId>) -> sim::Trigger {
+    fn trigger(&self, node: Option<NodeId>) -> sim::Trigger {
         // A partition fires once for all nodes, so its draw is not keyed by a node.
         let stream = node.map_or(u64::MAX, |node| u64::from(node.0));
         let this_node = || node.expect("the parser should reject per-node triggers on partitions");
-        match fault.trigger.clone() {
+        match self.fault.trigger.clone() {
             None => sim::Trigger::Start,
             Some(TriggerSpec::At(at)) => sim::Trigger::At(at),
             Some(TriggerSpec::Between(first, last)) => {
@@ -273,79 +369,17 @@ impl<'a> FaultPlanner<'a> {
         }
     }
 
-    fn action(&self, node: NodeId, kind: &FaultKind) -> Action {
-        let disk = |disk_fault| Action::Disk {
-            node,
-            kind: disk_fault,
-        };
-        let sample_within = |width: u64| {
-            let draws = self.draws(Purpose::Clock, u64::from(node.0));
-            let sampled = draws.below(0, 2 * width + 1);
-            i64::try_from(sampled).unwrap_or(0) - i64::try_from(width).unwrap_or(0)
-        };
-        match kind {
-            FaultKind::Crash { disk, .. } => Action::Crash {
-                node,
-                disk_lost: *disk == DiskAfterCrash::Lost,
-            },
-            FaultKind::Leave { .. } => Action::Leave(node),
-            FaultKind::Join { .. } => Action::Join(node),
-            FaultKind::Pause { .. } => Action::Pause(node),
-            FaultKind::Slow { processing, .. } => Action::Slow {
-                node,
-                processing: sampler(processing),
-            },
-            FaultKind::BrownOut {
-                factor_permille, ..
-            } => Action::BrownOut {
-                node,
-                permille: *factor_permille,
-            },
-            FaultKind::Omission { send, receive, .. } => Action::Omit {
-                node,
-                send: *send,
-                receive: *receive,
-            },
-            FaultKind::SlowDisk { latency, .. } => disk(DiskFault::Slow(sampler(latency))),
-            FaultKind::LostWrites { count, .. } => disk(DiskFault::LosesWrites(
-                u32::try_from(*count).unwrap_or(u32::MAX),
-            )),
-            FaultKind::TornWrite { .. } => disk(DiskFault::TornWrite),
-            FaultKind::FullDisk { capacity, .. } => disk(DiskFault::Full(*capacity)),
-            FaultKind::FailingDisk { p, .. } => disk(DiskFault::Fails(*p)),
-            FaultKind::Skew { offset, .. } => Action::ClockSkew {
-                node,
-                offset: match offset {
-                    Skew::By(offset) => offset.as_nanos(),
-                    Skew::Within(width) => sample_within(width.as_nanos().min(1 << 61)),
-                },
-            },
-            FaultKind::Drift { rate, .. } => Action::ClockDrift {
-                node,
-                ppm: match rate {
-                    Drift::Ppm(ppm) => i64::from(*ppm),
-                    Drift::Within(width) => sample_within(u64::from(*width)),
-                },
-            },
-            FaultKind::Step { by, .. } => Action::ClockStep {
-                node,
-                step: by.as_nanos(),
-            },
-            FaultKind::Byzantine { .. }
-            | FaultKind::Chaos(_)
-            | FaultKind::Churn { .. }
-            | FaultKind::Partition { .. }
-            | FaultKind::OneWay { .. }
-            | FaultKind::Bridge { .. }
-            | FaultKind::MajorityRing { .. }
-            | FaultKind::Isolate { .. } => unreachable!("these fault kinds are planned separately"),
-        }
+    /// Samples a clock error for `node` from `-width..=width`.
+    fn sample_within(&self, node: NodeId, width: u64) -> i64 {
+        let draws = self.draws(Purpose::Clock, u64::from(node.0));
+        let sampled = draws.below(0, 2 * width + 1);
+        i64::try_from(sampled).unwrap_or(0) - i64::try_from(width).unwrap_or(0)
     }
 
     /// Returns the action for one Byzantine behavior.
     ///
     /// The engine implements delays and forged senders. All other behaviors run inside the node, and are appended to
-    /// `this_node`.
+    /// `node_behaviors`.
     fn byzantine_action(
         &self,
         node: NodeId,
@@ -363,7 +397,7 @@ impl<'a> FaultPlanner<'a> {
             BehaviorSpec::Forge { sender } => {
                 return Action::ForgeSender {
                     node,
-                    sender: NodeId(*sender),
+                    sender: *sender,
                 };
             }
             BehaviorSpec::Silent { kinds, to } => byzantine::ByzantineBehavior::Silent {
@@ -395,40 +429,6 @@ impl<'a> FaultPlanner<'a> {
                 .expect("the parser should allow at most 64 behaviors"),
         }
     }
-
-    /// Returns the links to cut and the flapping pattern, if the fault is a partition.
-    fn partition(&self, kind: &FaultKind) -> Option<(NetworkPartition, Option<Flap>)> {
-        let nodes = self.scenario.nodes;
-        let set =
-            |set: &NodeSet, index| -> NodeBitSet { self.resolve(set, index).into_iter().collect() };
-        let partition = match kind {
-            FaultKind::Partition { groups, .. } => {
-                let mut group_by_node = vec![u32::MAX; nodes as usize];
-                for (group, members) in (0_u32..).zip(groups) {
-                    for node in self.resolve(members, u64::from(group)) {
-                        group_by_node[node.index()] = group;
-                    }
-                }
-                NetworkPartition::Groups(group_by_node)
-            }
-            FaultKind::OneWay { from, to, .. } => {
-                NetworkPartition::OneWay(set(from, 0), set(to, 1))
-            }
-            FaultKind::Bridge { node, .. } => {
-                let half = (nodes - 1) / 2;
-                let rank = |other: u32| other - u32::from(other > *node);
-                let side = |other: u32| match other {
-                    other if other == *node => u32::MAX,
-                    other => u32::from(rank(other) >= half),
-                };
-                NetworkPartition::Groups((0..nodes).map(side).collect())
-            }
-            FaultKind::MajorityRing { .. } => NetworkPartition::MajorityRing((0..nodes).collect()),
-            FaultKind::Isolate { node, .. } => NetworkPartition::Isolated(set(node, 0)),
-            _ => return None,
-        };
-        Some((partition, kind.flap()))
-    }
 }
 
 fn sampler(distribution: &Delay) -> Sampler {
@@ -437,68 +437,111 @@ fn sampler(distribution: &Delay) -> Sampler {
         .expect("the parser should have validated the delay distribution")
 }
 
+/// The phrases that reports and explanations use for a kind of fault.
+pub(in crate::run) struct FaultWording {
+    /// The fault and its main parameters: `drift of 100 ppm`.
+    action: String,
+    /// The words before the end time: `healed at`.
+    end: &'static str,
+    /// The end of the fault, as a clause: `the partition healed`.
+    pub(in crate::run) repair: String,
+    /// The reason why the fault stops a node, if it is not a plain crash: `its disk was full`.
+    pub(in crate::run) stop_reason: Option<&'static str>,
+    /// The affected clocks of a node and their change: `wall clock` and `jumped by 5ms`.
+    pub(in crate::run) clock_change: Option<(&'static str, String)>,
+}
+
+impl FaultWording {
+    pub(in crate::run) fn of(kind: &FaultKind) -> FaultWording {
+        let name = kind.display_name();
+        let (mut action, mut end, mut repair) = (name.clone(), "until", None);
+        let (mut stop_reason, mut clock_change) = (None, None);
+        match kind {
+            FaultKind::Crash { .. } => (end, repair) = ("restarted at", Some("the last restart")),
+            FaultKind::Join { .. } => repair = Some("the last node joined"),
+            FaultKind::Churn { from, until, .. } => {
+                if *from > SimDuration::ZERO {
+                    action += &format!(" from {from}");
+                }
+                if let Some(until) = until {
+                    action += &format!(" until {until}");
+                }
+            }
+            FaultKind::Slow { .. } => repair = Some("the node returned to normal speed"),
+            FaultKind::Byzantine { behavior, .. } => {
+                let names: Vec<&str> = behavior.iter().map(BehaviorSpec::name).collect();
+                action += &format!(" ({})", names.join(", "));
+            }
+            FaultKind::SlowDisk { .. } => repair = Some("the disk returned to normal speed"),
+            FaultKind::LostWrites { .. } => repair = Some("the disk fault ended"),
+            FaultKind::FullDisk { .. } => {
+                repair = Some("disk space became available again");
+                stop_reason = Some("its disk was full");
+            }
+            FaultKind::FailingDisk { .. } => {
+                repair = Some("the disk fault ended");
+                stop_reason = Some("its disk failed");
+            }
+            FaultKind::Skew { offset, .. } => {
+                let (size, change) = match offset {
+                    Skew::By(by) => (format!(" of {by}"), by.to_string()),
+                    Skew::Within(width) => (format!(" within {width}"), format!("up to {width}")),
+                };
+                action += &size;
+                clock_change = Some(("wall clock", format!("was skewed by {change}")));
+            }
+            FaultKind::Drift { rate, .. } => {
+                let (size, change) = match rate {
+                    Drift::Ppm(ppm) => (format!("of {ppm}"), ppm.to_string()),
+                    Drift::Within(width) => (format!("within {width}"), format!("up to {width}")),
+                };
+                action += &format!(" {size} ppm");
+                clock_change = Some(("clocks", format!("drifted by {change} ppm")));
+            }
+            FaultKind::Step { by, .. } => {
+                action += &format!(" of {by}");
+                clock_change = Some(("wall clock", format!("jumped by {by}")));
+            }
+            FaultKind::OneWay { .. } => {
+                action = "one-way partition".to_owned();
+                (end, repair) = ("healed at", Some("the partition healed"));
+            }
+            FaultKind::Partition { .. }
+            | FaultKind::Bridge { .. }
+            | FaultKind::MajorityRing { .. }
+            | FaultKind::Isolate { .. } => {
+                (end, repair) = ("healed at", Some("the partition healed"))
+            }
+            FaultKind::Chaos { .. } => action += ", injected only by `stormglass check`",
+            FaultKind::Leave { .. }
+            | FaultKind::Pause { .. }
+            | FaultKind::BrownOut { .. }
+            | FaultKind::Omission { .. }
+            | FaultKind::TornWrite { .. } => {}
+        }
+        FaultWording {
+            action,
+            end,
+            repair: repair.map_or_else(|| format!("the {name} fault ended"), str::to_owned),
+            stop_reason,
+            clock_change,
+        }
+    }
+}
+
 /// Describes the action and timing of a fault: `crash after 2 sends`.
 pub(super) fn describe(fault: &FaultSpec) -> String {
-    let mut text = match fault.kind {
-        FaultKind::OneWay { .. } => "one-way partition".to_owned(),
-        _ => fault.kind.display_name(),
-    };
-    match &fault.kind {
-        FaultKind::Byzantine {
-            behaviors: behavior,
-            ..
-        } => {
-            let names: Vec<&str> = behavior.iter().map(BehaviorSpec::name).collect();
-            text.push_str(&format!(" ({})", names.join(", ")));
-        }
-        FaultKind::Skew { offset, .. } => match offset {
-            Skew::By(offset) => text.push_str(&format!(" of {offset}")),
-            Skew::Within(width) => text.push_str(&format!(" within {width}")),
-        },
-        FaultKind::Drift { rate, .. } => match rate {
-            Drift::Ppm(ppm) => text.push_str(&format!(" of {ppm} ppm")),
-            Drift::Within(width) => text.push_str(&format!(" within {width} ppm")),
-        },
-        FaultKind::Chaos(_) => text.push_str(", injected only by `stormglass check`"),
-        FaultKind::Step { by, .. } => text.push_str(&format!(" of {by}")),
-        FaultKind::Churn { from, until, .. } => {
-            if *from > SimDuration::ZERO {
-                text.push_str(&format!(" from {from}"));
-            }
-            if let Some(until) = until {
-                text.push_str(&format!(" until {until}"));
-            }
-        }
-        _ => (),
-    }
+    let wording = FaultWording::of(&fault.kind);
+    let mut text = wording.action;
     if let Some(mark) = fault.kind.target_mark() {
         text.push_str(&format!(" of the node that last emitted the mark `{mark}`"));
     }
-    match &fault.trigger {
-        None => (),
-        Some(TriggerSpec::At(at)) => text.push_str(&format!(" at {at}")),
-        Some(TriggerSpec::Between(first, last)) => {
-            text.push_str(&format!(" between {first} and {last}"));
-        }
-        Some(TriggerSpec::When(event)) => {
-            text.push(' ');
-            text.push_str(&describe_trigger_event(event));
-        }
+    if let Some(trigger) = &fault.trigger {
+        text.push_str(&format!(" {trigger}"));
     }
     match fault.end {
         FaultDuration::Forever => (),
-        FaultDuration::Until(at) => {
-            let end_phrase = match &fault.kind {
-                FaultKind::Crash { .. } => "restarted at",
-                FaultKind::Partition { .. }
-                | FaultKind::OneWay { .. }
-                | FaultKind::Bridge { .. }
-                | FaultKind::MajorityRing { .. }
-                | FaultKind::Isolate { .. } => "healed at",
-                _ => "until",
-            };
-            text.push_str(&format!(", {end_phrase} {at}"));
-        }
+        FaultDuration::Until(at) => text.push_str(&format!(", {} {at}", wording.end)),
         FaultDuration::For(duration) | FaultDuration::Recurring(duration) => {
             text.push_str(&format!(", for {duration}"))
         }
@@ -510,21 +553,4 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
         }
     }
     text
-}
-
-fn describe_trigger_event(event: &TriggerEvent) -> String {
-    let after_count = |n: u64, noun: &str| {
-        let s = if n == 1 { "" } else { "s" };
-        format!("after {n} {noun}{s}")
-    };
-    match event {
-        TriggerEvent::AfterSends(n) => after_count(*n, "send"),
-        TriggerEvent::AfterReceipts(n) => after_count(*n, "received message"),
-        TriggerEvent::AfterRecv { kind, count } => {
-            after_count(*count, &format!("received {kind} message"))
-        }
-        TriggerEvent::AfterWrites(n) => after_count(*n, "write"),
-        TriggerEvent::AfterEffects(n) => after_count(*n, "effect"),
-        TriggerEvent::Mark { name, count } => after_count(*count, &format!("{name} mark")),
-    }
 }

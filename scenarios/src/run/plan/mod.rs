@@ -18,7 +18,7 @@ use crate::format::{
     RequestInterval, RequestSchedule, Scenario, ScriptedTimer, SourceSpan, StopWhen, Timing,
 };
 
-pub(super) use faults::{PlannedFaults, plan_faults};
+pub(super) use faults::{FaultWording, PlannedFaults, plan_faults};
 pub(super) use network::{LatencyMode, has_uniform_latency};
 pub use partitions::PartitionLayout;
 pub(super) use partitions::partition_layouts;
@@ -191,12 +191,9 @@ pub(super) fn faulty_nodes(scenario: &Scenario, outcome: &SimOutcome) -> BTreeSe
     };
     let down = outcome.crashed_nodes.keys().copied();
     let down = down.filter(|node| !restarts(node));
-    let misbehaving = fired_faults.iter().filter_map(|fault| match fault.action {
-        Action::Byzantine { node, .. }
-        | Action::DelaySends { node, .. }
-        | Action::ForgeSender { node, .. }
-        | Action::Omit { node, .. } => Some(node),
-        _ => None,
+    let misbehaving = fired_faults.iter().filter_map(|fault| {
+        let traits = scenario.faults[fault.number as usize].kind.traits();
+        fault.action.target().filter(|_| traits.makes_node_faulty)
     });
     misbehaving.chain(down).collect()
 }
