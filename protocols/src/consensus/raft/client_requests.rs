@@ -3,9 +3,9 @@
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
-use super::layer::{Raft, Role};
 use super::log::EntryPayload;
 use super::message::{ClientRequest, Message, Timer};
+use super::state::{Raft, Role};
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Handles a request from the layer above.

@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
-use super::layer::{Raft, Role};
 use super::log::EntryPayload;
+use super::state::{Raft, Role};
 use crate::replicated_log::LogIndication;
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {

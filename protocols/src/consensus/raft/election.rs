@@ -9,12 +9,11 @@ use alloc::vec;
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
-use super::layer::{LeaderState, Raft, Role};
 use super::log::{EntryPayload, LogPosition};
 use super::message::{Message, Timer};
 use super::persistent_state::DiskWrite;
 use super::progress::FollowerProgress;
-use super::reads::PendingReads;
+use super::state::{LeaderState, PendingReads, Raft, Role};
 
 /// Starting and winning elections.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {

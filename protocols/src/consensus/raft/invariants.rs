@@ -9,8 +9,8 @@ use alloc::vec::Vec;
 use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
 
-use super::layer::{Raft, Role};
 use super::log::RaftLog;
+use super::state::{Raft, Role};
 
 /// Returns all Raft invariants.
 pub(super) fn invariants<C: Payload, Q: AtLeast<FairLoss>>() -> Vec<Invariant> {

@@ -8,10 +8,10 @@
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
-use super::layer::{Raft, Role};
 use super::log::EntryPayload;
 use super::message::ClientRequest;
 use super::progress::FollowerProgress;
+use super::state::{Raft, Role};
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Adds `node` to the configuration or removes it. Only the leader acts on the request.

@@ -30,7 +30,7 @@
 //!
 //! | Module | Contents | Source |
 //! | --- | --- | --- |
-//! | `layer` | server state and event dispatch | paper, Figure 2 |
+//! | `state`, `layer` | server state and event dispatch | paper, Figure 2 |
 //! | `message`, `log`, `persistent_state` | RPCs, the log, and the state on disk | paper §5 |
 //! | `election` | leader election, `PreVote`, `CheckQuorum` | paper §5.2, §5.4.1; thesis §4.2.3, §6.2, §9.6 |
 //! | `replication`, `progress` | log replication with batching and pipelining | paper §5.3; thesis §10.2 |
@@ -58,13 +58,14 @@ mod reads;
 mod replication;
 mod settings;
 mod snapshot;
+mod state;
 #[cfg(test)]
 mod tests;
 
 pub use bug::Bug;
-pub use layer::Raft;
 pub use log::{EntryPayload, LogEntry, LogPosition, RaftLog, Snapshot};
 pub use message::{AppendResult, ClientRequest, Message, Timer};
 pub use persistent_state::{DiskWrite, PersistentState};
 pub use protocol_spec::RaftSpec;
 pub use settings::{ReadMode, Settings};
+pub use state::Raft;

@@ -8,27 +8,15 @@
 //! another server during that time. The lease lasts for the minimum election timeout, minus a margin for clock drift.
 //! It is measured from the *start* of the last round that a majority acknowledged.
 
-use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
-use super::layer::{Raft, Role};
 use super::message::Timer;
 use super::settings::ReadMode;
+use super::state::{PendingReads, Raft, Role};
 use crate::replicated_log::LogIndication;
-
-/// The reads that are waiting for leadership confirmation, and the state of the leader's lease.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct PendingReads {
-    /// The ID of each pending read, and the heartbeat round that a majority must acknowledge before the read completes.
-    waiting: VecDeque<(u32, u64)>,
-    /// Start times of the rounds that a majority has not acknowledged yet.
-    unconfirmed_rounds: VecDeque<(u64, LocalTime)>,
-    /// Start time of the last round that a majority acknowledged.
-    lease_start: Option<LocalTime>,
-}
 
 impl PendingReads {
     /// Records the start of a heartbeat round.

@@ -6,11 +6,11 @@ use alloc::vec::Vec;
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
-use super::layer::{Raft, Role};
 use super::log::{EntryPayload, LogEntry, LogPosition};
 use super::message::{AppendResult, Message, Timer};
 use super::persistent_state::DiskWrite;
 use super::snapshot::install_snapshot_message;
+use super::state::{Raft, Role};
 
 /// Leader side.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {

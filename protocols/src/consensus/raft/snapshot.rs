@@ -9,10 +9,10 @@ use alloc::vec::Vec;
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
-use super::layer::Raft;
 use super::log::Snapshot;
 use super::message::{AppendResult, Message};
 use super::persistent_state::DiskWrite;
+use super::state::Raft;
 use crate::replicated_log::LogIndication;
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
