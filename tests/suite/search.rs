@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use builtin::builtin_registry;
-use scenarios::format::{Overrides, RegistryEntry, Scenario, Sources, Timing, read};
+use scenarios::format::{FaultKind, Overrides, RegistryEntry, Scenario, Sources, Timing, read};
 use scenarios::run::{RunOptions, run};
 use scenarios::search::{Chaos, Failure, FaultFamily, ScenarioLoader, Search, SearchSeeds, shrink};
 
@@ -254,9 +254,9 @@ fn shrink_first_failure(text: &str) -> Scenario {
 #[test]
 fn shrinking_scripts_timers_without_planted_bug() {
     let minimized = shrink_first_failure(
-        "(name: \"s\", nodes: 3, protocol: Raft, expect: [\"always log_agreement\"], stop: (at: \"4s\", when: Never),
-          workload: [(at: \"1s\", node: 0, do: Append(\"a\")), (at: \"3s\", node: 0, do: Append(\"b\"))],
-          faults: [Crash(node: All, at: \"2s\", for: \"10ms\", disk: Lost)])",
+        r#"(name: "s", seed: 4, nodes: 3, protocol: Raft(check_quorum: false), expect: ["always election_safety"],
+            faults: [Partition(groups: [[0], [1, 2]], at: "2s", for: "1s"), Crash(node: [1, 2], at: "2s", for: "10ms", disk: Lost)],
+            stop: (at: "4s", when: Never))"#,
     );
     assert!(
         matches!(minimized.timing, Timing::Scripted { .. }),
@@ -324,10 +324,9 @@ fn shrinking_names_the_crashing_node() {
     let [crash] = &minimized.faults[..] else {
         panic!("{}", shrunk.text());
     };
-    let targets = crash
-        .kind
-        .nodes()
-        .expect("a crash should have target nodes");
+    let FaultKind::Crash { node: targets, .. } = &crash.kind else {
+        panic!("{}", shrunk.text());
+    };
     assert_eq!(targets, &minimized.workload[0].node, "{}", shrunk.text());
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::*;
 use crate::kernel::prelude::*;
 use crate::kernel::random::Delay;
-use crate::sim::{DiskFault, Sim};
+use crate::sim::{Action, DiskFault, Sim};
 
 /// A protocol that persists each request and then acknowledges it with an indication.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
