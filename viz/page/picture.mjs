@@ -5,7 +5,7 @@ import { chromium } from "playwright-core";
 
 const [page, picture] = process.argv.slice(2);
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium" });
-const tab = await browser.newPage({ viewport: { width: 1320, height: 630 }, deviceScaleFactor: 2 });
+const tab = await browser.newPage({ viewport: { width: 1400, height: 680 }, deviceScaleFactor: 2 });
 await tab.goto(`file://${resolve(page)}`);
 await tab.waitForFunction(() => document.body.dataset.ready !== undefined);
 await tab.screenshot({ path: picture });
