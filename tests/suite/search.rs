@@ -265,6 +265,21 @@ fn shrinking_scripts_timers_without_planted_bug() {
     );
 }
 
+/// With the default latency of 1 ms, correct Maekawa also misses this deadline, but it does not deadlock.
+#[test]
+fn shrinking_does_not_turn_a_deadlock_into_a_missed_deadline() {
+    let minimized = shrink_first_failure(
+        r#"(name: "m", nodes: 3, network: (latency: Fixed("300us")), links: Assumed(Fifo),
+            protocol: Maekawa(hold_time: "50us", bug: OmitsFailed),
+            workload: [(at: "0s", node: 2, do: Enter), (at: "0s", node: 1, do: Enter), (at: "300us", node: 0, do: Enter)],
+            expect: ["eventually eventual_grant within 3ms"])"#,
+    );
+    let text = minimized.resolved_text();
+    let fixed = scenario(&text.replace("bug: OmitsFailed", ""));
+    let failures = Failure::from_run(&run(&fixed, RunOptions::default()));
+    assert_eq!(failures, [], "{text}");
+}
+
 /// Dropping heartbeats would also make a perfect detector suspect a correct node, but only outside its fault model.
 #[test]
 fn shrinking_adds_no_faults_for_fault_free_only_property() {

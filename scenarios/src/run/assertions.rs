@@ -439,7 +439,7 @@ fn check_property(
                         moment.event
                     )
                 }
-                (None, StopReason::Quiescent) => format!(
+                (None, StopReason::Quiescent) if !violation.is_late => format!(
                     "violated: still pending when the system went idle at {} (triggered by event {})",
                     format_instant(outcome.end_time),
                     violation.since.event

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use sim_core::kernel::time::SimDuration;
+
 use super::failure::Failure;
 use crate::format::{FaultFamily, Scenario, Timing};
 use crate::run::Run;
@@ -29,6 +31,23 @@ pub(super) struct Constraints {
     requires_fault_free_run: bool,
     /// The marks of the original run. A new warning mark, such as an expired timeout, indicates a different cause.
     marks: BTreeSet<&'static str>,
+    /// Set if the failure is an obligation that was never met.
+    stall: Option<Stall>,
+}
+
+/// A liveness violation in which an obligation is never met.
+///
+/// A slow network can make a correct protocol miss the same deadline, so a candidate must stall as well.
+struct Stall {
+    property: String,
+    /// The maximum latency of the original network. If the run ends early, a late response looks like a missing one.
+    latency_max: SimDuration,
+}
+
+impl Stall {
+    fn is_reproduced(&self, candidate: &Scenario, run: &Run) -> bool {
+        latency_max(candidate) <= self.latency_max && !is_late(run, &self.property)
+    }
 }
 
 impl Constraints {
@@ -45,6 +64,10 @@ impl Constraints {
             allows_too_many_faulty: run.too_many_faulty.is_some(),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),
+            stall: (failure.is_liveness && !is_late(run, &failure.property)).then(|| Stall {
+                property: failure.property.clone(),
+                latency_max: latency_max(scenario),
+            }),
         }
     }
 
@@ -56,7 +79,26 @@ impl Constraints {
         (self.allows_too_many_faulty || run.too_many_faulty.is_none())
             && (!self.requires_fault_free_run || is_fault_free(run))
             && !run.marks.keys().any(is_new_warning)
+            && self
+                .stall
+                .as_ref()
+                .is_none_or(|stall| stall.is_reproduced(candidate, run))
     }
+}
+
+/// Returns whether `property` was violated by an obligation that was met after its deadline.
+fn is_late(run: &Run, property: &str) -> bool {
+    let results = run
+        .assertions
+        .iter()
+        .filter(|result| result.subject == property);
+    let mut violations = results.filter_map(|result| result.violation.as_ref());
+    violations.any(|violation| violation.is_late)
+}
+
+fn latency_max(scenario: &Scenario) -> SimDuration {
+    let sampler = scenario.network.latency.sampler();
+    sampler.map_or(SimDuration::MAX, |sampler| sampler.max())
 }
 
 fn is_fault_free(run: &Run) -> bool {

@@ -89,7 +89,10 @@ impl ObligationSummary {
                 self.violations += 1;
                 let existing = self.oldest_violation.as_ref();
                 if existing.is_none_or(|existing| since < existing.since) {
-                    self.oldest_violation = Some(Violation::new(since, nodes, message()));
+                    self.oldest_violation = Some(Violation {
+                        is_late: status != ObligationStatus::Violated,
+                        ..Violation::new(since, nodes, message())
+                    });
                 }
             }
         }
@@ -359,7 +362,10 @@ mod tests {
             let result = obligations.finish(&end, "", held.clone(), |key, _, status| {
                 status.describe(key, "nothing")
             });
-            let late = Violation::new(moment(2), &[NodeId(0)], "b too late (at 14ms)".into());
+            let late = Violation {
+                is_late: true,
+                ..Violation::new(moment(2), &[NodeId(0)], "b too late (at 14ms)".into())
+            };
             let expected = if fault_start == 13 {
                 CheckResult::Violated(late)
             } else {

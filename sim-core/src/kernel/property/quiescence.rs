@@ -49,7 +49,14 @@ impl<P: Port> Property<P> for Quiescence {
             Some(idle) if idle <= deadline => {
                 CheckResult::Held(format!("idle at {}", idle.rounded()))
             }
-            Some(idle) => violated(format!("went idle too late (at {})", idle.rounded())),
+            Some(idle) => CheckResult::Violated(Violation {
+                is_late: true,
+                ..Violation::new(
+                    since,
+                    &[],
+                    format!("went idle too late (at {})", idle.rounded()),
+                )
+            }),
             None if end.has_passed(deadline) => violated(format!("still active at {end_time}")),
             None => CheckResult::Pending(format!("still active when the run ended at {end_time}")),
         }

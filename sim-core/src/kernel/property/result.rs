@@ -46,6 +46,8 @@ pub struct Violation {
     pub message: String,
     /// The nodes that violated the property or were affected by the violation.
     pub nodes: Vec<NodeId>,
+    /// Whether the obligation was met after its deadline, rather than never.
+    pub is_late: bool,
 }
 
 impl Violation {
@@ -58,6 +60,7 @@ impl Violation {
             origin: None,
             message,
             nodes: nodes.to_vec(),
+            is_late: false,
         }
     }
 }
