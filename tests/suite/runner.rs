@@ -121,6 +121,39 @@ fn run_buggy(protocol: &str, extra_fields: &str, options: RunOptions) -> Run {
     )
 }
 
+/// The compiler cannot check a default, so the parser reports it.
+#[test]
+fn an_invalid_default_is_a_diagnostic() {
+    #[derive(Clone, Debug, macros::Settings)]
+    struct InvalidDefault {
+        /// A duration whose default has no unit.
+        #[setting(name = "linger", default = 20)]
+        _linger: SimDuration,
+    }
+
+    impl ProtocolSpec for InvalidDefault {
+        const INFO: ProtocolInfo = Panics::INFO;
+        type Port = Multicast<Text, BestEffort>;
+        type Message = Text;
+        type Links = FairLoss;
+
+        fn layers(self, _: NodeId) -> impl Layers<Self> {
+            Buggy(Bug::Panics)
+        }
+    }
+
+    let mut sources = Sources::new();
+    let file = sources.add("s.ron", r#"(name: "s", nodes: 1, protocol: Panics)"#);
+    let registry = Registry::new().with::<InvalidDefault>();
+    let parsed = read(&sources, file, &Overrides::default(), registry.entries());
+    let diagnostics = format!("{:?}", parsed.diagnostics);
+    assert!(parsed.scenario.is_none());
+    assert!(
+        diagnostics.contains("invalid default for `linger`: 20"),
+        "{diagnostics}"
+    );
+}
+
 /// A panic is reported as a protocol failure, with its location and message.
 #[test]
 fn a_panic_is_reported_with_its_event() {

@@ -26,10 +26,13 @@ pub fn describe_protocol(entry: &dyn RegistryEntry, reference: &Reference) -> St
         .iter()
         .map(|mark| format!("  marks      {}: {}\n", mark.name, mark.description))
         .collect();
+    let source = match info.source {
+        "" => String::new(),
+        source => format!("   ({source})"),
+    };
     format!(
-        "{signature}: {}   ({})\n  layers     {}\n  operations {}\n{marks}{}",
+        "{signature}: {}{source}\n  layers     {}\n  operations {}\n{marks}{}",
         info.description,
-        info.source,
         info.layers.join(" over "),
         operations.join(", "),
         reference.format_arguments(&path),

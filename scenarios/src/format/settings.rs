@@ -167,23 +167,28 @@ impl Field<'_, '_> {
         leaf: Leaf<T>,
         parse: impl Fn(&str) -> Option<T>,
     ) -> Value {
-        let name = self.parameter.name;
-        let parse = |text: &str| {
-            let value = parse(text.trim_matches(['"', '[', ']', ' ']));
-            value.unwrap_or_else(|| panic!("the default of `{name}` is invalid: {text}"))
-        };
         let computed = self.parameter.computed_default.map(ToString::to_string);
-        match computed.as_deref().or(self.parameter.default) {
-            None | Some("[]") => self.form(leaf, Value::new),
-            Some(items) if self.parameter.is_list => {
-                let items: Vec<T> = items.split(',').map(parse).collect();
+        let default = computed.as_deref().or(self.parameter.default);
+        let Some(default) = default.filter(|text| *text != "[]") else {
+            return self.form(leaf, Value::new);
+        };
+        let parse = |text: &str| parse(text.trim_matches(['"', '[', ']', ' ']));
+        if self.parameter.is_list {
+            if let Some(items) = default.split(',').map(parse).collect::<Option<Vec<T>>>() {
                 let convert = |items: Vec<T>| {
                     Value::new(items.into_iter().map(Value::new).collect::<Vec<_>>())
                 };
-                self.declare(Box::new(Converted(list(leaf).or(&items), convert)))
+                return self.declare(Box::new(Converted(list(leaf).or(&items), convert)));
             }
-            Some(default) => self.form(leaf.or(parse(default)), Value::new),
+        } else if let Some(default) = parse(default) {
+            return self.form(leaf.or(default), Value::new);
         }
+        let name = self.parameter.name;
+        let title = format!("the protocol declares an invalid default for `{name}`: {default}");
+        let diagnostic = Diagnostic::error(Code::S104, self.fields.opening_span, title);
+        let note = "fix `#[setting(default = ..)]` in the protocol's settings; write the value as in a scenario";
+        self.fields.report(diagnostic.note(note));
+        self.form(leaf, Value::new)
     }
 
     /// Reads a value whose default only the form itself can parse.

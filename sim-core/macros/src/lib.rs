@@ -38,6 +38,7 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 ///
 /// Each field of a struct is a parameter, and the first paragraph of its docstring is the help text. An `Option` may be
 /// omitted, and a `Vec` is a list that is empty by default. Any other parameter without a default is required.
+/// Every parameter needs a docstring. Defaults are parsed when a scenario is read, not by the compiler.
 ///
 /// ```ignore
 /// #[derive(Clone, Debug, Settings)]
