@@ -44,7 +44,7 @@ pub trait Form: Sized {
 
     /// Declares the values that `check --vary-settings` may choose for this field if a scenario does not set it. The
     /// values are written in RON. With each value, the protocol must keep the guarantees that it has with the default,
-    /// except those listed in [`forfeits`](Varied::forfeits).
+    /// except those listed in `forfeits`.
     fn vary(self, values: &'static [&'static str]) -> Varied<Self> {
         let variation = Variation::of(values);
         Varied {
