@@ -5,9 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::common::{
-    PROGRAM, assert_success, library_path, output_of, stormglass, temp_dir, to_text,
-};
+use crate::common::{assert_success, library_path, output_of, stormglass, temp_dir, to_text};
 
 const FILES: [&str; 5] = [
     "runs.jsonl",
@@ -256,7 +254,7 @@ fn list_matches_table_order_and_runs_execute_individually() {
 #[cfg(target_os = "linux")] // appends to the executable, which would break its signature on macOS
 fn different_build_repeats_completed_runs() {
     let (single_process, shards) = (temp_dir(), temp_dir());
-    let this_build = Path::new(PROGRAM);
+    let this_build = Path::new(crate::common::PROGRAM);
     let other_build = single_process.path().join("other");
     // Copy the file in a child process. An executable cannot run while it is open for writing, and a child of a
     // concurrent test could inherit our handle.
