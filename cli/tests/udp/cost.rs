@@ -152,7 +152,7 @@ const AGREEMENT_COSTS: [CostCase; 13] = [
     (
         "QuorumRegister",
         "Assumed(Reliable)",
-        r#"(at: "1ms", node: 1, do: Write("hello")), (at: "1s", node: 2, do: Read)"#,
+        r#"(at: "1ms", node: 1, do: Write("hello")), (at: "1s", node: 0, do: Read)"#,
         |n| 8 * (n - 1),
         4,
     ),
@@ -214,7 +214,9 @@ const AGREEMENT_COSTS: [CostCase; 13] = [
 fn assert_agreement_costs(sizes: &[u64]) {
     let mut runs = Vec::new();
     for (protocol, links, workload, cost, steps) in AGREEMENT_COSTS {
-        for n in sizes {
+        // PBFT's step count assumes 3f + 1 replicas with f >= 1.
+        let min_size = if protocol.starts_with("Pbft") { 4 } else { 2 };
+        for n in sizes.iter().filter(|n| **n >= min_size) {
             let text = format!(
                 "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), protocol: {protocol}, \
                  links: {links}, workload: [{workload}], expect: [\"steps > 0\"], stop: (at: \"20s\"))"

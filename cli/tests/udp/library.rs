@@ -178,17 +178,16 @@ fn run_with_retries(
 
 fn assert_all_pass(runs: &[Vec<&str>], new_workspace: fn() -> TestWorkspace) {
     let failed = parallel_map(runs, |args| run_with_retries(args, new_workspace).err());
-    let failed: Vec<_> = runs.iter().zip(failed).collect();
-    for (args, output) in failed {
-        if let Some(CommandOutput {
+    let reports = runs.iter().zip(failed).filter_map(|(args, output)| {
+        let CommandOutput {
             code,
             stdout,
             stderr,
-        }) = output
-        {
-            panic!("{args:?} ended with {code:?}\n{stdout}\n{stderr}");
-        }
-    }
+        } = output?;
+        Some(format!("{args:?} ended with {code:?}\n{stdout}\n{stderr}"))
+    });
+    let reports: Vec<String> = reports.collect();
+    assert!(reports.is_empty(), "{}", reports.join("\n"));
 }
 
 /// Every built-in protocol must be tested over UDP.
@@ -227,8 +226,30 @@ fn every_protocol_passes_with_one_process_per_node() {
     assert_all_pass(&runs, TestWorkspace::new);
 }
 
-/// Runs the whole library, including variants. Skips scenarios that only a simulator can pass: bounds without slack
-/// (`delivered-after-gst`, deadlines) and clusters too large for one event loop (`eager-thousand-nodes`).
+/// The library scenarios that only a simulator can pass.
+const ONLY_SIMULATED: &[&str] = &[
+    // These clusters are too large for one event loop.
+    "eager-thousand-nodes",
+    "million",
+    // These assert bounds without slack, but a real timer always fires slightly late.
+    "chain",
+    "deadline",
+    "failure-models",
+    "latency",
+    "partial-synchrony",
+    "retry-storm",
+    "roads",
+    // These assert latencies that depend on the speed of the host's disk and processor.
+    "full-queue",
+    "random-graph-connectivity",
+    // These expect the outcome of one exact schedule.
+    "acceptor-amnesia",
+    "log-consistency-check",
+    "minimal-counterexamples",
+    "residue",
+];
+
+/// Runs the rest of the library, including variants.
 #[test]
 #[ignore = "slow: runs the whole library in real time; part of the release suite"]
 fn scenario_library_passes_over_udp() {
@@ -241,15 +262,8 @@ fn scenario_library_passes_over_udp() {
             .join(relative)
             .display()
             .to_string();
-        let only_simulated = [
-            "eager-thousand-nodes",
-            "partial-synchrony",
-            "deadline",
-            "chain",
-            "retry-storm",
-        ];
         let has_name = |name: &&str| file.ends_with(&format!("/{name}.ron"));
-        if !only_simulated.iter().any(has_name) {
+        if !ONLY_SIMULATED.iter().any(has_name) {
             runs.push(vec![file]);
         }
     }
