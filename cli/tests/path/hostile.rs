@@ -483,12 +483,11 @@ fn hostile_datagrams_cause_no_delivery_response_or_memory_growth() {
     drop(reserved);
     let mut nodes = [start(0), start(1)];
 
-    // Wait until both nodes are listening, because they would not count datagrams that were sent earlier.
+    // Wait until both nodes have sent a datagram, which shows that their sockets are bound. They would not count
+    // datagrams that were sent earlier.
     let start_time = Instant::now();
-    while nodes
-        .iter()
-        .any(|node| !node.log().contains(" at 127.77.0.1:"))
-    {
+    let has_datagram = |socket: &UdpSocket| socket.peek_from(&mut [0]).is_ok();
+    while !attacker.path_sockets.iter().all(has_datagram) {
         assert!(start_time.elapsed() < TIMEOUT, "{}", nodes[0].log());
         attacker.pause();
     }
