@@ -158,7 +158,7 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
     assert_success(&mut third);
     let missing = merge(&["--missing"]);
     assert_eq!(missing.status.code(), Some(3));
-    let list = merged.path().join("todo");
+    let list = merged.path().join("missing-runs");
     fs::write(&list, &missing.stdout).expect("writing the file should succeed");
     let listed_count = String::from_utf8_lossy(&missing.stdout).lines().count();
     assert_eq!(
