@@ -10,6 +10,9 @@
 //!
 //! The default feature `builtin` provides `builtin_registry` and the `protocols` module. The standard ports and their
 //! properties are in [`spec`], which is always available.
+//!
+//! To test code that was not written for Stormglass, host it with [`adapter`] and search it with [`testing::Check`]. The
+//! optional feature `determinism` provides the module of that name, which virtualizes entropy and clocks.
 
 #![forbid(unsafe_code)]
 
@@ -27,6 +30,7 @@ mod plan;
 mod runner;
 mod saved;
 mod shell;
+pub mod testing;
 
 use std::fmt;
 use std::thread;
@@ -37,13 +41,14 @@ use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
 
 pub use viz::export;
-pub use {scenarios, serde, sim_core, spec};
+pub use {adapter, scenarios, serde, sim_core, spec};
 
 #[doc(hidden)]
 pub use derive_more;
+#[cfg(feature = "determinism")]
+pub use determinism;
 pub use macros::stormglass_payload as payload;
 pub use scenarios::registry::Registry;
-pub use scenarios::testing;
 #[cfg(feature = "builtin")]
 pub use {builtin::builtin_registry, protocols};
 
@@ -60,7 +65,7 @@ pub mod prelude {
     pub use scenarios::registry::Registry;
     pub use serde::{Deserialize, Serialize};
     pub use sim_core::kernel::prelude::*;
-    pub use sim_core::kernel::settings::Settings;
+    pub use sim_core::kernel::settings::{Settings, Variation};
     pub use sim_core::kernel::text::Text;
     #[doc(hidden)]
     // The code that `#[display(..)]` and `#[derive(Settings)]` generate needs these names in scope.
@@ -71,6 +76,7 @@ pub mod prelude {
 pub mod property {
     pub use sim_core::kernel::histogram::Histogram;
     pub use sim_core::kernel::invariant::{Invariant, NodeView};
+    pub use sim_core::kernel::overlay::Overlay;
     pub use sim_core::kernel::property::{
         Adapted, CheckResult, Checker, Context, Disruptions, Exempt, FailurePattern, Ignored,
         MeasuredValue, Measurement, Metric, Moment, Obligation, ObligationStatus,

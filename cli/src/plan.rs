@@ -161,6 +161,15 @@ pub fn plan_runs(
                     program_name()
                 ));
     }
+    let mut interposers = planned
+        .iter()
+        .flat_map(|it| it.scenario.protocol.interposer());
+    if interposers.any(|interposer| !interposer.is_supported()) {
+        out.eprintln(
+            "warning: entropy and clocks can be virtualized only on Linux with dynamically linked glibc; if the \
+                protocol uses them, its runs will be reported as nondeterministic",
+        );
+    }
     Ok((sources, planned))
 }
 

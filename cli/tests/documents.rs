@@ -116,7 +116,7 @@ fn anchor(heading: &str) -> String {
 /// Detects broken links after a file or heading is renamed.
 #[test]
 fn links_resolve_to_files_and_headings() {
-    let directories = ["", "tests/bench", "docs", "cli/tests/commands"];
+    let directories = ["", "examples", "tests/bench", "docs", "cli/tests/commands"];
     let mut broken_links = Vec::new();
     for page in directories.into_iter().flat_map(list_pages) {
         for rest in text_without_code(&page).split("](").skip(1) {

@@ -1,6 +1,9 @@
-//! Protocol-independent marks, emitted by links, routing and Byzantine nodes.
+//! Protocol-independent marks, emitted by links, routing, Byzantine nodes and file storage.
 
 use crate::format::MarkInfo;
+
+/// The mark of a restart at which writes that were not synced turn out to be lost or torn.
+pub(crate) const UNSYNCED_WRITES_LOST: &str = "unsynced_writes_lost";
 
 /// The marks that can occur with any protocol.
 pub const COMMON: &[MarkInfo] = &[
@@ -76,6 +79,10 @@ pub const COMMON: &[MarkInfo] = &[
     mark(
         "byzantine_flooded",
         "a Byzantine node sent excess copies of a message",
+    ),
+    mark(
+        UNSYNCED_WRITES_LOST,
+        "a crash lost or tore file writes that were not synced",
     ),
 ];
 

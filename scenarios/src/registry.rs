@@ -4,6 +4,7 @@ use std::marker::PhantomData;
 
 use serde::Deserialize;
 use sim_core::kernel::id::NodeId;
+use sim_core::kernel::interposer::Interposer;
 use sim_core::kernel::invariant::Invariant;
 use sim_core::kernel::message_kinds::message_kinds;
 use sim_core::kernel::port::Req;
@@ -310,6 +311,17 @@ impl<R: RunnableSpec> ConfiguredProtocol for ConfiguredSpec<R> {
 
     fn has_documented_cost(&self, node: NodeId) -> bool {
         self.spec.has_documented_cost(node)
+    }
+
+    fn is_opaque(&self) -> bool {
+        fn is_opaque<R, P: Protocol>(_: fn(R, NodeId) -> P) -> bool {
+            P::IS_OPAQUE
+        }
+        is_opaque(R::layers)
+    }
+
+    fn interposer(&self) -> Option<&'static dyn Interposer> {
+        R::INTERPOSER
     }
 
     fn marks(&self) -> Vec<&'static str> {

@@ -145,7 +145,7 @@ impl<R: Read> Read for ProbedReader<R> {
 }
 
 /// Records `events` events, each with a distinct string, and returns the writer.
-fn write_trace(events: u64, out: impl Write) -> impl Write {
+fn write_trace(events: u64, out: impl Write + Send) -> impl Write {
     let header = TraceHeader {
         model_version: 1,
         name: "long".to_owned(),

@@ -62,8 +62,12 @@ fn crates_depend_only_on_lower_layers() {
         "viz",
         "udp",
         "cluster",
+        "adapter",
+        "determinism",
     ];
-    let allowed: [(&str, &[&str]); 10] = [
+    let allowed: [(&str, &[&str]); 12] = [
+        ("adapter", &["sim-core"]),
+        ("adapter/determinism", &["sim-core"]),
         ("sim-core", &[]),
         ("protocols/spec", &["sim-core"]),
         ("protocols", &["sim-core", "spec"]),
@@ -85,6 +89,8 @@ fn crates_depend_only_on_lower_layers() {
                 "viz",
                 "udp",
                 "cluster",
+                "adapter",
+                "determinism",
             ],
         ),
     ];
@@ -179,6 +185,7 @@ fn only_the_cli_prints() {
     let patterns = ["println!", "print!(", "std::env", "stdout()"];
     for directory in [
         "sim-core/src",
+        "adapter/src",
         "protocols/src",
         "protocols/spec/src",
         "scenarios/src",
@@ -210,6 +217,7 @@ fn only_the_cli_prints() {
 fn only_real_network_code_uses_sockets() {
     for directory in [
         "sim-core/src",
+        "adapter/src",
         "protocols/src",
         "protocols/spec/src",
         "scenarios/src",

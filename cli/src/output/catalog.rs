@@ -30,10 +30,13 @@ pub fn describe_protocol(entry: &dyn RegistryEntry, reference: &Reference) -> St
         "" => String::new(),
         source => format!("   ({source})"),
     };
+    let layers = match info.layers {
+        [] => String::new(),
+        layers => format!("  layers     {}\n", layers.join(" over ")),
+    };
     format!(
-        "{signature}: {}{source}\n  layers     {}\n  operations {}\n{marks}{}",
+        "{signature}: {}{source}\n{layers}  operations {}\n{marks}{}",
         info.description,
-        info.layers.join(" over "),
         operations.join(", "),
         reference.format_arguments(&path),
     )

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::process::exit;
+use std::sync::{Mutex, PoisonError};
 
 use sim_core::kernel::text::is_printable;
 
@@ -29,6 +30,8 @@ pub struct Console {
     color_errors: bool,
     quiet: bool,
     exits_on_closed_pipe: bool,
+    /// The buffer that replaces both streams in a test.
+    capture: Option<&'static Mutex<String>>,
 }
 
 impl Console {
@@ -47,7 +50,32 @@ impl Console {
             color_errors: use_color(io::stderr().is_terminal()),
             quiet,
             exits_on_closed_pipe: false,
+            capture: None,
         }
+    }
+
+    /// Returns a console that appends all output to `buffer`.
+    pub const fn capturing(buffer: &'static Mutex<String>) -> Console {
+        Console {
+            color: false,
+            color_errors: false,
+            quiet: false,
+            exits_on_closed_pipe: false,
+            capture: Some(buffer),
+        }
+    }
+
+    /// Returns whether the output goes to a test. A test has no command line, so reports suggest no commands.
+    pub const fn is_captured(self) -> bool {
+        self.capture.is_some()
+    }
+
+    /// Appends `text` to the buffer, if there is one. Returns whether there is.
+    fn try_capture(self, text: &str) -> bool {
+        let buffer = self
+            .capture
+            .map(|buffer| buffer.lock().unwrap_or_else(PoisonError::into_inner));
+        buffer.map(|mut buffer| buffer.push_str(text)).is_some()
     }
 
     /// Returns a copy that exits with code 0 when standard output is a closed pipe. Use it only for commands whose exit
@@ -93,7 +121,10 @@ impl Console {
 
     /// Writes to standard output. A closed pipe is ignored, and any other error exits with code 74.
     pub fn print(self, text: impl Display) {
-        self.write_bytes(escape_control_characters(text.to_string(), self.color).as_bytes());
+        let text = escape_control_characters(text.to_string(), self.color);
+        if !self.try_capture(&text) {
+            self.write_bytes(text.as_bytes());
+        }
     }
 
     /// Writes binary data to standard output.
@@ -121,17 +152,16 @@ impl Console {
 
     /// Writes a line to standard error.
     pub fn eprintln(self, text: impl Display) {
-        // If standard error is closed, there is nowhere to report the failure.
-        let _ = writeln!(
-            io::stderr().lock(),
-            "{}",
-            escape_control_characters(text.to_string(), self.color_errors)
-        );
+        let line = escape_control_characters(format!("{text}\n"), self.color_errors);
+        if !self.try_capture(&line) {
+            // If standard error is closed, there is nowhere to report the failure.
+            let _ = io::stderr().lock().write_all(line.as_bytes());
+        }
     }
 
-    /// Returns whether `--quiet` is set.
+    /// Returns whether progress is hidden, because `--quiet` is set or the output is captured.
     pub const fn is_quiet(self) -> bool {
-        self.quiet
+        self.quiet || self.is_captured()
     }
 
     /// Writes a note that `--quiet` silences.

@@ -38,6 +38,7 @@ pub struct RunReport<'a> {
 }
 
 /// The name of a run in suggested commands.
+#[derive(Default)]
 pub struct RunName {
     /// `latest`, or the run directory.
     pub name: String,
@@ -66,7 +67,8 @@ pub fn format_params(scenario: &Scenario) -> String {
 
 /// The hint that follows a report of nondeterminism.
 pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread_rng()` (use `fx.pick`), iterating over a `HashMap` or `HashSet` \
-    (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads";
+    (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads; in a hosted library, `ProtocolSpec::INTERPOSER` \
+    makes the first three deterministic (see docs/existing-code.md)";
 
 impl RunReport<'_> {
     /// Renders the report. `name_width` is set if several runs are reported. A passing run is then summarized in one
@@ -458,7 +460,7 @@ impl RunReport<'_> {
             "\n{}{detail}   fingerprint {fingerprint}",
             out.style(style, verdict_label)
         )?;
-        if run.verdict != Verdict::Pass {
+        if run.verdict != Verdict::Pass && !out.is_captured() {
             writeln!(text, "reproduce  {}", self.reproduce_command)?;
             let first_violation = run
                 .assertions

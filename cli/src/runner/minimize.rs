@@ -1,8 +1,10 @@
 //! Shrinks failures, and saves and runs the minimized scenarios.
 
 use std::fs;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
+use std::time::{Duration, Instant};
 
 use scenarios::format::Scenario;
 use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, shrink_to_smallest};
@@ -16,11 +18,14 @@ use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::plan::PlannedRun;
-use crate::runner::{RunnerArgs, run_all};
+use crate::runner::{RunnerArgs, run_all, run_without_saving};
 use crate::shell::{program_name, shell_quote};
 
 /// Maximum number of runs per minimization.
 const MAX_SHRINK_RUNS: u64 = 10_000;
+
+/// Maximum duration of a minimization in a test, which is usually an unoptimized build.
+const TEST_SHRINK_TIME: Duration = Duration::from_secs(30);
 
 /// Shrinks each scenario and returns the smallest result. After Ctrl-C it returns the best result so far.
 pub fn minimize(
@@ -37,9 +42,13 @@ pub fn minimize(
         }
     };
     with_progress(&|progress| progress.set_message(message));
+    let start_time = Instant::now();
     let minimized = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
         with_progress(&Progress::increment);
-        interrupt::poll()
+        match out.is_captured() && start_time.elapsed() > TEST_SHRINK_TIME {
+            true => ControlFlow::Break(()),
+            false => interrupt::poll(),
+        }
     });
     with_progress(&|progress| progress.finish());
     minimized
@@ -93,7 +102,10 @@ pub fn save_and_run(
             program_name(),
             shell_quote(&path_text)
         ));
-        let run_exit = run_all(out, args, &OverrideArgs::default(), &sources, &[planned]);
+        let run_exit = match out.is_captured() {
+            true => run_without_saving(out, &sources, &planned.scenario),
+            false => run_all(out, args, &OverrideArgs::default(), &sources, &[planned]),
+        };
         // A minimized scenario is expected to fail, so only I/O errors and nondeterminism affect the exit status.
         if matches!(run_exit, Exit::Io | Exit::Nondeterminism) {
             exit = run_exit;
@@ -102,6 +114,20 @@ pub fn save_and_run(
     write_result.map_err(Error::io)?;
     out.print(format_args!("minimized  {path_text}\n"));
     Ok(exit)
+}
+
+/// Prints a minimized scenario and its report, without saving either.
+pub fn print_and_run(
+    out: Console,
+    loader: ScenarioLoader<'_>,
+    minimized: &MinimizedScenario,
+) -> Exit {
+    let (mut sources, text) = (loader.sources.clone(), minimized.text());
+    out.print(format_args!("{text}\n"));
+    let planned = PlannedRun::from_text(&mut sources, loader.path, text, loader.registry);
+    planned.map_or(Exit::Success, |planned| {
+        run_without_saving(out, &sources, &planned.scenario)
+    })
 }
 
 /// Converts an assertion to a file name, such as `p99-commit-latency-200ms`.

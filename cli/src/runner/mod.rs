@@ -266,6 +266,24 @@ pub fn run_all(
     worst_exit
 }
 
+/// Runs a scenario and prints its report, without writing a run directory.
+pub fn run_without_saving(out: Console, sources: &Sources, scenario: &Scenario) -> Exit {
+    let run = scenarios::run::run(scenario, RunOptions::default());
+    let report = run_report::RunReport {
+        sources,
+        scenario,
+        run: &run,
+        has_trace: false,
+        reproduce_command: "",
+        run_name: &RunName::default(),
+        ran_twice: false,
+        wall_time: None,
+        time_label: "virtual time",
+    };
+    out.print(report.render(out, None));
+    run.verdict.into()
+}
+
 /// Runs a scenario and streams its trace to a file. With `--check-determinism`, the trace stays in memory for comparison. An I/O
 /// error does not abort the run; the caller reports it afterward.
 fn run_with_trace(

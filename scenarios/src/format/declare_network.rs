@@ -362,7 +362,7 @@ options! {
     /// Timers fire only at the scripted times
     "Scripted(timers: [\"0 election at 150ms\"])" => |f| Timing::Scripted {
         timers: f.field("timers", list(scripted_timer()), "Complete list of timer expirations, each with a node, a timer name (or its first word) and a time. A \
-            timer never fires before its deadline."),
+            timer never fires before its deadline. Periodic ticks are not listed and always fire."),
     },
 }
 

@@ -6,6 +6,7 @@ use crate::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
 use crate::syntax::fields::Fields;
 use crate::syntax::variation::Variation;
 use sim_core::kernel::id::NodeId;
+use sim_core::kernel::interposer::Interposer;
 use sim_core::kernel::property::{self, Metric, RunEnd, Windowing};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
@@ -201,6 +202,14 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     /// [`ProtocolInfo::messages`].
     fn has_documented_cost(&self, _node: NodeId) -> bool {
         true
+    }
+    /// Returns whether the state of a node is opaque, so that its size is unknown.
+    fn is_opaque(&self) -> bool {
+        false
+    }
+    /// Returns the replacement for the operating system's entropy and clocks, if the protocol has one.
+    fn interposer(&self) -> Option<&'static dyn Interposer> {
+        None
     }
     /// Returns the names of the marks that the protocol can emit.
     fn marks(&self) -> Vec<&'static str>;

@@ -6,10 +6,8 @@ use sim_core::kernel::property;
 use sim_core::sim::SimOutcome;
 
 use super::assertions::{AssertionResult, ExplanationStep};
-use super::cluster::{build_cluster, keys_from_seed};
 use super::plan::LatencyMode;
-use super::simulate::simulate;
-use super::time_series::MetricSampler;
+use super::simulate::rerun;
 use crate::format::Scenario;
 
 /// Maximum number of events that the reruns for one explanation may simulate in total.
@@ -38,12 +36,6 @@ pub(super) fn clear_unrelated_faults(
         return;
     }
     let recurs_without = |faults: &BTreeSet<u32>| {
-        let mut experiment = build_cluster(
-            scenario,
-            LatencyMode::Configured,
-            keys_from_seed(scenario.seed),
-        );
-        let setup = &mut experiment.setup;
         // Disable `faults`, and also the faults that never fired in the original run. If those stayed enabled, one of
         // them could fire in the rerun and cause the same violation.
         let fired = |fault: u32| {
@@ -52,13 +44,13 @@ pub(super) fn clear_unrelated_faults(
                 .get(fault as usize)
                 .is_none_or(|it| it.fired > 0)
         };
-        setup
-            .faults
-            .retain(|fault| fired(fault.number) && !faults.contains(&fault.number));
-        setup.limits.max_events = setup.limits.max_events.min(2 * outcome.events + 1_000);
-        let mut engine = scenario.protocol.build_engine(experiment);
-        let repeated = simulate(&mut engine, scenario, None, None, MetricSampler::default());
-        let mut verdicts = outcome.verdicts.iter().zip(&repeated.outcome.verdicts);
+        let repeated = rerun(scenario, None, LatencyMode::Configured, |setup| {
+            setup
+                .faults
+                .retain(|fault| fired(fault.number) && !faults.contains(&fault.number));
+            setup.limits.max_events = setup.limits.max_events.min(2 * outcome.events + 1_000);
+        });
+        let mut verdicts = outcome.verdicts.iter().zip(&repeated.verdicts);
         verdicts.any(
             |(original, repeated)| match (&original.result, &repeated.result) {
                 (

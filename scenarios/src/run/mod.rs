@@ -25,7 +25,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{Moment, RunEnd};
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{
-    AnyEngine, CurrentActivity, InstanceConfig, MarkCount, SimOutcome, StopReason,
+    AnyEngine, CurrentActivity, InstanceConfig, MarkCount, Setup, SimOutcome, StopReason,
 };
 use sim_core::trace::{Trace, TraceEvent, TraceSink, text};
 
@@ -36,14 +36,14 @@ use crate::metrics::Metrics;
 pub use crate::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
 pub use assertions::{AssertionResult, AssertionStatus, ExplanationStep};
 pub use cluster::keys_from_seed;
-use cluster::{RecordingOptions, RecordingTarget, build_cluster, enable_recording};
+use cluster::{RecordingOptions, build_cluster, enable_recording};
 pub use distributed::{PartRun, merge_parts};
 use plan::LatencyMode;
 pub use plan::PartitionLayout;
 pub use playback::{Playback, StateChange, StatusChange, playback};
 pub use replications::Replications;
-pub use simulate::{ProtocolPanic, record_panic_location};
-use simulate::{SimulationResult, build_engine, simulate};
+pub use simulate::{ProtocolPanic, is_simulating, record_panic_location};
+use simulate::{SimulationResult, build_engine, isolated, rerun, simulate};
 use time_series::MetricSampler;
 pub use time_series::TimeSeries;
 
@@ -224,30 +224,29 @@ pub fn real_time_engine(
 /// If the protocol panics.
 #[must_use]
 pub fn record_history(scenario: &Scenario) -> (Vec<RecordedObservation>, RunEnd) {
-    let history = SharedHistory::default();
-    let experiment = Experiment {
-        history: Some(history.clone()),
-        ..build_cluster(
-            scenario,
-            LatencyMode::Configured,
-            keys_from_seed(scenario.seed),
+    isolated(scenario, || {
+        let history = SharedHistory::default();
+        let experiment = Experiment {
+            history: Some(history.clone()),
+            ..build_cluster(
+                scenario,
+                LatencyMode::Configured,
+                keys_from_seed(scenario.seed),
+            )
+        };
+        let end = experiment.recorded_end.clone();
+        scenario.protocol.build_engine(experiment).run();
+        (
+            history.take(),
+            end.take().expect("the run should have ended"),
         )
-    };
-    let end = experiment.recorded_end.clone();
-    scenario.protocol.build_engine(experiment).run();
-    (
-        history.take(),
-        end.take().expect("the run should have ended"),
-    )
+    })
 }
 
 fn run_with(scenario: &Scenario, options: RunOptions, sink: Option<&mut dyn TraceSink>) -> Run {
-    run_on(
-        build_engine(scenario, LatencyMode::Configured),
-        scenario,
-        options,
-        sink,
-    )
+    isolated(scenario, || {
+        run_on(build_engine(scenario), scenario, options, sink)
+    })
 }
 
 /// Runs the scenario on `engine`. If `engine` is passed by value, it is dropped before any rerun, which frees its
@@ -472,7 +471,14 @@ fn explain(
         true => u64::MAX,
         false => budget / 2,
     };
-    let repeated = rerun_prefix(scenario, budget);
+    let truncate =
+        |setup: &mut Setup| setup.limits.max_events = setup.limits.max_events.min(budget);
+    let repeated = rerun(
+        scenario,
+        Some(FULL_RECORDING),
+        LatencyMode::Configured,
+        truncate,
+    );
     if outcome.events < budget && repeated.fingerprint != outcome.fingerprint {
         return Err(describe_divergence(outcome, &repeated, false));
     }
@@ -506,27 +512,6 @@ fn event_budget(scenario: &Scenario, outcome: &SimOutcome) -> u64 {
     (free / BYTES_PER_EVENT).min(RECORDED_FULL_MAX as u64)
 }
 
-/// Repeats the first `events` events of the run with a full trace.
-fn rerun_prefix(scenario: &Scenario, events: u64) -> SimOutcome {
-    let mut experiment = build_cluster(
-        scenario,
-        LatencyMode::Configured,
-        keys_from_seed(scenario.seed),
-    );
-    let limits = &mut experiment.setup.limits;
-    limits.max_events = limits.max_events.min(events);
-    let mut engine = scenario.protocol.build_engine(experiment);
-    let recording = Some((FULL_RECORDING, None));
-    simulate(
-        &mut engine,
-        scenario,
-        recording,
-        None,
-        MetricSampler::default(),
-    )
-    .outcome
-}
-
 /// Returns the number of communication steps: the time of the last delivery if every message takes one time unit.
 ///
 /// If all latencies are equal, the original run provides the number. If they differ, a second run with unit latency is
@@ -547,25 +532,8 @@ fn communication_steps(
     {
         return None;
     }
-    let unit = rerun(scenario, None, LatencyMode::Unit);
+    let unit = rerun(scenario, None, LatencyMode::Unit, |_| ());
     (unit.stop_reason != StopReason::Panicked).then_some(unit.counters.depth)
-}
-
-/// Repeats the run without taking metric snapshots.
-fn rerun(
-    scenario: &Scenario,
-    recording: Option<RecordingTarget<'_>>,
-    latency: LatencyMode,
-) -> SimOutcome {
-    let mut engine = build_engine(scenario, latency);
-    simulate(
-        &mut engine,
-        scenario,
-        recording,
-        None,
-        MetricSampler::default(),
-    )
-    .outcome
 }
 
 /// Repeats the run and returns the first divergence, if any.
@@ -574,8 +542,7 @@ fn find_divergence(
     level: Option<RecordingOptions>,
     first: &SimOutcome,
 ) -> Option<RunDivergence> {
-    let recording = level.map(|level| (level, None));
-    let second = rerun(scenario, recording, LatencyMode::Configured);
+    let second = rerun(scenario, level, LatencyMode::Configured, |_| ());
     let is_same = (second.fingerprint, second.events) == (first.fingerprint, first.events);
     (!is_same).then(|| describe_divergence(first, &second, true))
 }

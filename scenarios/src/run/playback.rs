@@ -11,9 +11,10 @@ use sim_core::kernel::property;
 use sim_core::sim::PropertyVerdict;
 use sim_core::trace::Trace;
 
-use super::cluster::{build_cluster, keys_from_seed, property_assertions};
+use super::cluster::property_assertions;
 use super::plan::LatencyMode;
-use super::{AssertionStatus, FULL_RECORDING, rerun};
+use super::simulate::{build_engine, isolated, rerun};
+use super::{AssertionStatus, FULL_RECORDING};
 use crate::format::Scenario;
 
 /// States are captured only if the run has at most this many events. For longer runs, the playback contains only the
@@ -63,8 +64,12 @@ pub struct StateChange {
 /// Reruns a scenario and captures its playback data. Returns `None` if the trace does not fit in memory.
 #[must_use]
 pub fn playback(scenario: &Scenario) -> Option<Playback> {
-    let recorded = Some((FULL_RECORDING, None));
-    let outcome = rerun(scenario, recorded, LatencyMode::Configured);
+    let outcome = rerun(
+        scenario,
+        Some(FULL_RECORDING),
+        LatencyMode::Configured,
+        |_| (),
+    );
     let trace = outcome.trace.filter(|trace| trace.unrecorded_events == 0)?;
     let mut playback = Playback {
         trace,
@@ -74,7 +79,7 @@ pub fn playback(scenario: &Scenario) -> Option<Playback> {
     };
     let node_checks = outcome.events.saturating_mul(scenario.nodes.into());
     if outcome.events <= EVENTS_MAX && node_checks <= NODE_CHECKS_MAX {
-        playback.capture_changes(scenario);
+        isolated(scenario, || playback.capture_changes(scenario));
     }
     Some(playback)
 }
@@ -82,12 +87,7 @@ pub fn playback(scenario: &Scenario) -> Option<Playback> {
 impl Playback {
     /// Reruns the scenario one event at a time and captures the changes of states and statuses.
     fn capture_changes(&mut self, scenario: &Scenario) {
-        let cluster = build_cluster(
-            scenario,
-            LatencyMode::Configured,
-            keys_from_seed(scenario.seed),
-        );
-        let mut engine = scenario.protocol.build_engine(cluster);
+        let mut engine = build_engine(scenario);
         let indices = property_assertions(scenario).map(|(index, ..)| index);
         let assertions: Vec<&String> = indices.map(|index| &scenario.expect[index].text).collect();
         let mut last_statuses = vec![None; assertions.len()];
@@ -120,6 +120,10 @@ impl Playback {
                         status,
                     });
                 }
+            }
+            // Describing an opaque state runs third-party code, which may have changed the run.
+            if matches!(is_running, Ok(false)) && engine.run().fingerprint != self.fingerprint {
+                (self.states, self.statuses) = Default::default();
             }
             if !matches!(is_running, Ok(true)) || bytes_left == 0 {
                 return;

@@ -58,11 +58,15 @@ impl Replications {
 
     /// Runs the scenario with its current seed and evaluates its assertions.
     pub fn run(&mut self) -> Run {
-        let (roles, mut engine) = self.reuse_engine().unwrap_or_else(|| self.build_engine());
         let options = RunOptions {
             skip_explanations: true,
             ..RunOptions::default()
         };
+        // Such a run needs its own thread, and an engine cannot move between threads.
+        if self.scenario.protocol.interposer().is_some() {
+            return super::run(&self.scenario, options);
+        }
+        let (roles, mut engine) = self.reuse_engine().unwrap_or_else(|| self.build_engine());
         let run = run_on(&mut *engine, &self.scenario, options, None);
         // A panic leaves the engine in the middle of a step, so it cannot be reused.
         self.previous = run.panicked.is_none().then_some((roles, engine));

@@ -1,26 +1,86 @@
 //! Simulates the cluster of a scenario.
 
 use std::any::Any;
-use std::cell::RefCell;
-use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind};
+use std::cell::{Cell, RefCell};
+use std::panic::{AssertUnwindSafe, Location, PanicHookInfo, catch_unwind, resume_unwind};
+use std::sync::Mutex;
+use std::thread;
 
+use sim_core::kernel::interposer::SystemInputs;
 use sim_core::kernel::property::{CheckResult, Moment};
-use sim_core::sim::{AnyEngine, CurrentActivity, SimOutcome};
+use sim_core::sim::{AnyEngine, CurrentActivity, Setup, SimOutcome};
 
 use super::ExplanationStep;
-use super::cluster::{RecordingTarget, build_cluster, enable_recording, keys_from_seed};
+use super::cluster::{
+    RecordingOptions, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
+};
 use super::plan::LatencyMode;
 use super::time_series::MetricSampler;
 use crate::format::Scenario;
 
+/// The stack size of a run's own thread, in bytes. It equals that of the main thread on Linux.
+const STACK_BYTES: usize = 8 << 20;
+
+/// The location of the last panic outside a simulation. In real time, a node can have its own thread, whose panic is
+/// propagated without a location.
+static LAST_PANIC_LOCATION: Mutex<Option<String>> = Mutex::new(None);
+
 thread_local! {
+    static IS_SIMULATING: Cell<bool> = const { Cell::new(false) };
     static PANIC_LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
 /// Records where this thread panicked, for [`ProtocolPanic::location`]. Call it from the panic hook.
 pub fn record_panic_location(panic: &PanicHookInfo<'_>) {
     let location = panic.location();
-    PANIC_LOCATION.set(location.map(|at| format!("{}:{}", at.file(), at.line())));
+    let format = |at: &Location<'_>| format!("{}:{}", without_registry(at.file()), at.line());
+    PANIC_LOCATION.set(location.map(format));
+    if !is_simulating()
+        && let Ok(mut last) = LAST_PANIC_LOCATION.lock()
+    {
+        *last = location.map(format);
+    }
+}
+
+/// Removes the directory of Cargo's registry from the path of a dependency, which then starts with its name and version.
+fn without_registry(path: &str) -> &str {
+    let parts = ["/registry/src/", r"\registry\src\"].map(|marker| path.split_once(marker));
+    let rest = parts.into_iter().flatten().next().map(|(_, rest)| rest);
+    let in_registry = rest.and_then(|rest| rest.split_once(['/', '\\']));
+    in_registry.map_or(path, |(_, path)| path)
+}
+
+/// Returns whether a panic on this thread would become the result of a run, so that a panic hook need not print it.
+#[must_use]
+pub fn is_simulating() -> bool {
+    IS_SIMULATING.get()
+}
+
+/// Calls `work`, which builds and runs one engine. If the protocol has an interposer, the call happens on a new thread,
+/// so that the run does not inherit thread-local state such as that of `thread_rng`.
+pub(super) fn isolated<T: Send>(scenario: &Scenario, work: impl FnOnce() -> T + Send) -> T {
+    let Some(interposer) = scenario.protocol.interposer() else {
+        return work();
+    };
+    #[expect(
+        clippy::disallowed_types,
+        reason = "makes the thread's hash maps deterministic"
+    )]
+    let work = || {
+        // A thread's first hash map chooses the keys of all others, and it may be created outside a handler.
+        let inputs = SystemInputs {
+            seed: scenario.seed,
+            ..SystemInputs::default()
+        };
+        interposer.call(inputs, &mut || _ = std::hash::RandomState::new());
+        work()
+    };
+    thread::scope(|scope| {
+        let builder = thread::Builder::new().stack_size(STACK_BYTES);
+        let thread = builder.spawn_scoped(scope, work);
+        let result = thread.expect("a thread should be available").join();
+        result.unwrap_or_else(|payload| resume_unwind(payload))
+    })
 }
 
 /// A panic in protocol code, which usually means that an internal invariant was violated.
@@ -58,7 +118,9 @@ impl ProtocolPanic {
             .or_else(|| payload.downcast_ref::<String>().cloned())
             .unwrap_or_default();
         ProtocolPanic {
-            location: PANIC_LOCATION.take(),
+            location: PANIC_LOCATION
+                .take()
+                .or_else(|| LAST_PANIC_LOCATION.lock().ok()?.take()),
             ..ProtocolPanic::new(at, message)
         }
     }
@@ -73,9 +135,27 @@ pub(super) struct SimulationResult {
 }
 
 /// Builds a new engine for the scenario.
-pub(super) fn build_engine<'s>(scenario: &Scenario, latency: LatencyMode) -> Box<AnyEngine<'s>> {
-    let cluster = build_cluster(scenario, latency, keys_from_seed(scenario.seed));
+pub(super) fn build_engine<'s>(scenario: &Scenario) -> Box<AnyEngine<'s>> {
+    let keys = keys_from_seed(scenario.seed);
+    let cluster = build_cluster(scenario, LatencyMode::Configured, keys);
     scenario.protocol.build_engine(cluster)
+}
+
+/// Simulates the scenario on a new engine after `adjust` has modified the setup, without taking metric snapshots.
+pub(super) fn rerun(
+    scenario: &Scenario,
+    recording: Option<RecordingOptions>,
+    latency: LatencyMode,
+    adjust: impl FnOnce(&mut Setup) + Send,
+) -> SimOutcome {
+    isolated(scenario, || {
+        let mut experiment = build_cluster(scenario, latency, keys_from_seed(scenario.seed));
+        adjust(&mut experiment.setup);
+        let mut engine = scenario.protocol.build_engine(experiment);
+        let recording = recording.map(|options| (options, None));
+        let sampler = MetricSampler::default();
+        simulate(&mut engine, scenario, recording, None, sampler).outcome
+    })
 }
 
 /// Runs the scenario on the engine, publishing progress to `activity` and taking metric snapshots with the sampler.
@@ -100,7 +180,10 @@ pub(super) fn simulate<'s>(
         sampler.sample_run(sim);
         sim.run()
     });
-    match catch_unwind(run) {
+    IS_SIMULATING.set(true);
+    let result = catch_unwind(run);
+    IS_SIMULATING.set(false);
+    match result {
         Ok(outcome) => SimulationResult {
             panicked: check_declarations(scenario, &outcome),
             outcome,

@@ -4,12 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
+use sim_core::kernel::protocol::TICK;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::MessageScript;
 use sim_core::trace::{TraceEvent, TraceEventKind, TraceSink};
 
 /// Maximum number of timer kinds, and of message kinds, to track.
 const KINDS_MAX: usize = 64;
+
+/// The longest timer that sets a time scale: one year. A longer one is not meant to fire.
+const TIMER_MAX: SimDuration = SimDuration::from_secs(365 * 24 * 60 * 60);
+
+/// The assumed length of a timeout that a protocol counts in ticks. This is the default of etcd and raft-rs.
+const TICKS_PER_TIMEOUT: u64 = 10;
 
 /// A trace sink that collects the shortest and longest duration of each timer kind, and the kinds of sent messages.
 #[derive(Default)]
@@ -19,13 +26,13 @@ pub(super) struct Baseline {
 }
 
 impl Baseline {
-    /// Returns the nonzero timer durations, and the message kinds as they appear in `network.late` and
+    /// Returns the nonzero timer durations up to [`TIMER_MAX`], and the message kinds as they appear in `network.late` and
     /// `network.deliver`.
     pub(super) fn into_timers_and_messages(self) -> (Vec<SimDuration>, Vec<String>) {
         let durations = self.timers.into_values();
         let durations = durations.flat_map(|(min, max)| [min, max]);
         let timers = durations
-            .filter(|duration| *duration > SimDuration::ZERO)
+            .filter(|duration| *duration > SimDuration::ZERO && *duration <= TIMER_MAX)
             .collect();
         (timers, self.messages.into_iter().collect())
     }
@@ -40,7 +47,9 @@ impl TraceSink for Baseline {
                     if let Some((min, max)) = self.timers.get_mut(kind) {
                         (*min, *max) = (duration.min(*min), duration.max(*max));
                     } else if self.timers.len() < KINDS_MAX {
-                        self.timers.insert(kind.to_owned(), (duration, duration));
+                        let periods = if kind == TICK { TICKS_PER_TIMEOUT } else { 1 };
+                        let range = (duration, duration.saturating_mul(periods));
+                        self.timers.insert(kind.to_owned(), range);
                     }
                 }
                 TraceEventKind::Send { to, text, .. } if to != event.node => {

@@ -6,7 +6,8 @@ use sim_core::kernel::time::SimDuration;
 
 use super::baseline::Baseline;
 use crate::format::{
-    AssumedGuarantee, ChaosSettings, FaultFamily, FaultTolerance, LinkLayerSpec, LinkSpec, Scenario,
+    AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, FaultTolerance, LinkLayerSpec,
+    LinkSpec, Scenario,
 };
 use crate::run::{Run, RunOptions, run_into};
 use crate::syntax::resolved::RonValue;
@@ -165,7 +166,11 @@ impl Chaos {
         let max_latency =
             max_latency.map_or(SimDuration::ZERO, |distribution| distribution.upper_bound());
         let mut marks: Vec<&'static str> = baseline.marks.keys().copied().collect();
-        marks.sort();
+        // The parser rejects a trigger on an undeclared mark.
+        let declared_marks = scenario.protocol.marks();
+        marks.retain(|mark| declared_marks.contains(mark));
+        let baseline_kinds: Vec<&str> = counters.kinds.iter().map(|(kind, _)| kind).collect();
+        let kinds = scenario.protocol.message_kinds();
         Chaos {
             settings: settings.clone(),
             varies_settings: false,
@@ -181,15 +186,15 @@ impl Chaos {
             horizon,
             extended_horizon,
             extended_stop: (scenario.stop.at < extended_horizon.saturating_mul(2))
-                .then(|| scenario.stop.at.saturating_add(extended_horizon)),
+                .then(|| recovery_time(scenario).saturating_add(extended_horizon)),
             event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
                 .min(scenario.stop.events),
             latency_bound: max_latency.clamp(SimDuration::from_micros(1), horizon),
             has_link_overrides: !scenario.network.overrides.is_empty(),
             writes_to_disk: counters.writes > 0,
             may_duplicate: !scenario.links.is_assumed(),
-            kinds: scenario.protocol.message_kinds().unwrap_or_default(),
-            baseline_kinds: counters.kinds.iter().map(|(kind, _)| kind).collect(),
+            kinds: kinds.unwrap_or_else(|| baseline_kinds.clone()),
+            baseline_kinds,
             marks,
             timers,
             messages,
@@ -246,6 +251,16 @@ impl Chaos {
             }
         }
     }
+}
+
+/// Returns how long a run continues after the last fault: long enough for every liveness deadline to expire.
+fn recovery_time(scenario: &Scenario) -> SimDuration {
+    let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
+    let deadlines = enabled.filter_map(|assertion| match assertion.kind {
+        AssertionKind::Eventually { within, .. } => Some(within),
+        _ => None,
+    });
+    deadlines.fold(scenario.stop.at, SimDuration::max)
 }
 
 /// Returns the distinct string arguments of the workload's operations.

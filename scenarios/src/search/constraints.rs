@@ -25,6 +25,9 @@ pub(super) struct Constraints {
     /// Whether timers may fire late: either the protocol guarantees the property regardless of timing, or the original
     /// scenario already delays timers.
     pub(super) allows_late_timers: bool,
+    /// Whether an explicit list of deliveries is abandoned if it stays long. The ticks of a hosted protocol cannot be
+    /// removed, so neither can most of its heartbeats, and the faults are then a better description of the failure.
+    pub(super) limits_delivery_lists: bool,
     /// Whether the original run exceeded the protocol's fault tolerance.
     allows_too_many_faulty: bool,
     /// Whether the property is guaranteed only in fault-free runs, and the original run was one.
@@ -61,6 +64,7 @@ impl Constraints {
         let relies_on_timing = is_fault_free_only || TIMING_FAMILIES.into_iter().any(is_excluded);
         Constraints {
             allows_late_timers: !relies_on_timing || delays_timers(scenario),
+            limits_delivery_lists: protocol.is_opaque(),
             allows_too_many_faulty: run.too_many_faulty.is_some(),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),

@@ -36,6 +36,9 @@ const PAIRS_MAX: usize = 24;
 /// Maximum length of a schedule, in steps, for which the shrinker tries to replace deliveries with alternative events.
 const REPLACEMENT_STEPS_MAX: usize = 48;
 
+/// Maximum length of a list of deliveries, if the constraints limit it.
+const LISTED_DELIVERIES_MAX: u64 = 40;
+
 impl Shrinker<'_> {
     /// Runs a scenario and returns three things: the schedule up to the violation, the trace, and the number of the
     /// violating event.
@@ -78,15 +81,25 @@ impl Shrinker<'_> {
         // Explicit times can fail to reproduce a run with pauses, because the trace records when a paused node
         // received a message, not when the message arrived. In that case, reduce without times, which may remove the
         // pauses, and then try with times again.
+        let original = tree.clone();
         for with_times in [true, false, true] {
             if let Some(explicit) = self.with_explicit_deliveries(tree, with_times) {
                 *tree = explicit;
                 self.reduce(tree);
                 if with_times {
-                    return;
+                    break;
                 }
             }
         }
+        if self.is_too_long_to_list(tree) {
+            *tree = original;
+            self.backtrack();
+        }
+    }
+
+    fn is_too_long_to_list(&mut self, tree: &RonValue) -> bool {
+        self.constraints.limits_delivery_lists
+            && self.count_deliveries(tree) > Some(LISTED_DELIVERIES_MAX)
     }
 
     /// Converts the run to an explicit schedule and reduces it. Keeps the result and returns `true` if it has fewer
@@ -123,6 +136,10 @@ impl Shrinker<'_> {
             {
                 break;
             }
+        }
+        if self.is_too_long_to_list(&explicit) {
+            self.backtrack();
+            return false;
         }
         self.keep_if_smaller(tree, explicit)
     }

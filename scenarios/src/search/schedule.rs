@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::kernel::id::NodeId;
+use sim_core::kernel::protocol::TICK;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::MessageScript;
 use sim_core::trace::{Trace, TraceEventKind};
@@ -116,6 +117,7 @@ impl RunSchedule {
                     Some(Err(sent_in_step)) => step = *sent_in_step,
                     None => step = None,
                 },
+                TraceEventKind::Timer(text) if trace.string(text) == TICK => step = None,
                 TraceEventKind::Timer(text) => {
                     let name = trace.string(text);
                     let kind = MessageScript::kind(name);

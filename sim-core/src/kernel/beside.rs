@@ -61,6 +61,8 @@ where
     type Timer = Either<A::Timer, B::Timer>;
     type Disk = DiskPair<A::Disk, B::Disk>;
 
+    const IS_OPAQUE: bool = A::IS_OPAQUE || B::IS_OPAQUE;
+
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(Boot { disk, incarnation }) => {

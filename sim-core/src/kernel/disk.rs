@@ -56,6 +56,12 @@ pub trait Disk:
 
     /// Applies one write. The driver calls this method in the order in which the writes were issued.
     fn apply(&mut self, write: Self::Write);
+
+    /// Returns whether `write` waits for the storage device, and is therefore delayed by a slow disk. A value that
+    /// models a page cache returns `false` for the writes that only reach the cache.
+    fn waits_for_device(_write: &Self::Write) -> bool {
+        true
+    }
 }
 
 impl Disk for () {
@@ -82,6 +88,13 @@ impl<U: Disk, L: Disk> Disk for DiskPair<U, L> {
         match write {
             Either::Left(write) => self.upper.apply(write),
             Either::Right(write) => self.lower.apply(write),
+        }
+    }
+
+    fn waits_for_device(write: &Self::Write) -> bool {
+        match write {
+            Either::Left(write) => U::waits_for_device(write),
+            Either::Right(write) => L::waits_for_device(write),
         }
     }
 }

@@ -43,22 +43,6 @@ impl<A, B> Either<A, B> {
             Either::Right(b) => Some(b),
         }
     }
-
-    /// Returns a reference to the `Left` value, if any.
-    pub const fn as_left(&self) -> Option<&A> {
-        match self {
-            Either::Left(a) => Some(a),
-            Either::Right(_) => None,
-        }
-    }
-
-    /// Returns a reference to the `Right` value, if any.
-    pub const fn as_right(&self) -> Option<&B> {
-        match self {
-            Either::Left(_) => None,
-            Either::Right(b) => Some(b),
-        }
-    }
 }
 
 /// Formats the inner value without the variant name.

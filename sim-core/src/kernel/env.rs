@@ -48,6 +48,10 @@ pub struct Env {
     pub adversary: Adversary,
     /// A multiplier, in permille, for every duration that this node samples. `None` leaves durations unchanged.
     pub slowdown_permille: Option<u32>,
+    /// The time that this node's disk takes to complete a sync that starts now. It is zero unless the disk is slow.
+    pub sync_latency: SimDuration,
+    /// Whether the node runs in real time or in the replay of a real-time run.
+    pub is_real_time: bool,
 }
 
 /// Counts of how often a node used values that faults can alter.
@@ -59,6 +63,8 @@ pub struct ReadCounts {
     pub monotonic: u64,
     /// The number of durations sampled during a slowdown.
     pub durations: u64,
+    /// The number of background syncs that took [`Env::sync_latency`].
+    pub syncs: u64,
 }
 
 /// The adversary's state for a Byzantine node. In the bit masks, bit `i` stands for the node's `i`-th behavior.
@@ -92,6 +98,8 @@ impl Env {
             link_sends: None,
             adversary: Adversary::default(),
             slowdown_permille: None,
+            sync_latency: SimDuration::ZERO,
+            is_real_time: false,
         }
     }
 

@@ -10,6 +10,7 @@ pub mod either;
 pub mod env;
 pub mod histogram;
 pub mod id;
+pub mod interposer;
 pub mod invariant;
 pub mod message_kinds;
 pub mod nested;
@@ -58,6 +59,7 @@ pub mod prelude {
     pub use super::disk::{Boot, Disk};
     pub use super::either::{Either, Never};
     pub use super::id::{MsgId, MsgIdGenerator, NodeId};
+    pub use super::interposer::Interposer;
     pub use super::port::{
         Arrival, AtLeast, Authenticated, FairLoss, Fifo, Group, Guarantee, Ind, Link, Logged, Net,
         Payload, Perfect, Port, Req, Silent, Stubborn, Transmit,

@@ -87,6 +87,10 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
     /// The layer's stable storage, or `()` if it has none.
     type Disk: Disk;
 
+    /// Whether the state contains values that cannot be cloned, compared or hashed, such as those of a third-party
+    /// crate. An opaque state can be neither forked nor measured.
+    const IS_OPAQUE: bool = false;
+
     /// Handles one event and emits the resulting effects.
     ///
     /// The handler must be deterministic: the same state, event, clocks and random choices must produce the same
@@ -127,6 +131,12 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
         }
     }
 }
+
+/// The name, in traces, of a timer that drives a protocol's logical clock at a fixed period.
+///
+/// A tick is not a scheduling decision, so it fires on time even if a scenario scripts the other timers, and minimized
+/// scenarios do not list it.
+pub const TICK: &str = "tick";
 
 /// A small value that identifies a timer. Traces show its `Display` output.
 #[diagnostic::on_unimplemented(

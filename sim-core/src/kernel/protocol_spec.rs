@@ -3,6 +3,7 @@
 use core::fmt::{self, Debug};
 
 use super::id::NodeId;
+use super::interposer::Interposer;
 use super::port::{Guarantee, Link, Payload, Port, Req};
 use super::property::Metric;
 use super::protocol::Protocol;
@@ -36,6 +37,9 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     const NOT_GUARANTEED: &'static [&'static str] = &[];
     /// The template for new scenarios that use this protocol.
     const TEMPLATE: Template = Template::DEFAULT;
+    /// The replacement for the operating system's entropy and clocks in the handlers of a hosted state machine. With an
+    /// interposer, each run starts on a new thread, because libraries keep their random state in thread-local storage.
+    const INTERPOSER: Option<&'static dyn Interposer> = None;
     /// The top-level port. A registry accepts only ports that implement `PortSpec`.
     type Port: Port;
     /// The message type sent over the links.
@@ -118,6 +122,20 @@ pub struct ProtocolInfo {
     pub source: &'static str,
     /// The layers of the protocol stack, from top to bottom.
     pub layers: &'static [&'static str],
+}
+
+impl ProtocolInfo {
+    /// Creates metadata without a message complexity, a literature reference or a list of layers.
+    #[must_use]
+    pub const fn new(name: &'static str, description: &'static str) -> ProtocolInfo {
+        ProtocolInfo {
+            name,
+            description,
+            messages: MessageComplexity::Approximate("not stated"),
+            source: "",
+            layers: &[],
+        }
+    }
 }
 
 /// The message complexity of one operation, assuming no faults and no concurrent operations.

@@ -61,6 +61,8 @@ where
     type Timer = Either<A::Timer, B::Timer>;
     type Disk = DiskPair<A::Disk, B::Disk>;
 
+    const IS_OPAQUE: bool = A::IS_OPAQUE || B::IS_OPAQUE;
+
     /// Drops events addressed to the other role and records the mark `roles.not_mine`.
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         let handled = match self {

@@ -64,6 +64,8 @@ where
     type Timer = Either<U::Timer, L::Timer>;
     type Disk = DiskPair<U::Disk, L::Disk>;
 
+    const IS_OPAQUE: bool = U::IS_OPAQUE || L::IS_OPAQUE;
+
     #[inline(always)] // Inlining removes nearly all overhead of a small stack.
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         let mut pending = IndicationQueue::default();

@@ -172,6 +172,19 @@ impl fmt::Display for ParseDurationError {
 
 impl core::error::Error for ParseDurationError {}
 
+/// Saturates at [`SimDuration::MAX`].
+impl From<core::time::Duration> for SimDuration {
+    fn from(duration: core::time::Duration) -> SimDuration {
+        SimDuration::from_nanos(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX))
+    }
+}
+
+impl From<SimDuration> for core::time::Duration {
+    fn from(duration: SimDuration) -> core::time::Duration {
+        core::time::Duration::from_nanos(duration.as_nanos())
+    }
+}
+
 impl FromStr for SimDuration {
     type Err = ParseDurationError;
 

@@ -209,6 +209,10 @@ pub trait Cluster {
     /// Returns the estimated size of all checkers and metrics, in bytes.
     fn checker_bytes(&self) -> u64;
 
+    /// Returns whether a slow disk delays a write. See
+    /// [`Disk::waits_for_device`](crate::kernel::disk::Disk::waits_for_device).
+    fn waits_for_device(&self, write: u32) -> bool;
+
     /// Applies a write to a node's disk and frees the slot.
     fn apply_write(&mut self, node: NodeId, write: u32);
 

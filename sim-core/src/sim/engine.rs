@@ -85,7 +85,8 @@ impl<'s, C> Engine<'s, C> {
         let choice_seed = real_time
             .as_ref()
             .map_or(setup.seed, RealTimeState::choice_seed);
-        let env = environment(&setup, choice_seed);
+        let mut env = environment(&setup, choice_seed);
+        env.is_real_time = real_time.is_some();
         let net = NetworkState::new(&setup, real_time.is_some());
         Engine {
             limits: setup.limits,

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::net::script::MessageScript;
 use crate::kernel::id::NodeId;
+use crate::kernel::protocol::TICK;
 use crate::kernel::time::{SimDuration, SimTime};
 
 /// The times at which timers are allowed to fire, by node and timer kind. A timer fires at the first listed time that
-/// is not before its deadline. If there is no such time, the timer never fires.
+/// is not before its deadline. If there is no such time, the timer never fires. A [`TICK`] always fires at
+/// its deadline.
 ///
 /// As in [`MessageScript`], a timer's kind is the first word of its name in the trace, such as `election` for
 /// `election timeout`. A full name, such as `call 3`, selects a single timer.
@@ -28,6 +30,9 @@ impl ScriptedTimers {
         name: &str,
         deadline: SimTime,
     ) -> Option<SimTime> {
+        if name == TICK {
+            return Some(deadline);
+        }
         let next = |key: &str| {
             self.0
                 .get(&(node, key.to_owned()))?

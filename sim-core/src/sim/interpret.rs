@@ -30,7 +30,8 @@ pub(crate) struct EventCause {
 /// Node flags that change the environment of a handler.
 const HANDLER_VISIBLE_FLAGS: NodeFlags = NodeFlags::CLOCK
     .with(NodeFlags::BYZANTINE)
-    .with(NodeFlags::BROWNOUT);
+    .with(NodeFlags::BROWNOUT)
+    .with(NodeFlags::DISK);
 
 impl AnyEngine<'_> {
     /// Processes an event at a node, then checks the invariants against the resulting program and disk state.

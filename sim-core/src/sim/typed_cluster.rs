@@ -409,6 +409,10 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         self.checkers.accounted_bytes()
     }
 
+    fn waits_for_device(&self, write: u32) -> bool {
+        P::Disk::waits_for_device(self.values.writes.get(write))
+    }
+
     fn apply_write(&mut self, node: NodeId, write: u32) {
         let write = self.values.writes.remove(write);
         self.processes[node.index()].disk.apply(write);

@@ -12,7 +12,7 @@ pub const EVENTS_PER_CHUNK: usize = 4_096;
 const STRINGS_MAX: usize = 1 << 16;
 
 /// A consumer that receives events during a run, so that a trace of any length needs only bounded memory.
-pub trait TraceSink {
+pub trait TraceSink: Send {
     /// Receives the next chunk of events.
     ///
     /// `strings` contains the strings that the events refer to, and possibly others. A [`StringId`] is valid only within

@@ -61,6 +61,9 @@ impl ScenarioCheck<'_> {
             exit: Exit::Success,
             remaining: 0,
         };
+        if self.args.expects_failure {
+            return result;
+        }
         let entries = match fs::read_dir(dir) {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return result,

@@ -31,8 +31,8 @@ use crate::output::console::{Console, Style};
 use crate::output::progress::Progress;
 use crate::output::run_report::NONDETERMINISM_CAUSES;
 use crate::plan::{PlannedRun, plan_runs};
-use crate::runner::minimize::{failures_dir, minimize, save_and_run};
-use crate::runner::{RunnerArgs, run_all};
+use crate::runner::minimize::{failures_dir, minimize, print_and_run, save_and_run};
+use crate::runner::{RunnerArgs, run_all, run_without_saving};
 
 use stats::{FailureGroup, SearchStats, group_failures};
 use table::{SummaryRow, format_summary_table};
@@ -97,6 +97,12 @@ pub struct CheckArgs {
     /// Directory in which runs are saved
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
+    /// Whether to inject faults of all families unless the scenario or `--chaos` selects some
+    #[arg(skip)]
+    pub implies_chaos: bool,
+    /// Whether the search is meant to fail, so that it neither runs nor adds to the saved failures
+    #[arg(skip)]
+    pub expects_failure: bool,
 }
 
 impl CheckArgs {
@@ -107,7 +113,7 @@ impl CheckArgs {
             (Some(FaultFamilies(families)), _) | (None, Some(ChaosSettings { families, .. })) => {
                 families.clone()
             }
-            (None, None) if self.faulty.is_some() || self.vary_settings => {
+            (None, None) if self.faulty.is_some() || self.vary_settings || self.implies_chaos => {
                 FaultFamily::ALL.map(|(_, family)| family).to_vec()
             }
             (None, None) => return None,
@@ -179,7 +185,9 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
         );
     }
     let shard = resolve_shard(args.shard.as_deref(), args.shards)?;
-    interrupt::install_handler(false);
+    if !out.is_captured() {
+        interrupt::install_handler(false);
+    }
     let mut worst_exit = Exit::Success;
     let mut rows = Vec::new();
     for (index, planned_run) in (1..).zip(&planned) {
@@ -380,7 +388,10 @@ impl ScenarioCheck<'_> {
                 has_more_runs: self.has_more_scenarios || index < all,
                 ..RunnerArgs::with_runs_dir(self.runs_dir())
             };
-            let result = save_and_run(out, self.loader, dir, &shrunk, &args);
+            let result = match self.args.expects_failure {
+                true => Ok(print_and_run(out, self.loader, &shrunk)),
+                false => save_and_run(out, self.loader, dir, &shrunk, &args),
+            };
             exit = exit.worst(result.unwrap_or_else(|error| out.report(error)));
             self.report_related_failures(&group, stats.runs);
             row.smallest_failure
@@ -434,6 +445,9 @@ impl ScenarioCheck<'_> {
         planned.reproduce_command = reproduce
             .strip_prefix("reproduce  ")
             .map(|reproduce| reproduce.trim_end().to_owned());
+        if self.out.is_captured() {
+            return Ok(run_without_saving(self.out, &sources, &planned.scenario));
+        }
         let args = RunnerArgs::with_runs_dir(self.runs_dir());
         Ok(run_all(
             self.out,

@@ -160,6 +160,9 @@ impl ScenarioCheck<'_> {
 
     /// Returns the footer line with the command that reproduces a run of the search.
     pub(super) fn reproduce_line(&self, run: u64) -> String {
+        if self.out.is_captured() {
+            return format!("reproduce  .options([\"--run={run}\"]), without `--seeds`\n");
+        }
         let program = program_name();
         let PlannedRun {
             file,

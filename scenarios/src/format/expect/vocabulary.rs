@@ -34,10 +34,13 @@ impl AssertionVocabulary {
         {
             properties.push(Quiescence::INFO);
         }
+        let is_measurable =
+            |metric: &MetricInfo| metric.name != metrics::MEMORY.name || !configured.is_opaque();
+        let metrics = metrics::available_metrics(configured.metrics());
         AssertionVocabulary {
             protocol,
             properties,
-            metrics: metrics::available_metrics(configured.metrics()).collect(),
+            metrics: metrics.filter(is_measurable).collect(),
             marks: configured.marks(),
             invariants: configured.invariants(),
             cross_node_properties: configured.cross_node_properties(),
@@ -74,6 +77,10 @@ impl AssertionVocabulary {
         );
         let diagnostic = Self::unknown_name_error_without_note(span, name, description, candidates)
             .note(available);
+        if name == metrics::MEMORY.name && self.metric(name).is_none() {
+            let help = "the size of opaque state is unknown; report it with a gauge instead";
+            return diagnostic.help(help, Vec::new());
+        }
         if name != "deliveries" || !candidates.contains(&"indications") {
             return diagnostic;
         }

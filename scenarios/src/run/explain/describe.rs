@@ -5,7 +5,7 @@ use sim_core::trace::{TraceEvent, TraceEventKind, text};
 
 use super::super::assertions::ExplanationStep;
 use super::super::format_instant;
-use super::CausalHistory;
+use super::{CausalHistory, EARLIER_MAX};
 use crate::format::{BehaviorSpec, DiskAfterCrash, FaultKind};
 use crate::marks;
 
@@ -53,6 +53,34 @@ impl CausalHistory<'_> {
             _ => false,
         });
         marks.flat_map(|mark| self.describe_event(mark)).collect()
+    }
+
+    /// Describes the last messages that a node received before it panicked, apart from those in the causal chain. The
+    /// state that causes a panic often comes from an earlier message.
+    pub(super) fn describe_messages_before_panic(&self) -> Vec<ExplanationStep> {
+        let Some(panic) = self.panic() else {
+            return Vec::new();
+        };
+        let is_new = |event: &&TraceEvent| {
+            event.node == panic.node && self.chain.iter().all(|step| step.id != event.id)
+        };
+        let describe = |event: &TraceEvent| match event.kind {
+            TraceEventKind::Recv {
+                msg, from, text, ..
+            } => {
+                let (node, from, text) = (event.node.0, from.0, self.index.trace.string(text));
+                let description =
+                    format!("node {node} had received #{msg} from node {from}: {text}");
+                Some(self.index.event_step(event, description))
+            }
+            _ => None,
+        };
+        let events = self.index.trace.events.iter().rev();
+        events
+            .filter(is_new)
+            .filter_map(describe)
+            .take(EARLIER_MAX)
+            .collect()
     }
 
     /// Describes one event. For a received message, adds a step for each corruption or duplication in transit.
@@ -117,6 +145,7 @@ impl CausalHistory<'_> {
             TraceEventKind::Mark(name) => {
                 single_step(format!("node {node} emitted the mark `{}`", text(name)))
             }
+            TraceEventKind::Panic => single_step(format!("node {node} panicked")),
             // These events are reported with the faults.
             TraceEventKind::Crash(_)
             | TraceEventKind::Recover(_)

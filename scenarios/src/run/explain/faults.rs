@@ -13,6 +13,7 @@ use super::super::plan::FaultWording;
 use super::undelivered::UndeliveredMessage;
 use super::{CausalHistory, LISTED_MAX, remote_receiver};
 use crate::format::{BehaviorSpec, FaultKind};
+use crate::marks::UNSYNCED_WRITES_LOST;
 
 impl<'a> CausalHistory<'a> {
     pub(super) fn describe_relevant_faults(
@@ -62,11 +63,13 @@ impl<'a> CausalHistory<'a> {
             reached.insert(*node, 0);
         }
 
+        // Any restart of a hosted node may matter, because its state and messages give no indication.
+        let is_opaque = self.index.scenario.protocol.is_opaque();
         let is_lifecycle_event = |event: &&TraceEvent| {
-            self.involves(event.node)
-                && reached
-                    .get(&event.node)
-                    .is_some_and(|since| *since < event.id)
+            let was_reached = reached
+                .get(&event.node)
+                .is_some_and(|since| *since < event.id);
+            (is_opaque || self.involves(event.node) && was_reached)
                 && matches!(
                     event.kind,
                     TraceEventKind::Crash(_)
@@ -80,7 +83,7 @@ impl<'a> CausalHistory<'a> {
             .map(|(event, _)| event)
             .filter(is_lifecycle_event);
         let (before, within): (Vec<&TraceEvent>, Vec<&TraceEvent>) =
-            all.partition(|event| event.id < self.root);
+            all.partition(|event| event.id < self.root && !is_opaque);
         let mut last: BTreeMap<NodeId, &TraceEvent> = BTreeMap::new();
         for event in before {
             last.insert(event.node, event);
@@ -127,6 +130,8 @@ impl<'a> CausalHistory<'a> {
                     Some(reason) => format!("node {node} stopped {sent} because {reason}"),
                     None => format!("node {node} crashed {sent}"),
                 };
+                let description =
+                    description + &self.last_file_operation(event).unwrap_or_default();
                 let mut steps = vec![self.index.fault_step(event, fault, description)];
                 steps.extend(self.describe_lost_writes(event));
                 steps
@@ -147,6 +152,8 @@ impl<'a> CausalHistory<'a> {
             TraceEventKind::Recover(fault) => {
                 let disk_state = if self.erases_disk(fault) {
                     "with an empty disk"
+                } else if self.has_lost_unsynced_writes(event) {
+                    "without some of the writes that it had not synced"
                 } else {
                     "with only its persisted state"
                 };
@@ -155,6 +162,30 @@ impl<'a> CausalHistory<'a> {
             }
             _ => vec![],
         }
+    }
+
+    /// Returns a clause that names the last file operation of a hosted node before it crashed.
+    fn last_file_operation(&self, crash: &TraceEvent) -> Option<String> {
+        let trace = self.index.trace;
+        let is_opaque = self.index.scenario.protocol.is_opaque();
+        let events = trace.events.iter().rev();
+        let mut earlier =
+            events.filter(|it| is_opaque && it.id < crash.id && it.node == crash.node);
+        earlier.find_map(|event| match event.kind {
+            TraceEventKind::Persist(text) => Some(format!(
+                "; its last file operation was `{}`",
+                trace.string(text)
+            )),
+            _ => None,
+        })
+    }
+
+    /// Returns whether the node found at this restart that it had lost writes to its files.
+    fn has_lost_unsynced_writes(&self, restart: &TraceEvent) -> bool {
+        let trace = self.index.trace;
+        let is_loss = |kind| matches!(kind, TraceEventKind::Mark(name) if trace.string(name) == UNSYNCED_WRITES_LOST);
+        let mut effects = trace.events.iter().filter(|it| it.cause == restart.id);
+        effects.any(|effect| is_loss(effect.kind))
     }
 
     /// Describes the loss of acknowledged disk writes in this crash, if there was any.

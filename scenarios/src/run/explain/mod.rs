@@ -290,6 +290,12 @@ impl<'a> CausalHistory<'a> {
             .take_while(|(event, _)| event.id <= self.end)
     }
 
+    /// Returns the panic that ends this history, if there is one.
+    fn panic(&self) -> Option<&'a TraceEvent> {
+        let last = self.chain.last().copied();
+        last.filter(|event| event.kind == TraceEventKind::Panic)
+    }
+
     /// Returns whether the node is involved in this history.
     fn involves(&self, node: NodeId) -> bool {
         [&self.chain_nodes, &self.affected, &self.related]
@@ -336,6 +342,7 @@ impl<'a> CausalHistory<'a> {
             undelivered.extend(others.filter(|(it, _)| !known.contains(&it.event.id)));
         }
         explanation.extend(self.describe_votes());
+        explanation.extend(self.describe_messages_before_panic());
         if undelivered.is_empty() && self.end == u64::MAX {
             explanation.extend(self.describe_last_exchange());
         }

@@ -26,7 +26,7 @@ pub struct TraceWriter<W> {
     error: Option<io::Error>,
 }
 
-impl<W: Write> TraceWriter<W> {
+impl<W: Write + Send> TraceWriter<W> {
     /// Creates a writer and writes the header.
     ///
     /// # Errors
@@ -137,7 +137,7 @@ impl<W: Write> TraceWriter<W> {
     }
 }
 
-impl<W: Write> TraceSink for TraceWriter<W> {
+impl<W: Write + Send> TraceSink for TraceWriter<W> {
     fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()> {
         if self.bytes >= self.bytes_max {
             return ControlFlow::Break(());

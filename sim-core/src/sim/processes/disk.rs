@@ -89,7 +89,9 @@ impl AnyEngine<'_> {
             return WriteStatus::Failed;
         }
         disk.bytes_written = used;
-        let Some((latency, fault)) = disk.latency.last() else {
+        let latency = disk.latency.last();
+        let Some((latency, fault)) = latency.filter(|_| self.cluster.waits_for_device(write))
+        else {
             return WriteStatus::Durable;
         };
         let delay = latency.sample(draws, 1);

@@ -1,5 +1,5 @@
-//! Exposes clock faults, brownouts and Byzantine behaviors to a handler, and afterward determines which of these faults
-//! had an effect.
+//! Exposes clock faults, brownouts, slow disks and Byzantine behaviors to a handler, and afterward determines which of
+//! these faults had an effect.
 
 use crate::kernel::env::Adversary;
 use crate::kernel::id::NodeId;
@@ -11,10 +11,12 @@ use crate::sim::event_log::EventKind;
 use crate::sim::interpret::EventCause;
 
 impl AnyEngine<'_> {
-    /// Sets up the environment with the node's local clocks, adversary state and brownout factor.
+    /// Sets up the environment with the node's local clocks, adversary state, brownout factor and disk latency.
     #[cold]
     pub(crate) fn expose_faults(&mut self, node: NodeId) {
         let (now, key) = (self.scheduler.now(), self.processes.keys.adversary);
+        let ordinal = self.processes.writes.get(node);
+        let storage_key = self.processes.keys.storage;
         let (env, state) = (&mut self.step.env, self.processes.fault_state(node));
         env.monotonic = state.clock.monotonic(now);
         env.now = state.clock.wall(now);
@@ -26,6 +28,10 @@ impl AnyEngine<'_> {
         };
         env.reads = Default::default();
         env.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
+        if let Some((latency, _)) = state.disk.latency.last() {
+            let draws = storage_key.at(u64::from(node.0), u64::from(ordinal));
+            env.sync_latency = latency.sample(draws, 1);
+        }
     }
 
     /// Returns the expiry time of a timer that `node` arms now, taking the node's clock drift into account.
@@ -47,7 +53,7 @@ impl AnyEngine<'_> {
     pub(crate) fn attribute_fault_effects(&mut self, node: NodeId, cause: EventCause) {
         let env = &mut self.step.env;
         let (reads, adversary) = (env.reads, std::mem::take(&mut env.adversary));
-        env.slowdown_permille = None;
+        (env.slowdown_permille, env.sync_latency) = (None, SimDuration::ZERO);
         let state = self.processes.fault_state(node);
         state.adversary_choices = adversary.choice_count;
         let mut fired = Vec::new();
@@ -59,6 +65,9 @@ impl AnyEngine<'_> {
         }
         if reads.durations > 0 {
             fired.extend(state.brownouts.last().map(|(_, fault)| fault));
+        }
+        if reads.syncs > 0 {
+            fired.extend(state.disk.latency.last().map(|(_, fault)| fault));
         }
         let byzantine_faults: Vec<u32> = (0..)
             .zip(&state.behaviors)

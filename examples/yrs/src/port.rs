@@ -1,0 +1,224 @@
+//! A port for replicated text editors, and its properties.
+//!
+//! A document is a sequence of words. Each inserted word is unique, so a checker can follow it
+//! from node to node without any knowledge of the replication algorithm.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stormglass::prelude::*;
+use stormglass::property::*;
+
+/// The port: a node edits its replica of a shared document and reports the content.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Editor;
+
+impl Port for Editor {
+    type Request = Request;
+    type Indication = Indication;
+}
+
+#[payload(Copy)]
+pub enum Request {
+    /// Inserts a new word at a random position.
+    Insert,
+    /// Deletes a random word, if the document has any.
+    Delete,
+    /// Compacts the node's storage.
+    Compact,
+}
+
+#[payload]
+pub enum Indication {
+    /// The node's insertion of this word is durable.
+    Inserted(Text),
+    /// The node starts to delete this word. If the node crashes before it reports `Deleted`, the
+    /// deletion may or may not take effect.
+    Deleting(Text),
+    /// The node's deletion of this word is durable.
+    Deleted(Text),
+    /// The node's document, which it reports at startup and after each change.
+    Content(Vec<Text>),
+}
+
+impl PortSpec for Editor {
+    const OPERATIONS: &[&str] = &["Insert", "Delete", "Compact"];
+    const SAMPLE_OPERATIONS: &[Variation] = &[Variation::of(Self::OPERATIONS)];
+    const CROSS_NODE_PROPERTIES: &[&str] = &["consistent_order", "convergence", "no_lost_edit"];
+
+    fn read(operation: &mut Fields<'_>) -> Option<Request> {
+        match operation.name() {
+            "Insert" => Some(Request::Insert),
+            "Delete" => Some(Request::Delete),
+            "Compact" => Some(Request::Compact),
+            _ => None,
+        }
+    }
+
+    fn properties() -> Vec<PropertySpec<Self>> {
+        vec![
+            PropertySpec::safety(
+                "consistent_order",
+                "All documents follow one total order of words, and none has a word twice.",
+                |_| consistent_order(),
+            ),
+            PropertySpec::safety(
+                "read_your_writes",
+                "A node's document reflects the edits that it acknowledged, even after a restart.",
+                |_| read_your_writes(),
+            ),
+            PropertySpec::liveness(
+                "convergence",
+                "After the last edit, all correct nodes eventually have the same document.",
+                |_| eventually_none(History::divergence),
+            ),
+            PropertySpec::liveness(
+                "no_lost_edit",
+                "Every edit that a correct node acknowledged eventually reaches all correct nodes.",
+                |_| eventually_none(History::lost_edit),
+            ),
+        ]
+    }
+}
+
+/// The words that have immediately followed each word in some document.
+type Successors = BTreeMap<Text, BTreeSet<Text>>;
+
+/// Checks the ordering condition of the strong list specification (Attiya et al. 2016). A total
+/// order exists if and only if the successor relation is acyclic. A duplicate is also a cycle.
+fn consistent_order() -> impl Checker<Editor> {
+    always::<Editor, _>("document", Successors::new(), |next, cx, observation| {
+        let Observation::Indicated(node, Indication::Content(words)) = *observation else {
+            return Ok(());
+        };
+        cx.count();
+        for (left, right) in words.iter().zip(words.iter().skip(1)) {
+            let is_new = next.entry(left.clone()).or_default().insert(right.clone());
+            if is_new && is_reachable(next, right, left) {
+                let problem = "which is a duplicate or contradicts an earlier order";
+                let message = format!("node {} has {left} before {right}, {problem}", node.0);
+                return cx.violation(&[node], message);
+            }
+        }
+        Ok(())
+    })
+}
+
+fn is_reachable(next: &Successors, from: &Text, to: &Text) -> bool {
+    let (mut stack, mut visited) = (vec![from], BTreeSet::new());
+    while let Some(word) = stack.pop() {
+        if visited.insert(word) {
+            stack.extend(next.get(word).into_iter().flatten());
+        }
+    }
+    visited.contains(to)
+}
+
+fn read_your_writes() -> impl Checker<Editor> {
+    always::<Editor, _>("document", History::default(), |past, cx, observation| {
+        past.observe(observation);
+        let Observation::Indicated(node, Indication::Content(_)) = *observation else {
+            return Ok(());
+        };
+        cx.count();
+        past.missing_edit(node, |author| author == node)
+            .map_or(Ok(()), |message| cx.violation(&[node], message))
+    })
+}
+
+/// A node whose document is not yet as required, and a description of the difference.
+type Discrepancy = (NodeId, String);
+
+/// Checks that every discrepancy that `find` returns is resolved by the deadline.
+///
+/// Replicas have to agree only after their inputs stop, so each request, crash and restart resets
+/// the deadline. `leads_to` extends it during temporary faults, and reports an inconclusive result
+/// if the run ends earlier.
+fn eventually_none(
+    find: fn(&History, &FailurePattern) -> Option<Discrepancy>,
+) -> impl Checker<Editor> {
+    use Observation::{Crashed, Indicated, Recovered, Requested};
+    leads_to::<Editor, (), String, _>(
+        "document",
+        Exempt::Untrusted,
+        History::default(),
+        move |pending, past, cx, observation| {
+            past.observe(observation);
+            cx.count_if(matches!(observation, Indicated(_, Indication::Content(_))));
+            let Some((node, message)) = find(past, cx.failures) else {
+                pending.discharge(&(), cx.moment);
+                return;
+            };
+            let is_input = matches!(observation, Requested(..) | Crashed(_) | Recovered(_));
+            let earlier = pending.take(&()).filter(|_| !is_input);
+            pending.add((), earlier.map_or(cx.moment, |it| *it.since), node, message);
+        },
+        |(), obligation, status| {
+            let outcome = status.describe("caught up", "did not catch up");
+            format!("{}; the nodes {outcome}", obligation.data)
+        },
+    )
+}
+
+/// The latest document of each node, and the acknowledged edits with their authors.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+struct History {
+    documents: BTreeMap<NodeId, Vec<Text>>,
+    inserted: BTreeMap<Text, NodeId>,
+    deleted: BTreeSet<(Text, NodeId)>,
+    /// The words that may be absent, because a node has started to delete them.
+    deleting: BTreeSet<Text>,
+}
+
+impl History {
+    fn observe(&mut self, observation: &Observation<'_, Editor>) {
+        match *observation {
+            Observation::Indicated(node, indication) => match indication.clone() {
+                Indication::Inserted(word) => _ = self.inserted.insert(word, node),
+                Indication::Deleting(word) => _ = self.deleting.insert(word),
+                Indication::Deleted(word) => _ = self.deleted.insert((word, node)),
+                Indication::Content(words) => _ = self.documents.insert(node, words),
+            },
+            Observation::Crashed(node) => _ = self.documents.remove(&node),
+            _ => (),
+        }
+    }
+
+    fn divergence(&self, failures: &FailurePattern) -> Option<Discrepancy> {
+        let documents = self.documents.iter();
+        let mut correct = documents.filter(|(node, _)| failures.is_correct(**node));
+        let (first, expected) = correct.next()?;
+        let (node, actual) = correct.find(|(_, words)| *words != expected)?;
+        let show = |node: &NodeId, words: &[Text]| {
+            let words: Vec<&str> = words.iter().map(Text::as_str).collect();
+            format!("node {} has \"{}\"", node.0, words.join(" "))
+        };
+        let message = format!("{}, but {}", show(first, expected), show(node, actual));
+        Some((*node, message))
+    }
+
+    /// Ignores the edits of faulty nodes, which may have crashed before sending them. If such an
+    /// edit did reach a correct node, `convergence` requires it to reach the others.
+    fn lost_edit(&self, failures: &FailurePattern) -> Option<Discrepancy> {
+        let is_correct = |node| failures.is_correct(node);
+        let mut correct = self.documents.keys().filter(|node| is_correct(**node));
+        correct.find_map(|&node| Some((node, self.missing_edit(node, is_correct)?)))
+    }
+
+    /// Describes an edit by one of the selected authors that the document of `node` lacks.
+    fn missing_edit(&self, node: NodeId, is_selected: impl Fn(NodeId) -> bool) -> Option<String> {
+        let document = &self.documents[&node];
+        for (word, &author) in &self.inserted {
+            if !document.contains(word) && !self.deleting.contains(word) && is_selected(author) {
+                let edit = format!("{word}, which node {} inserted", author.0);
+                return Some(format!("node {} lacks {edit}", node.0));
+            }
+        }
+        for (word, author) in &self.deleted {
+            if document.contains(word) && is_selected(*author) {
+                let edit = format!("{word}, which node {} deleted", author.0);
+                return Some(format!("node {} has {edit}", node.0));
+            }
+        }
+        None
+    }
+}
