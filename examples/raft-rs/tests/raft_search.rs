@@ -53,3 +53,32 @@ fn runs_repeat_exactly() {
         assert!(fingerprints.insert(fingerprint), "seed {seed}");
     }
 }
+
+/// All nodes are killed, so the log must come from their files.
+#[test]
+fn udp_run_survives_restarts_and_is_replayed() {
+    let runs = concat!(env!("CARGO_TARGET_TMPDIR"), "/raft-udp");
+    let stormglass = |arguments: &[&str]| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_raft-rs-example"));
+        let output = command
+            .args(arguments)
+            .args(["--runs-dir", runs])
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    let faults = r#"faults=[Crash(node: All, at: "700ms", for: "50ms")]"#;
+    let run = [
+        "udp",
+        "run",
+        "scenarios/cluster.ron",
+        "--set",
+        faults,
+        "--set",
+        r#"stop.at="3s""#,
+    ];
+    for mode in [&[][..], &["--processes"]] {
+        stormglass(&[&run, mode].concat());
+        stormglass(&["replay", "latest"]);
+    }
+}
