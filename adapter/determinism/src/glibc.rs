@@ -148,7 +148,7 @@ unsafe extern "C" fn syscall(
     }
 }
 
-/// Waits on a futex until a deadline on the virtual clock, which the kernel would mistake for one on its own clock.
+/// Waits on a futex until a deadline on the virtual clock. The kernel would interpret that deadline as real time.
 /// After a timeout, the handler's monotonic clock reads the deadline, so that the caller does not wait again.
 ///
 /// # Safety
