@@ -52,6 +52,26 @@ pub const COMMON: &[MarkInfo] = &[
         "fifo_buffer_full",
         "too many messages are waiting for a recovered peer to respond",
     ),
+    mark("tcp_retransmitted", "TCP retransmitted a segment"),
+    mark(
+        "tcp_out_of_order",
+        "a TCP segment arrived after a gap, which blocks delivery until it is filled",
+    ),
+    mark(
+        "tcp_zero_window",
+        "a TCP sender stopped because the receive window was full",
+    ),
+    mark("tcp_reset", "a TCP connection was reset by its peer"),
+    mark("tcp_refused", "a TCP connection was refused"),
+    mark("tcp_timed_out", "a TCP connection reached its user timeout"),
+    mark(
+        "tcp_ports_exhausted",
+        "a TCP connection failed because no ephemeral port was free",
+    ),
+    mark(
+        "tcp_backlog_full",
+        "a TCP handshake segment was dropped because the accept queue was full",
+    ),
     mark("forgery_rejected", "a message failed authentication"),
     mark(
         "no_key",

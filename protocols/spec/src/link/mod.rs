@@ -18,6 +18,7 @@ mod routing;
 mod shared;
 mod storage;
 mod stubborn;
+pub mod tcp;
 
 pub use any::{AnyLink, WireMessage};
 pub use any_message::AnyMessage;

@@ -35,6 +35,7 @@ pub use congestion::CongestionControl;
 pub use frame::{Frame, TransmissionId, Watermark};
 pub use receive_window::{ReceiverState, WINDOW_SIZE};
 pub use rtt::Rto;
+pub(super) use rtt::RttEstimator;
 
 /// The retransmission settings of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

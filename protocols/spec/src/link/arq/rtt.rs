@@ -30,7 +30,7 @@ pub(super) const JITTER_STEPS: u32 = 1_001;
 
 /// The smoothed RTT (SRTT) and the RTT variation (RTTVAR) for one peer, or `None` before the first sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct RttEstimator(pub(super) Option<RttStats>);
+pub(in crate::link) struct RttEstimator(pub(super) Option<RttStats>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct RttStats {
@@ -40,7 +40,7 @@ pub(super) struct RttStats {
 
 impl RttEstimator {
     /// Updates the estimate with an RTT sample.
-    pub(super) fn add_sample(&mut self, rtt: SimDuration) {
+    pub(in crate::link) fn add_sample(&mut self, rtt: SimDuration) {
         // Clamp very large samples to prevent overflow.
         let rtt_ns = rtt.as_nanos().min(u64::MAX / 16);
         self.0 = Some(match self.0 {
@@ -56,8 +56,13 @@ impl RttEstimator {
         });
     }
 
+    /// Returns whether the estimate is based on at least one sample.
+    pub(in crate::link) const fn has_sample(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Returns the RTO for a first transmission.
-    pub(super) fn rto(&self) -> SimDuration {
+    pub(in crate::link) fn rto(&self) -> SimDuration {
         let ns = match self.0 {
             None => INITIAL_RTO_NS,
             Some(RttStats { srtt_ns, rttvar_ns }) => srtt_ns + GRANULARITY_NS.max(4 * rttvar_ns),
