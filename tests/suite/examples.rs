@@ -110,8 +110,8 @@ fn keywords_by_field(scenario: &Scenario) -> [(&'static str, BTreeSet<String>); 
         text.split(is_separator).map(str::to_owned).collect()
     };
     let links = match scenario.links {
-        LinkSpec::Simulated(layer) => vec![layer.guarantee().name()],
-        LinkSpec::Weaker(layer) => vec!["Weaker", layer.guarantee().name()],
+        LinkSpec::Simulated(layer) => vec![layer.name()],
+        LinkSpec::Weaker(layer) => vec!["Weaker", layer.name()],
         LinkSpec::Assumed(_) => vec!["Assumed"],
     };
     let links = links.into_iter().map(str::to_owned).collect();

@@ -2,6 +2,7 @@
 
 use sim_core::kernel::settings::Settings;
 use spec::link::BatchConfig;
+use spec::link::tcp::TcpSettings;
 
 use super::entry::{LinkGuarantee, ProtocolWithEntry};
 use super::links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
@@ -45,6 +46,8 @@ options! {
     "Fifo(rto: \"50ms\")" => |f| LinkLayerSpec::Fifo(parse_retransmit_settings(f)),
     /// Reliable, and the sender cannot be forged
     "Authenticated(attempts: 20)" => |f| LinkLayerSpec::Authenticated(parse_retransmit_settings(f)),
+    /// TCP connections, which deliver in send order but lose their messages if they end
+    "Tcp(tls: Tls13)" => |f| LinkLayerSpec::Tcp(TcpSettings::read(f)),
 }
 
 options! {
@@ -114,7 +117,7 @@ pub(super) fn parse_links(
     {
         let title = format!(
             "{} links are not weaker than the protocol requires",
-            layer.guarantee().name()
+            layer.name()
         );
         let diagnostic =
             Diagnostic::error(Code::S121, span, title).label("these links are sufficient");
@@ -155,6 +158,9 @@ fn report_weak_links(
     links: LinkSpec,
 ) {
     let reason = match links.guarantee() {
+        LinkGuarantee::FairLoss if matches!(links, LinkSpec::Simulated(LinkLayerSpec::Tcp(_))) => {
+            "Tcp links with a timeout or a connection limit may lose messages"
+        }
         LinkGuarantee::FairLoss => "FairLoss links may lose messages",
         LinkGuarantee::Stubborn => "Stubborn links deliver duplicates",
         _ if required == LinkGuarantee::Logged => {

@@ -5,6 +5,7 @@ use std::fmt;
 use derive_more::Display;
 use sim_core::kernel::time::SimDuration;
 use spec::link::BatchConfig;
+use spec::link::tcp::TcpSettings;
 
 use super::entry::LinkGuarantee;
 use crate::syntax::units::format_size;
@@ -44,6 +45,8 @@ pub enum LinkLayerSpec {
     Fifo(RetransmitSettings),
     /// Reliable links on which the sender cannot be forged.
     Authenticated(RetransmitSettings),
+    /// One TCP connection per sender and receiver. The messages on a connection that ends are lost.
+    Tcp(TcpSettings),
 }
 
 /// The retransmission settings of a link.
@@ -88,6 +91,15 @@ impl LinkSpec {
 }
 
 impl LinkLayerSpec {
+    /// Returns the keyword of this layer in a scenario.
+    #[must_use]
+    pub const fn name(&self) -> &'static str {
+        match self {
+            LinkLayerSpec::Tcp(_) => "Tcp",
+            _ => self.guarantee().name(),
+        }
+    }
+
     /// Returns the guarantee that this layer provides over a network that may lose, duplicate and reorder messages.
     #[must_use]
     pub const fn guarantee(&self) -> LinkGuarantee {
@@ -98,6 +110,8 @@ impl LinkLayerSpec {
             LinkLayerSpec::Logged(_) => LinkGuarantee::Logged,
             LinkLayerSpec::Fifo(_) => LinkGuarantee::Fifo,
             LinkLayerSpec::Authenticated(_) => LinkGuarantee::Authenticated,
+            LinkLayerSpec::Tcp(settings) if settings.keeps_connections() => LinkGuarantee::Fifo,
+            LinkLayerSpec::Tcp(_) => LinkGuarantee::FairLoss,
         }
     }
 }
@@ -105,7 +119,7 @@ impl LinkLayerSpec {
 /// Formats the layer in scenario syntax, omitting optional settings that are not set.
 impl fmt::Display for LinkLayerSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.guarantee().name())?;
+        f.write_str(self.name())?;
         let mut options = Vec::new();
         match self {
             LinkLayerSpec::FairLoss => {}
@@ -138,10 +152,44 @@ impl fmt::Display for LinkLayerSpec {
                 );
                 options.extend(settings.congestion.then(|| "congestion: true".to_owned()));
             }
+            LinkLayerSpec::Tcp(settings) => {
+                options = tcp_options(settings);
+                let defaults = tcp_options(&TcpSettings::DEFAULT);
+                options.retain(|option| !defaults.contains(option));
+            }
         }
         if options.is_empty() {
             return Ok(());
         }
         write!(f, "({})", options.join(", "))
     }
+}
+
+/// Formats each TCP setting that has a value.
+fn tcp_options(settings: &TcpSettings) -> Vec<String> {
+    let TcpSettings {
+        tls,
+        nodelay,
+        delayed_ack,
+        window,
+        backlog,
+        max_connections,
+        idle_timeout,
+        ports,
+        time_wait,
+        user_timeout,
+    } = *settings;
+    let options = [
+        Some(format!("tls: {tls}")),
+        Some(format!("nodelay: {nodelay}")),
+        Some(format!("delayed_ack: \"{delayed_ack}\"")),
+        Some(format!("window: \"{}\"", format_size(window))),
+        Some(format!("backlog: {backlog}")),
+        max_connections.map(|limit| format!("max_connections: {limit}")),
+        idle_timeout.map(|timeout| format!("idle_timeout: \"{timeout}\"")),
+        Some(format!("ports: {ports}")),
+        Some(format!("time_wait: \"{time_wait}\"")),
+        user_timeout.map(|timeout| format!("user_timeout: \"{timeout}\"")),
+    ];
+    options.into_iter().flatten().collect()
 }

@@ -75,6 +75,8 @@ fn may_duplicate(scenario: &Scenario) -> bool {
     };
     match layer {
         LinkLayerSpec::FairLoss | LinkLayerSpec::Batching(_) => network_duplicates,
+        // A connection does not survive a restart, and its messages are never sent on another one.
+        LinkLayerSpec::Tcp(_) => false,
         // These links retransmit. A receiver that restarts delivers messages again, because it has lost its state or
         // replays its log.
         LinkLayerSpec::Stubborn { .. }
@@ -195,5 +197,6 @@ fn link_config(layer: LinkLayerSpec) -> LinkConfig {
         LinkLayerSpec::Logged(retries) => LinkConfig::Logged(retransmission(retries)),
         LinkLayerSpec::Fifo(retries) => LinkConfig::Fifo(retransmission(retries)),
         LinkLayerSpec::Authenticated(retries) => LinkConfig::Authenticated(retransmission(retries)),
+        LinkLayerSpec::Tcp(settings) => LinkConfig::Tcp(settings),
     }
 }

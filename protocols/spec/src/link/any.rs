@@ -106,11 +106,22 @@ impl<M: Payload, Q: Guarantee> Protocol for AnyLink<M, Q> {
         };
         dispatch(layers, event, &mut fx.map_effects(to_typed_effect));
     }
+
+    fn leave(&mut self, fx: &mut impl Effects<Self>) {
+        if let Some(layers) = &mut self.layers {
+            dispatch_leave(layers, &mut fx.map_effects(to_typed_effect));
+        }
+    }
 }
 
 /// Passes an event to the layers. This function is not generic, so it is compiled only once.
 fn dispatch(layers: &mut Layers, event: Event<Layers>, mut fx: &mut dyn Emit<Layers>) {
     layers.on(event, &mut fx);
+}
+
+/// Passes a graceful departure to the layers. Like [`dispatch`], it is compiled only once.
+fn dispatch_leave(layers: &mut Layers, mut fx: &mut dyn Emit<Layers>) {
+    layers.leave(&mut fx);
 }
 
 /// Converts an effect of the type-erased layers to an effect with message type `M`.

@@ -18,6 +18,7 @@ use super::fifo::{FifoFrame, FifoLink};
 use super::logged::{DeliveredLog, LoggedLink};
 use super::perfect::PerfectLink;
 use super::stubborn::{StubbornConfig, StubbornLink};
+use super::tcp::{Segment, Tcp, TcpLink, TcpSettings};
 
 /// The type of a link, and its settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -36,6 +37,8 @@ pub enum LinkConfig {
     Fifo(RetransmissionConfig),
     /// A perfect link on top of message authentication.
     Authenticated(RetransmissionConfig),
+    /// A link on top of TCP connections.
+    Tcp(TcpSettings),
 }
 
 /// A frame of any link type.
@@ -53,6 +56,8 @@ pub enum AnyFrame<M> {
     Sealed(Sealed<Frame<M>>),
     /// A batch of messages.
     Batch(Batch<M>),
+    /// A TCP segment.
+    Tcp(Segment<M>),
 }
 
 impl<M> AnyFrame<M> {
@@ -66,6 +71,7 @@ impl<M> AnyFrame<M> {
             AnyFrame::Batch(batch) => {
                 AnyFrame::Batch(Batch(batch.0.into_iter().map(convert).collect()))
             }
+            AnyFrame::Tcp(segment) => AnyFrame::Tcp(segment.map(convert)),
         }
     }
 }
@@ -73,6 +79,7 @@ impl<M> AnyFrame<M> {
 type FifoStack = Stack<FifoLink<AnyMessage, Perfect>, PerfectLink<FifoFrame<AnyMessage>>>;
 type AuthenticatedStack =
     Stack<PerfectLink<AnyMessage, AuthenticFairLoss>, Authenticator<Frame<AnyMessage>>>;
+type TcpStack = Stack<TcpLink<AnyMessage>, Tcp<AnyMessage>>;
 
 /// One endpoint of the link that a [`LinkConfig`] selects.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -84,6 +91,7 @@ pub(super) enum ConfiguredLink {
     Logged(LoggedLink<AnyMessage>),
     Fifo(FifoStack),
     Authenticated(AuthenticatedStack),
+    Tcp(TcpStack),
 }
 
 impl ConfiguredLink {
@@ -101,6 +109,9 @@ impl ConfiguredLink {
             LinkConfig::Authenticated(config) => ConfiguredLink::Authenticated(
                 PerfectLink::new(config).over(Authenticator::new(keys)),
             ),
+            LinkConfig::Tcp(settings) => {
+                ConfiguredLink::Tcp(TcpLink::default().over(Tcp::new(settings)))
+            }
         }
     }
 
@@ -115,6 +126,7 @@ impl ConfiguredLink {
             ConfiguredLink::Logged(link) => forward(link, event, fx),
             ConfiguredLink::Fifo(link) => forward(link, event, fx),
             ConfiguredLink::Authenticated(link) => forward(link, event, fx),
+            ConfiguredLink::Tcp(link) => forward(link, event, fx),
         }
     }
 }
@@ -127,6 +139,13 @@ impl Protocol for ConfiguredLink {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         self.dispatch(event, fx);
+    }
+
+    /// Resets all TCP connections. The other links have nothing to close.
+    fn leave(&mut self, fx: &mut impl Effects<Self>) {
+        if let ConfiguredLink::Tcp(link) = self {
+            link.leave(&mut fx.map_effects(to_common_effect));
+        }
     }
 }
 
@@ -216,6 +235,7 @@ impl_link_variant!(PerfectLink<AnyMessage>, Perfect, Frame<AnyMessage>, AnyFrame
 impl_link_variant!(LoggedLink<AnyMessage>, Logged, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); identity; identity);
 impl_link_variant!(FifoStack, Fifo, Frame<FifoFrame<AnyMessage>>, AnyFrame::Fifo; Some(Either::Right(Retransmit)); no_stack_write);
 impl_link_variant!(AuthenticatedStack, Authenticated, Sealed<Frame<AnyMessage>>, AnyFrame::Sealed; Some(Either::Left(Retransmit)); no_stack_write);
+impl_link_variant!(TcpStack, FairLoss, Segment<AnyMessage>, AnyFrame::Tcp; Some(Either::Right(Retransmit)); no_stack_write);
 
 /// Converts the disk write of a link without storage. Such a write cannot exist, so this function is never called.
 fn no_write<T>(write: Never) -> T {

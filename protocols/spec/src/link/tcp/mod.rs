@@ -15,15 +15,19 @@
 mod connection;
 mod endpoint;
 mod ephemeral_ports;
+mod link;
 mod port;
 mod receive_buffer;
 mod retransmission;
 mod segment;
 mod send_buffer;
 mod settings;
+#[cfg(test)]
+mod tests;
 mod wakeups;
 
 pub use endpoint::Tcp;
+pub use link::TcpLink;
 pub use port::{CloseReason, ConnectionId, SocketEvent, SocketRequest, Sockets};
 pub use segment::{Control, DataSegment, Header, MSS, Padding, Segment, Token};
 pub use settings::{TcpSettings, Tls};
