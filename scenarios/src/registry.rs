@@ -1,6 +1,7 @@
 //! The registry of protocols and built-in scenarios.
 
 use std::marker::PhantomData;
+use std::ops::Range;
 
 use serde::Deserialize;
 use sim_core::kernel::id::NodeId;
@@ -307,6 +308,14 @@ impl<R: RunnableSpec> ConfiguredProtocol for ConfiguredSpec<R> {
 
     fn role(&self, node: NodeId) -> &'static str {
         self.spec.role(node)
+    }
+
+    fn node_groups(&self) -> Vec<(String, Range<u32>)> {
+        self.spec.node_groups()
+    }
+
+    fn metric_labels(&self, metric: &str) -> Vec<String> {
+        self.spec.metric_labels(metric)
     }
 
     fn has_documented_cost(&self, node: NodeId) -> bool {

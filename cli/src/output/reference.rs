@@ -218,13 +218,12 @@ impl Reference {
                 kind => format!("{path}: {description}\n  {kind}\n"),
             };
         }
-        let many = if doc.kind.starts_with("list") {
-            "a list"
-        } else {
-            "one"
+        let many = match options_prefix(doc) {
+            "one of" => "one of".to_owned(),
+            prefix => format!("a {prefix}"),
         };
         let default = kind.last().map(String::as_str).unwrap_or_default();
-        let mut text = format!("{path}: {description}\n  {many} of these; {default}\n\n");
+        let mut text = format!("{path}: {description}\n  {many} these; {default}\n\n");
         let many = options.len() > MAX_OPTIONS_WITH_SIGNATURES && path == "scenario.faults";
         for line in self.format_options(path, !many).lines() {
             text.push_str(format!("  {line}").trim_end());
@@ -337,12 +336,14 @@ impl Reference {
     fn entries(&self, path: &str, indent: &str) -> Vec<ReferenceEntry> {
         let mut entries = Vec::new();
         for doc in self.children(path) {
-            let lists_options = path.starts_with("scenario.protocol.") && doc.explains_options();
+            let lists_options = path.starts_with("scenario.protocol.")
+                && doc.explains_options()
+                && !self.is_recursive(doc);
             let mut type_description = self.type_description(doc);
             if lists_options {
                 // The options follow as separate entries.
                 let default = type_description.pop().unwrap_or_default();
-                type_description = vec!["one of these;".to_owned(), default];
+                type_description = vec![format!("{} these;", options_prefix(doc)), default];
             }
             entries.push(ReferenceEntry {
                 name: format!("{indent}{}", last_segment(&doc.path)),
@@ -350,11 +351,16 @@ impl Reference {
                 type_description,
             });
             if lists_options {
-                entries.extend(doc.options.iter().map(|option| ReferenceEntry {
-                    name: format!("{indent}  {option}"),
-                    description: self.option_description(&doc.path, option).to_owned(),
-                    type_description: vec![],
-                }));
+                for option in &doc.options {
+                    entries.push(ReferenceEntry {
+                        name: format!("{indent}  {option}"),
+                        description: self.option_description(&doc.path, option).to_owned(),
+                        type_description: vec![],
+                    });
+                    entries.extend(
+                        self.entries(&format!("{}.{option}", doc.path), &format!("{indent}    ")),
+                    );
+                }
             }
             if doc.options.is_empty() {
                 // Skip fields that were already described at the outer level.
@@ -374,6 +380,14 @@ impl Reference {
             }
         }
         entries
+    }
+
+    /// Returns whether a field is nested in a field with the same options.
+    fn is_recursive(&self, doc: &FieldDoc) -> bool {
+        let ancestors = doc.path.match_indices('.').map(|(end, _)| &doc.path[..end]);
+        ancestors
+            .filter_map(|path| self.get(path))
+            .any(|outer| outer.has_same_options(doc))
     }
 
     /// Returns the type of a field, followed by its default.
@@ -416,11 +430,20 @@ impl Reference {
                 }
             }
         }
-        if doc.kind.starts_with("list") && !doc.options.is_empty() {
-            pieces.insert(0, "list of".to_owned());
+        if options_prefix(doc) != "one of" && !doc.options.is_empty() {
+            pieces.insert(0, options_prefix(doc).to_owned());
         }
         pieces.push(default);
         pieces
+    }
+}
+
+/// Returns the words that introduce the options of a field, such as `list of`.
+fn options_prefix(doc: &FieldDoc) -> &str {
+    match doc.kind.as_str() {
+        kind if kind.starts_with("map") => kind,
+        kind if kind.starts_with("list") => "list of",
+        _ => "one of",
     }
 }
 

@@ -11,6 +11,7 @@ use sim_core::kernel::property::{self, Metric, RunEnd, Windowing};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
 use std::fmt::Debug;
+use std::ops::Range;
 
 pub use sim_core::kernel::protocol_spec::{
     FaultTolerance, MessageComplexity, MessageCost, ProtocolInfo, Template,
@@ -197,6 +198,14 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     /// Returns the role of the given node, such as `server`.
     fn role(&self, _node: NodeId) -> &'static str {
         "node"
+    }
+    /// Returns the named groups of consecutive nodes, which start at node 0 and have no gaps.
+    fn node_groups(&self) -> Vec<(String, Range<u32>)> {
+        Vec::new()
+    }
+    /// Returns the labels that a metric accepts, such as `api` in `success_ratio(api)`.
+    fn metric_labels(&self, _metric: &str) -> Vec<String> {
+        Vec::new()
     }
     /// Returns whether an operation that the given node starts has the message cost stated in
     /// [`ProtocolInfo::messages`].

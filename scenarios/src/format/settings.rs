@@ -6,14 +6,16 @@ use std::sync::{Mutex, PoisonError};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::random::Probability;
 use sim_core::kernel::settings::metadata::{Choices, Kind, Parameter, ParameterType, Value};
-use sim_core::kernel::settings::{ErrorKind, Location, Reader, SettingError, Span, SpannedText};
+use sim_core::kernel::settings::{
+    ErrorKind, Location, Named, Reader, SettingError, Span, SpannedText,
+};
 use sim_core::kernel::text::Text;
 
 use super::declare_delay::delay_distribution;
 use super::nodes::{NodeSet, node, nodes};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::{FieldContext, FieldType, Fields};
-use crate::syntax::forms::{Form, Leaf, constructor, list, structure};
+use crate::syntax::forms::{Constructor, Form, Leaf, Map, list, structure};
 use crate::syntax::message_text::closest_match;
 use crate::syntax::overrides::Node;
 use crate::syntax::raw::{Origin, RawRon};
@@ -50,8 +52,7 @@ impl Reader for Fields<'_> {
                     None => text(),
                 };
                 field.form(form.spanned(), |(span, text)| {
-                    let (span, text) = (span.into(), Text::from(text.as_str()));
-                    Value::new(SpannedText { span, text })
+                    Value::new(spanned_text(span, &text))
                 })
             }
             Kind::Choice(choices) => {
@@ -74,8 +75,11 @@ impl Reader for Fields<'_> {
                 }
             }
             Kind::Struct(read) => field.form(structure(|f| read(f)), |value| value),
-            Kind::Variants(names, read) => {
-                let form = constructor(names, |f| read(f));
+            Kind::Variants(choices, read) => {
+                let names: Vec<_> = choices.options.iter().map(|option| option.0).collect();
+                let form = Constructor::new(names.clone(), vocabulary(choices), |f| {
+                    read_variant(f, &names, *read)
+                });
                 match parameter.default {
                     Some(default) => field.form(form.or(default), |value| value),
                     None => field.form(form, |value| value),
@@ -90,6 +94,10 @@ impl Reader for Fields<'_> {
 
     fn expect_positional(&mut self) {
         self.positional();
+    }
+
+    fn allow_shorthand(&mut self) {
+        self.shorthand();
     }
 
     fn report_error(&self, error: SettingError) {
@@ -217,7 +225,14 @@ impl Field<'_, '_> {
         }
     }
 
-    fn declare(&mut self, form: AnyForm<'_>) -> Value {
+    fn declare(&mut self, mut form: AnyForm<'_>) -> Value {
+        if self.parameter.is_map {
+            form = Box::new(Converted(Map(form), |entries| {
+                let entry =
+                    |(key, span, value): (String, _, Value)| (spanned_text(span, &key), value);
+                Value::new(Named(entries.into_iter().map(entry).collect()))
+            }));
+        }
         let &Parameter {
             name,
             help,
@@ -277,6 +292,31 @@ impl Form for AnyForm<'_> {
     fn fallback(&mut self, at: FieldContext<'_, '_>) -> (Value, Option<RonValue>) {
         (**self).placeholder(at)
     }
+}
+
+/// Reads the arguments of one variant of the enum with the options `names`. In describe mode, an enum that is nested in
+/// itself is described only by its names.
+fn read_variant(
+    f: &mut Fields<'_>,
+    names: &[&'static str],
+    read: fn(&mut dyn Reader) -> Value,
+) -> Value {
+    if !f.is_describing() {
+        return read(f);
+    }
+    let enclosing = &f.cx.enclosing_enums;
+    if enclosing.borrow().iter().any(|other| other == names) {
+        return f.placeholder(|f| read(f));
+    }
+    enclosing.borrow_mut().push(names.to_vec());
+    let value = read(f);
+    enclosing.borrow_mut().pop();
+    value
+}
+
+fn spanned_text(span: SourceSpan, text: &str) -> SpannedText {
+    let (span, text) = (span.into(), Text::from(text));
+    SpannedText { span, text }
 }
 
 fn parse<T: FromStr>(text: &str) -> Option<T> {

@@ -22,6 +22,8 @@ pub(crate) struct Context<'s> {
     pub(crate) diagnostics: RefCell<Vec<Diagnostic>>,
     /// Collected field documentation. Set only in describe mode, which lists fields instead of parsing input.
     pub(crate) docs: Option<RefCell<Vec<FieldDoc>>>,
+    /// The option names of each enum that encloses the field being described.
+    pub(crate) enclosing_enums: RefCell<Vec<Vec<&'static str>>>,
     pub(crate) params: RefCell<Params>,
     /// Whether a parameter name failed to parse. Suppresses follow-up errors about unknown parameters.
     pub(crate) has_invalid_param_name: Cell<bool>,
@@ -88,6 +90,7 @@ impl<'s> Context<'s> {
             free_settings: RefCell::default(),
             diagnostics: RefCell::default(),
             docs: is_describing.then(RefCell::default),
+            enclosing_enums: RefCell::default(),
             params: RefCell::default(),
             has_invalid_param_name: Cell::new(false),
             cluster_size: RefCell::default(),

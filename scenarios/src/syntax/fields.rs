@@ -31,6 +31,8 @@ pub struct Fields<'r> {
     pub(crate) shape: StructBody<'r>,
     pub(crate) overrides: Vec<RelativeOverride<'r>>,
     pub(crate) positional: bool,
+    /// Whether a single positional argument sets the next field that is declared.
+    allows_shorthand: bool,
     /// Whether the value was already reported as not being a struct. Suppresses missing-field errors.
     pub(crate) suppress_errors: bool,
     pub(crate) declared_fields: Vec<&'static str>,
@@ -137,6 +139,12 @@ impl<'r> Fields<'r> {
         self.positional = true;
     }
 
+    /// Declares that the arguments are either named or a single value for the first field, so that `Pool(10)` is
+    /// `Pool(size: 10)`. Call this before the first field.
+    pub fn shorthand(&mut self) {
+        self.allows_shorthand = true;
+    }
+
     /// Registers `name` as the field to suggest if the input uses the unknown field `other`.
     pub(crate) fn suggest_for_alias(&mut self, other: &'static str, name: &'static str) {
         self.aliases.push((other, name));
@@ -161,6 +169,7 @@ impl<'r> Fields<'r> {
             shape: StructBody::Named(Vec::new()),
             overrides: Vec::new(),
             positional: false,
+            allows_shorthand: false,
             suppress_errors: false,
             declared_fields: Vec::new(),
             aliases: Vec::new(),
@@ -200,6 +209,15 @@ impl<'r> Fields<'r> {
         }
     }
 
+    /// Returns the placeholder that `read` builds for this struct without input. Nothing is documented or reported.
+    pub(crate) fn placeholder<T>(&self, read: impl FnOnce(&mut Fields<'_>) -> T) -> T {
+        let cx = Context::new(self.cx.sources, self.span.source, false);
+        read(&mut Fields {
+            name: self.name.clone(),
+            ..Fields::empty(&cx, String::new(), self.span)
+        })
+    }
+
     /// Declares a field and returns its input. Reports an error if a required field is missing.
     pub(crate) fn take(
         &mut self,
@@ -224,6 +242,17 @@ impl<'r> Fields<'r> {
                 vocabulary: notation.vocabulary,
             });
             return Node::default();
+        }
+        if std::mem::take(&mut self.allows_shorthand)
+            && let StructBody::Positional(items) = &self.shape
+            && let [value] = items[..]
+        {
+            self.shape = StructBody::Named(vec![Entry {
+                key: name.to_owned(),
+                key_span: value.span,
+                is_key_valid: true,
+                value,
+            }]);
         }
         let mut node = Node::default();
         match &self.shape {

@@ -540,6 +540,44 @@ impl<F: Form> Form for List<F> {
     }
 }
 
+/// A form for a map with string keys, which is empty by default. Yields each value with its key and the key's span.
+pub(crate) struct Map<F>(pub(crate) F);
+
+impl<F: Form> Form for Map<F> {
+    type Value = Vec<(String, SourceSpan, F::Value)>;
+
+    fn notation(&self) -> FieldType {
+        let notation = self.0.notation();
+        let kind = format!("map from names to {}", notation.kind);
+        FieldType { kind, ..notation }.or("{}")
+    }
+
+    fn read<'r>(
+        &mut self,
+        field: FieldContext<'_, 'r>,
+        node: Node<'r>,
+    ) -> Option<(Self::Value, RonValue)> {
+        if field.parent.is_describing() {
+            self.0.read(field, node);
+            return None;
+        }
+        let (mut values, mut rons) = (Vec::new(), Vec::new());
+        for (key, span, item) in field.parent.named_items(field.name, node) {
+            let (value, ron) = match self.0.read(field, item) {
+                Some((value, ron)) => (value, Some(ron)),
+                None => self.0.fallback(field),
+            };
+            rons.extend(ron.map(|ron| (key.clone(), ron)));
+            values.push((key, span, value));
+        }
+        Some((values, RonValue::Map(rons)))
+    }
+
+    fn fallback(&mut self, _: FieldContext<'_, '_>) -> (Self::Value, Option<RonValue>) {
+        (Vec::new(), Some(RonValue::Map(Vec::new())))
+    }
+}
+
 /// A form for either a plain value or a name with arguments.
 pub(crate) struct Either<T, L, R> {
     plain: Leaf<L>,

@@ -138,7 +138,7 @@ fn suggest_unit(original: RawRon<'_>, replacement: RawRon<'_>) -> Option<String>
 }
 
 /// Returns the edits that convert a struct to a map.
-fn struct_to_map_edits(raw: RawRon<'_>, fields: &[Entry<'_>]) -> Edits {
+pub(super) fn struct_to_map_edits(raw: RawRon<'_>, fields: &[Entry<'_>]) -> Edits {
     let SourceSpan { start, end, .. } = raw.span;
     let names = fields.iter().map(|field| {
         let name = RonValue::text(&sanitize_input(&field.key)).to_line();

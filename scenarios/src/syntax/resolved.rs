@@ -173,6 +173,12 @@ impl RonValue {
             RonValue::List(items) => {
                 RonValue::List(items.iter().map(RonValue::without_defaults).collect())
             }
+            RonValue::Map(entries) => {
+                let entries = entries
+                    .iter()
+                    .map(|(key, value)| (key.clone(), value.without_defaults()));
+                RonValue::Map(entries.collect())
+            }
             other => other.clone(),
         }
     }

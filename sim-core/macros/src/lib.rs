@@ -37,8 +37,8 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// Declares the scenario parameters and the marks of a protocol.
 ///
 /// Each field of a struct is a parameter, and the first paragraph of its docstring is the help text. An `Option` may be
-/// omitted, and a `Vec` is a list that is empty by default. Any other parameter without a default is required.
-/// Every parameter needs a docstring. Defaults are parsed when a scenario is read, not by the compiler.
+/// omitted, a `Vec` is a list, and a `Named` is a map. Both are empty by default. Any other parameter without a default
+/// is required. Every parameter needs a docstring. Defaults are parsed when a scenario is read, not by the compiler.
 ///
 /// ```ignore
 /// #[derive(Clone, Debug, Settings)]
@@ -78,9 +78,10 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// | `#[settings(context = name: Type = expression)]` | A variable for expressions, which `read_with` can override. |
 ///
 /// An enum with this derive is a parameter type whose options are its variants. Named fields of a variant are
-/// parameters, and unnamed fields are flattened. A variant accepts `#[setting(name = "..", positional)]`. If an enum
-/// without fields has `#[settings(example = "protocol: Raft(bug: ..)")]`, `stormglass explain` shows the docstring of
-/// each variant.
+/// parameters, and unnamed fields are flattened. A variant accepts `#[setting(name = "..", positional)]`. With
+/// `#[setting(shorthand)]`, it takes either named fields or one positional argument for its first field. If an enum has
+/// `#[settings(example = "protocol: Raft(bug: ..)")]`, `stormglass explain` shows the docstring of each variant. The
+/// example may be empty.
 ///
 /// The generated code needs `sim_core` in scope. The `stormglass` prelude provides it.
 #[proc_macro_derive(Settings, attributes(marks, setting, settings))]

@@ -5,7 +5,7 @@ use quote::{ToTokens, quote};
 use syn::{Attribute, Data, DataEnum, DeriveInput, Error, Field, Fields, LitStr, Result};
 
 const TYPE_KEYS: &[&str] = &["validate", "context", "example"];
-const VARIANT_KEYS: &[&str] = &["name", "positional"];
+const VARIANT_KEYS: &[&str] = &["name", "positional", "shorthand"];
 const FIELD_KEYS: &[&str] = &[
     "name",
     "default",
@@ -107,18 +107,27 @@ fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<Token
         keywords.push(options.keyword(ident));
         descriptions.push(help_text(&variant.attrs));
         let value = read_fields(&quote!(#name::#ident), &variant.fields)?;
-        values.push(match options.get("positional") {
-            Some(_) => quote!({ reader.expect_positional(); #value }),
-            None => value,
-        });
+        values.push(
+            match (options.get("positional"), options.get("shorthand")) {
+                (Some(_), None) => quote!({ reader.expect_positional(); #value }),
+                (None, Some(_)) => quote!({ reader.allow_shorthand(); #value }),
+                (None, None) => value,
+                _ => {
+                    return Err(Error::new_spanned(
+                        ident,
+                        "`positional` and `shorthand` cannot be used together",
+                    ));
+                }
+            },
+        );
     }
+    let example = optional(options.get("example"));
+    let choices = quote!(&__metadata::Choices { options: &[#((#keywords, #descriptions)),*], example: #example });
     let (kind, from_value) = if data
         .variants
         .iter()
         .all(|variant| variant.fields.is_empty())
     {
-        let example = optional(options.get("example"));
-        let choices = quote!(&__metadata::Choices { options: &[#((#keywords, #descriptions)),*], example: #example });
         let indices = 0..values.len();
         (
             quote!(Choice(#choices)),
@@ -130,7 +139,7 @@ fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<Token
         let named = &keywords[..values.len()];
         let read = quote!(match reader.variant() { #(#named => #values,)* _ => #last });
         (
-            quote!(Variants(&[#(#keywords),*], |reader| __metadata::Value::new(#read))),
+            quote!(Variants(#choices, |reader| __metadata::Value::new(#read))),
             quote!(value.take()),
         )
     };
@@ -237,6 +246,7 @@ fn read_parameter(
             kind: #kind,
             is_optional: #parameter_type::IS_OPTIONAL,
             is_list: #parameter_type::IS_LIST,
+            is_map: #parameter_type::IS_MAP,
             default: #default,
             computed_default: #computed_default,
             only: &[#(#only),*],

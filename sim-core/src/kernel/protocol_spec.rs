@@ -1,6 +1,7 @@
 //! The description that makes a protocol available to scenarios: its layer stack, fault model and documentation.
 
 use core::fmt::{self, Debug};
+use core::ops::Range;
 
 use super::id::NodeId;
 use super::interposer::Interposer;
@@ -87,6 +88,17 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
             true => "client",
             false => "server",
         }
+    }
+
+    /// Returns named groups of consecutive nodes, which start at node 0 and have no gaps. A scenario can refer to a group
+    /// by its name, and to the first member of `api` as `api.0`.
+    fn node_groups(&self) -> Vec<(String, Range<u32>)> {
+        Vec::new()
+    }
+
+    /// Returns the labels that a metric accepts, such as `api` in `success_ratio(api)`.
+    fn metric_labels(&self, _metric: &str) -> Vec<String> {
+        Vec::new()
     }
 
     /// Returns whether an operation started at `node` has the cost stated in [`ProtocolSpec::INFO`].

@@ -69,6 +69,9 @@ pub trait Reader {
     /// Declares that the parameters are matched by position, as in `Least(2)`.
     fn expect_positional(&mut self);
 
+    /// Declares that a single positional argument sets the first parameter, so that `Pool(10)` is `Pool(size: 10)`.
+    fn allow_shorthand(&mut self);
+
     /// Reports an error.
     fn report_error(&self, error: SettingError);
 
@@ -110,6 +113,11 @@ impl SpannedText {
         self.text.as_str()
     }
 }
+
+/// A map parameter with string keys, such as `{"api": (replicas: 3)}`. The entries are in file order, and the keys are
+/// distinct. The map is empty by default.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Named<T>(pub Vec<(SpannedText, T)>);
 
 /// The part of a scenario that an error points to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,10 +2,15 @@
 
 use super::Fields;
 use crate::syntax::diagnostic::{Code, Diagnostic};
-use crate::syntax::message_text::sanitize_input;
+use crate::syntax::message_text::{join_names_or_none, sanitize_input};
 use crate::syntax::overrides::{Node, RelativeOverride};
+use crate::syntax::params::struct_to_map_edits;
 use crate::syntax::raw::{Entry, Origin, RawRon, ShallowValue};
+use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::SourceSpan;
+
+/// Maximum number of entries in a map. Lookup is a linear search.
+const ENTRIES_MAX: usize = 1_000;
 
 impl<'r> Fields<'r> {
     /// Returns the entries of a map. If the value is not a map, reports an error that shows `example`. The callback
@@ -31,8 +36,75 @@ impl<'r> Fields<'r> {
         }
     }
 
+    /// Returns the entries of a map with string keys, each with the span of its key and its overrides.
+    pub(crate) fn named_items(
+        &self,
+        name: &str,
+        node: Node<'r>,
+    ) -> Vec<(String, SourceSpan, Node<'r>)> {
+        let mut items: Vec<(String, SourceSpan, Node<'r>)> = Vec::new();
+        let entries =
+            self.entries(
+                name,
+                &node,
+                "{ \"name\": .. }",
+                |diagnostic, raw, found| match found {
+                    ShallowValue::Struct("", fields) => diagnostic.help(
+                        "use braces and quote the names",
+                        struct_to_map_edits(raw, &fields),
+                    ),
+                    _ => diagnostic,
+                },
+            );
+        for entry in entries {
+            let (key, span) = (sanitize_input(&entry.key), entry.key_span);
+            if let Some((_, first, _)) = items.iter().find(|item| item.0 == entry.key) {
+                self.cx
+                    .report(Diagnostic::duplicate(&format!("`{key}`"), span, *first));
+                continue;
+            }
+            if items.len() == ENTRIES_MAX {
+                let title = format!("`{name}` has more than {ENTRIES_MAX} entries");
+                self.cx
+                    .report(Diagnostic::error(Code::S004, span, title).label("exceeds the limit"));
+                break;
+            }
+            if !entry.is_key_valid {
+                let title = format!("the keys of `{name}` must be quoted");
+                let diagnostic = Diagnostic::error(Code::S104, span, title).label("missing quotes");
+                let edits = vec![(span.range(), RonValue::text(&key).to_line())];
+                self.cx.report(diagnostic.help("add quotes", edits));
+            }
+            items.push((entry.key, span, Node::from_raw(entry.value)));
+        }
+        for entry_override in node.overrides {
+            let (key, span) = (entry_override.first_segment(), entry_override.span());
+            let inner = entry_override.strip_first_segment();
+            if let Some((_, _, item)) = items.iter_mut().find(|item| item.0 == key) {
+                item.apply(inner);
+            } else if inner.replaces_value() && inner.raw.origin != Origin::Removed {
+                items.push((key.to_owned(), span, Node::from_raw(inner.raw)));
+            } else {
+                let keys = || items.iter().map(|item| item.0.as_str());
+                let title = format!("`{name}` has no entry `{}`", sanitize_input(key));
+                let diagnostic = Diagnostic::error(Code::S101, span, title).label("unknown key");
+                let note = format!("keys of `{name}`: {}", join_names_or_none(keys()));
+                self.cx.report(diagnostic.suggest(key, keys()).note(note));
+            }
+        }
+        items.retain(|(_, _, item)| !item.is_removed());
+        items
+    }
+
     /// Returns the items of a list, each with its overrides.
     pub(crate) fn items(&self, name: &str, node: Node<'r>) -> Vec<Node<'r>> {
+        let mut items = self.all_items(name, node);
+        items.retain(|item| !item.is_removed());
+        items
+    }
+
+    /// Like [`Fields::items`], but includes the items that an override removed.
+    fn all_items(&self, name: &str, node: Node<'r>) -> Vec<Node<'r>> {
         let items = match node.raw.map(|raw| (raw, raw.parse_shallow())) {
             None => Vec::new(),
             Some((_, ShallowValue::List(items))) => items,
@@ -49,48 +121,77 @@ impl<'r> Fields<'r> {
         };
         let mut nodes: Vec<Node<'r>> = items.into_iter().map(Node::from_raw).collect();
         for item_override in node.overrides {
-            let appends = item_override.strip_first_segment().replaces_value()
-                && item_override.raw.origin != Origin::Removed;
-            match item_override.index() {
-                Some(index) if index < nodes.len() => {
+            match select_item(name, &nodes, item_override) {
+                Ok(index) if index < nodes.len() => {
                     nodes[index].apply(item_override.strip_first_segment())
                 }
-                Some(index) if index == nodes.len() && appends => {
-                    nodes.push(Node::from_raw(item_override.raw))
-                }
-                _ => {
-                    let title = format!(
-                        "`{name}` has no item `{}`",
-                        sanitize_input(item_override.first_segment())
-                    );
-                    let label = format!(
-                        "the list has length {}, and indices start at 0",
-                        nodes.len()
-                    );
-                    self.cx.report(
-                        Diagnostic::error(Code::S101, item_override.span(), title).label(label),
-                    );
-                }
+                Ok(_) => nodes.push(Node::from_raw(item_override.raw)),
+                Err(diagnostic) => self.cx.report(*diagnostic),
             }
         }
-        nodes.retain(|node| !node.is_removed());
         nodes
     }
 
     /// Returns the original indices of the list items that no override removed.
     pub(crate) fn retained_indices(&self, name: &str) -> impl Iterator<Item = usize> {
-        let inner = self
-            .overrides
-            .iter()
-            .filter(|item_override| item_override.starts_with(name));
-        let removed = |item_override: RelativeOverride<'_>| {
-            let is_item = item_override.strip_first_segment().replaces_value()
-                && item_override.raw.origin == Origin::Removed;
-            item_override.index().filter(|_| is_item)
+        let raw = self.entry(name).map(|entry| entry.value);
+        let mut node = raw.map_or_else(Node::default, Node::from_raw);
+        for list_override in self.overrides.iter().filter(|it| it.starts_with(name)) {
+            node.apply(list_override.strip_first_segment());
+        }
+        let items = match node.is_removed() || node.overrides.is_empty() {
+            true => Vec::new(),
+            false => self.all_items(name, node),
         };
-        let removed: Vec<usize> = inner
-            .filter_map(|item_override| removed(item_override.strip_first_segment()))
-            .collect();
-        (0..).filter(move |index| !removed.contains(index))
+        (0..).filter(move |index| !items.get(*index).is_some_and(Node::is_removed))
     }
+}
+
+/// Returns the constructor name of a list item, such as `Crash`, unless the item is removed or anonymous.
+fn constructor_name<'r>(item: &Node<'r>) -> Option<&'r str> {
+    match item.raw?.parse_shallow() {
+        ShallowValue::Struct(name, _) | ShallowValue::Tuple(name, _) if !name.is_empty() => {
+            Some(name)
+        }
+        _ => None,
+    }
+}
+
+/// Returns the index of the item that an override selects, either by index or by a unique constructor name. An override
+/// that appends an item selects the end of the list.
+fn select_item(
+    list: &str,
+    items: &[Node<'_>],
+    item_override: RelativeOverride<'_>,
+) -> Result<usize, Box<Diagnostic>> {
+    let (segment, span) = (item_override.first_segment(), item_override.span());
+    let appends = item_override.strip_first_segment().replaces_value()
+        && item_override.raw.origin != Origin::Removed;
+    if let Some(index) = item_override
+        .index()
+        .filter(|index| *index < items.len() + usize::from(appends))
+    {
+        return Ok(index);
+    }
+    let named = (0..items.len()).filter(|index| constructor_name(&items[*index]) == Some(segment));
+    let name = sanitize_input(segment);
+    Err(Box::new(match named.collect::<Vec<_>>()[..] {
+        [index] => return Ok(index),
+        [] => Diagnostic::error(Code::S101, span, format!("`{list}` has no item `{name}`"))
+            .label(format!(
+                "the list has length {}, and indices start at 0",
+                items.len()
+            ))
+            .suggest(segment, items.iter().filter_map(constructor_name)),
+        [first, ..] => Diagnostic::error(
+            Code::S106,
+            span,
+            format!("`{list}` has several `{name}` items"),
+        )
+        .label("ambiguous")
+        .help(
+            "select the item by its index",
+            vec![(span.range(), first.to_string())],
+        ),
+    }))
 }

@@ -4,7 +4,7 @@ use core::any::{Any, type_name};
 use core::fmt::Display;
 use core::ops::RangeInclusive;
 
-use super::{MarkInfo, Reader, SpannedText, Variation};
+use super::{MarkInfo, Named, Reader, SpannedText, Variation};
 use crate::kernel::id::NodeId;
 use crate::kernel::random::{Delay, Probability, Sampler};
 use crate::kernel::text::Text;
@@ -22,6 +22,8 @@ pub struct Parameter<'a> {
     pub is_optional: bool,
     /// Whether the value is a list.
     pub is_list: bool,
+    /// Whether the value is a map. If so, `kind` and `is_list` describe the value of each entry.
+    pub is_map: bool,
     /// The default value, in RON.
     pub default: Option<&'static str>,
     /// The default value of a scalar, if it is computed at run time.
@@ -65,10 +67,10 @@ pub enum Kind<'a> {
     /// A struct, as the value that the function returns.
     Struct(&'a dyn Fn(&mut dyn Reader) -> Value),
     /// A struct with one of several names, as the value that the function returns.
-    Variants(&'static [&'static str], fn(&mut dyn Reader) -> Value),
+    Variants(&'static Choices, fn(&mut dyn Reader) -> Value),
 }
 
-/// The options of an enum without fields.
+/// The options of an enum.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Choices {
     /// The name and description of each option.
@@ -77,8 +79,8 @@ pub struct Choices {
     pub example: Option<&'static str>,
 }
 
-/// A value of the type that its [`Kind`] specifies. An optional parameter yields an `Option<Value>`, and a list yields a
-/// `Vec<Value>`.
+/// A value of the type that its [`Kind`] specifies. An optional parameter yields an `Option<Value>`, a list yields a
+/// `Vec<Value>`, and a map yields a `Named<Value>`.
 pub struct Value(Box<dyn Any>);
 
 impl Value {
@@ -115,6 +117,8 @@ pub trait ParameterType: Sized + 'static {
     const IS_OPTIONAL: bool = false;
     /// See [`Parameter::is_list`].
     const IS_LIST: bool = false;
+    /// See [`Parameter::is_map`].
+    const IS_MAP: bool = false;
 
     /// Converts the value that the reader returned.
     #[must_use]
@@ -127,6 +131,7 @@ impl<T: ParameterType> ParameterType for Option<T> {
     const KIND: Kind<'static> = T::KIND;
     const IS_OPTIONAL: bool = true;
     const IS_LIST: bool = T::IS_LIST;
+    const IS_MAP: bool = T::IS_MAP;
 
     fn from_value(value: Value) -> Self {
         value.take::<Option<Value>>().map(T::from_value)
@@ -135,11 +140,32 @@ impl<T: ParameterType> ParameterType for Option<T> {
 
 impl<T: ParameterType> ParameterType for Vec<T> {
     const KIND: Kind<'static> = T::KIND;
-    const IS_LIST: bool = true;
+    const IS_LIST: bool = {
+        assert!(!T::IS_MAP, "a parameter cannot be a list of maps");
+        true
+    };
 
     fn from_value(value: Value) -> Self {
         let items: Vec<Value> = value.take();
         items.into_iter().map(T::from_value).collect()
+    }
+}
+
+impl<T: ParameterType> ParameterType for Named<T> {
+    const KIND: Kind<'static> = T::KIND;
+    const IS_LIST: bool = T::IS_LIST;
+    const IS_MAP: bool = {
+        assert!(!T::IS_MAP, "a parameter cannot be a map of maps");
+        true
+    };
+
+    fn from_value(value: Value) -> Self {
+        let entries = value.take::<Named<Value>>().0.into_iter();
+        Named(
+            entries
+                .map(|(key, value)| (key, T::from_value(value)))
+                .collect(),
+        )
     }
 }
 
