@@ -20,6 +20,7 @@ use sim_core::sim::{AnyEngine, InstanceConfig, Job, PropertyVerdict, Setup, Sim}
 use spec::byzantine::{Byzantine, ByzantineBehavior};
 use spec::link::{AnyLink, Keyring, LinkConfig, Ttl};
 
+use crate::metrics::split_label;
 use crate::port_spec::{PortSpec, property_specs};
 use crate::protocol_spec::RunnableSpec;
 
@@ -247,8 +248,20 @@ impl MonitorConfig {
     fn monitors<P: PortSpec>(&self) -> Vec<Monitor<'_, P>> {
         let (known, overlay) = (property_specs::<P>(), &self.overlay);
         let is_requested = |metric: &Metric| self.metrics.contains(&metric.name);
-        let observers = P::observers().into_iter();
-        let observers = observers
+        let specs = P::observers();
+        let labeled = self.metrics.iter().filter_map(|name| {
+            let (base, label) = split_label(name);
+            let is_covered = specs
+                .iter()
+                .flat_map(|it| it.metrics)
+                .any(|it| it.name == *name);
+            P::LABELED_METRICS
+                .iter()
+                .find(|it| it.name == base && !is_covered)?;
+            P::labeled_observer(name, base, label.unwrap_or_default()).map(Monitor::Metrics)
+        });
+        let observers = specs
+            .iter()
             .filter(|observer| observer.metrics.iter().any(is_requested))
             .map(|observer| Monitor::Metrics((observer.observer)(overlay, self.period)));
         let checkers = self.properties.iter().map(|requested| {
@@ -282,7 +295,7 @@ impl MonitorConfig {
                 *within,
             )
         });
-        checkers.chain(observers).collect()
+        checkers.chain(observers).chain(labeled).collect()
     }
 
     /// Checks the recorded history of a finished run.

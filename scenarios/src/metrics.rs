@@ -1,6 +1,7 @@
 //! The metrics of a run.
 
 mod builtin;
+mod labels;
 mod value;
 
 use std::collections::BTreeMap;
@@ -15,6 +16,8 @@ use sim_core::sim::{Counters, GaugeStats, MetricsSnapshot, SimOutcome};
 
 use crate::format::{MetricExpr, MetricInfo, MetricKind, MetricUnit, Statistic};
 use builtin::BUILTIN_METRICS;
+pub(crate) use labels::labeled_metric;
+pub use labels::{canonical_name, split_label};
 pub use value::MetricValue;
 
 /// An alias for the indication count, available on ports whose only indication is message delivery.
@@ -48,7 +51,7 @@ pub(crate) fn missing_value_reason(name: &str) -> &'static str {
 }
 
 fn is_size(name: &str) -> bool {
-    name.ends_with("bytes")
+    split_label(name).0.ends_with("bytes")
 }
 
 /// Returns the metrics available to assertions: the common ones, and those of the port or protocol.
@@ -65,14 +68,21 @@ pub fn available_metrics(protocol_metrics: Vec<Metric>) -> impl Iterator<Item = 
         is_filterable_by_kind: metric.extract_for_kind.is_some(),
         description: metric.description,
     });
-    let measured = protocol_metrics.into_iter().map(|metric| {
+    let measured = protocol_metrics.into_iter().map(MetricInfo::from);
+    builtin.chain([MEMORY]).chain(measured)
+}
+
+impl From<Metric> for MetricInfo {
+    fn from(metric: Metric) -> MetricInfo {
+        let unit = if is_size(metric.name) {
+            MetricUnit::Size
+        } else {
+            MetricUnit::Number
+        };
         let (unit, kind) = match metric.kind {
-            property::MetricKind::Number => (MetricUnit::Number, MetricKind::Scalar),
+            property::MetricKind::Number => (unit, MetricKind::Scalar),
             property::MetricKind::Durations => (MetricUnit::Time, MetricKind::Distribution),
-            property::MetricKind::Gauge if is_size(metric.name) => {
-                (MetricUnit::Size, MetricKind::Gauge)
-            }
-            property::MetricKind::Gauge => (MetricUnit::Number, MetricKind::Gauge),
+            property::MetricKind::Gauge => (unit, MetricKind::Gauge),
         };
         MetricInfo {
             name: metric.name,
@@ -82,8 +92,7 @@ pub fn available_metrics(protocol_metrics: Vec<Metric>) -> impl Iterator<Item = 
             is_filterable_by_kind: false,
             description: metric.description,
         }
-    });
-    builtin.chain([MEMORY]).chain(measured)
+    }
 }
 
 /// Returns the standard summary statistics of a histogram, each with its name. Durations are in nanoseconds. If the

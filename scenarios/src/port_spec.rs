@@ -51,6 +51,19 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     fn observers() -> Vec<MetricSpec<Self>> {
         Vec::new()
     }
+
+    /// The metrics that accept a label, as in `success_ratio(api)`. `ProtocolSpec::metric_labels` lists the labels.
+    const LABELED_METRICS: &'static [Metric] = &[];
+
+    /// Returns an observer for `base`, one of [`PortSpec::LABELED_METRICS`], that reports one measurement called `name`.
+    /// The label is empty if `base` is requested without one and none of [`PortSpec::observers`] computes it.
+    fn labeled_observer(
+        _name: &'static str,
+        _base: &str,
+        _label: &str,
+    ) -> Option<Box<dyn Property<Self>>> {
+        None
+    }
 }
 
 /// A function that creates a property checker for a cluster with the given overlay.

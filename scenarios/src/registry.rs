@@ -201,7 +201,13 @@ fn port_metrics<P: PortSpec>() -> Vec<Metric> {
     let observers = P::observers().into_iter();
     let metrics = observers.flat_map(|observer| observer.metrics).copied();
     let deliveries = P::HAS_DELIVERY_METRIC.then_some(metrics::DELIVERIES);
-    deliveries.into_iter().chain(metrics).collect()
+    let mut all: Vec<Metric> = deliveries.into_iter().chain(metrics).collect();
+    for metric in P::LABELED_METRICS {
+        if all.iter().all(|other| other.name != metric.name) {
+            all.push(*metric);
+        }
+    }
+    all
 }
 
 // The functions below are not generic, so they are compiled once instead of once per protocol.

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use scenarios::format::MetricKind;
+use scenarios::metrics::{canonical_name, split_label};
 use scenarios::registry::Registry;
 use viz::Chart;
 use viz::results::{ChartSpec, Results, ResultsError, compare};
@@ -43,19 +44,14 @@ pub fn column_name(registry: &Registry, requested: &str) -> String {
         registry
             .metrics()
             .iter()
-            .any(|info| info.kind == MetricKind::Distribution && info.name == name)
+            .any(|info| info.kind == MetricKind::Distribution && info.name == split_label(name).0)
     };
-    let requested = requested.trim();
-    let call = requested
-        .strip_suffix(')')
-        .and_then(|rest| rest.split_once('('));
-    match call {
-        Some((statistic, name)) if is_distribution(name.trim()) => {
-            format!("{}_ns_{}", name.trim(), statistic.trim())
-        }
-        None if is_distribution(requested) => format!("{requested}_ns_mean"),
-        None if requested == "virtual_time" => "virtual_time_ns".to_owned(),
-        _ => requested.to_owned(),
+    let requested = canonical_name(requested);
+    match split_label(&requested) {
+        _ if is_distribution(&requested) => format!("{requested}_ns_mean"),
+        (statistic, Some(name)) if is_distribution(name) => format!("{name}_ns_{statistic}"),
+        ("virtual_time", None) => "virtual_time_ns".to_owned(),
+        _ => requested,
     }
 }
 
@@ -98,11 +94,10 @@ pub fn results_error(registry: &Registry, error: ResultsError) -> Error {
 }
 
 /// Returns the metric that would produce `column`, so that the error can suggest `--measure`.
-fn metric_of_column(registry: &Registry, column: &str) -> Option<&'static str> {
-    let metrics = registry.metrics().into_iter();
-    let mut names = metrics.map(|info| info.name);
-    names.find(|name| {
-        let rest = column.strip_prefix(name);
-        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with("_ns_"))
-    })
+fn metric_of_column<'c>(registry: &Registry, column: &'c str) -> Option<&'c str> {
+    let name = column.split("_ns_").next()?;
+    let mut metrics = registry.metrics().into_iter();
+    metrics
+        .any(|info| info.name == split_label(name).0)
+        .then_some(name)
 }

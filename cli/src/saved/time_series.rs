@@ -23,8 +23,7 @@ pub fn parse_metrics(
     scenario: &Scenario,
     requested: &[String],
 ) -> Result<Vec<(MetricExpr, MetricInfo)>, Error> {
-    let known: Vec<MetricInfo> = metrics::available_metrics(scenario.protocol.metrics()).collect();
-    let expression = |text: &String| MetricExpr::parse(text, &known).map_err(Error::usage);
+    let expression = |text: &String| scenario.parse_metric(text).map_err(Error::usage);
     requested.iter().map(expression).collect()
 }
 
@@ -122,11 +121,12 @@ fn midpoint(start: SimTime, end: SimTime) -> f64 {
 
 /// Returns the unit of the y-axis for a metric.
 pub fn chart_unit(info: &MetricInfo, points: &[Point]) -> Unit {
-    let is_ratio = |name: &str| name.ends_with("ratio") || name == "residue";
+    let (base, _) = metrics::split_label(info.name);
+    let is_ratio = base.ends_with("ratio") || matches!(base, "residue" | "utilization");
     match info.unit {
         MetricUnit::Time => Unit::Nanoseconds,
         MetricUnit::Size => Unit::Bytes,
-        MetricUnit::Number if is_ratio(info.name) && !points.iter().any(|point| point.y > 1.0) => {
+        MetricUnit::Number if is_ratio && !points.iter().any(|point| point.y > 1.0) => {
             Unit::Fraction
         }
         MetricUnit::Number if is_count(info) => Unit::Named("per second".to_owned()),

@@ -3,7 +3,9 @@
 use super::declare_churn::check_activation_limit;
 use super::declare_faults::parse_faults;
 use super::declare_links::parse_links;
+use super::declare_names::{define_groups, parse_names};
 use super::declare_network::{parse_network, parse_timing};
+use super::declare_services::{SERVICES, implied_node_count, parse_services, reject_protocol};
 use super::declare_sweep::parse_sweep;
 use super::declare_topology::{build_overlay, graph_node_count, parse_routing, parse_topology};
 use super::declare_workload::{parse_operation, parse_workload, warn_if_after_stop};
@@ -51,14 +53,27 @@ pub(super) fn parse_scenario(
         integer(0..=u64::MAX).or(0),
         "Seed for all random choices",
     );
-    // `nodes` is optional if the topology comes from a graph file.
+    let (has_services, mut protocol) = parse_services(f, registry);
+    let protocol_field = if has_services { "services" } else { "protocol" };
+    let mut grouped_nodes = define_groups(f, protocol.as_ref(), protocol_field);
+    // `nodes` is optional if the topology comes from a graph file or the scenario has `services`.
     let explicit_nodes = (f.has("nodes") || f.is_describing()).then(|| parse_node_count(f));
     let topology = parse_topology(f);
     let nodes = explicit_nodes
         .or_else(|| graph_node_count(f, &topology))
+        .or_else(|| has_services.then(|| implied_node_count(f, grouped_nodes)))
         .unwrap_or_else(|| parse_node_count(f));
     let (overlay, edge_delays) = build_overlay(f, &topology, nodes, seed);
     let routing = parse_routing(f);
+    parse_names(f);
+    // The protocol is parsed before the network, which can refer to its node groups.
+    if has_services {
+        reject_protocol(f);
+    } else {
+        protocol = parse_protocol(f, registry);
+        grouped_nodes = define_groups(f, protocol.as_ref(), protocol_field);
+    }
+    f.has_nodes(protocol_field, grouped_nodes.into());
     let mut spans = FieldSpans::default();
     let network = structure(|f| {
         (spans.loss, spans.duplicate) = (f.span_if_present("loss"), f.span_if_present("duplicate"));
@@ -71,22 +86,22 @@ pub(super) fn parse_scenario(
         "Network model: latency, loss, duplication and bandwidth",
     );
     let timing = parse_timing(f);
-    spans.protocol = f.span_if_present("protocol");
-    let protocol = parse_protocol(f, registry);
-    let protocol_text = f
-        .resolved_value("protocol")
-        .map(RonValue::to_line)
-        .unwrap_or_default();
-    let protocol_brief = f
-        .resolved_value("protocol")
-        .map(RonValue::to_brief_line)
-        .unwrap_or_default();
+    f.move_to_end("protocol");
+    spans.protocol = f.span_if_present(protocol_field);
+    let (protocol_text, protocol_brief) = match f.resolved_value(protocol_field) {
+        Some(ron) if has_services => (
+            format!("{SERVICES}(services: {})", ron.to_line()),
+            SERVICES.to_owned(),
+        ),
+        Some(ron) => (ron.to_line(), ron.to_brief_line()),
+        None => Default::default(),
+    };
     let links = parse_links(f, protocol.as_ref(), &network, &spans);
     let (registry_entry, mut protocol) = match protocol {
         Some((entry, protocol)) => (Some(entry), Some(protocol)),
         None => (None, None),
     };
-    let workload = parse_workload(f, protocol.as_mut());
+    let workload = parse_workload(f, protocol.as_mut(), has_services);
     let faults = parse_faults(f, protocol.as_deref());
     let vocabulary = registry_entry
         .zip(protocol.as_ref())
@@ -107,7 +122,7 @@ pub(super) fn parse_scenario(
     let trace = f.field("trace", traces, "Level of detail of the trace");
     let sweep = parse_sweep(f, vocabulary.as_ref());
     let notation = FieldType::required("map of named overrides").or("{}");
-    let doc = "Named variants of this scenario, each with the fields that it overrides";
+    let doc = "Named variants of this scenario, each with the fields that it overrides. `set: {\"path\": value}` works like `--set`.";
     f.take("variants", notation, doc);
     let parsed = Scenario {
         name,
@@ -115,6 +130,7 @@ pub(super) fn parse_scenario(
         seed,
         params,
         nodes,
+        names: f.cx.node_names.take(),
         topology,
         overlay,
         edge_delays,
@@ -262,7 +278,7 @@ fn parse_protocol<'e>(
 fn parse_assertions(
     f: &mut Fields<'_>,
     extra: &[RawRon<'_>],
-    vocabulary: Option<&AssertionVocabulary>,
+    vocabulary: Option<&AssertionVocabulary<'_>>,
 ) -> Vec<Assertion> {
     let mut texts = f.raw_strings("expect", "Assertions to check");
     texts.extend(extra.iter().map(|raw| (*raw, raw.text.to_owned())));

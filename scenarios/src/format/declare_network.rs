@@ -39,6 +39,16 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
     });
     let doc = "Add a checksum to each frame, so that corrupted frames are dropped";
     let checksum = f.field("checksum", flag().or(true), doc);
+    // The regions are parsed before `between`, which can refer to their names.
+    let doc =
+        "Latencies between regions. They are added to `latency`, which can then model jitter.";
+    let regions = f
+        .optional("regions", structure(parse_regions), doc)
+        .flatten();
+    if let Some(regions) = &regions {
+        let mut names = f.cx.node_names.borrow_mut();
+        (names.regions, names.node_regions) = (regions.names.clone(), regions.node_regions.clone());
+    }
     let doc = "Per-link overrides for the fields above, except `checksum`. The last matching entry takes precedence.";
     let entries = list(structure(|f| parse_channel_override(f, may_be_limited)));
     let mut overrides = f.field("between", entries, doc);
@@ -47,9 +57,7 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
     for (entry, (index, text)) in overrides.iter_mut().zip(positions) {
         (entry.index, entry.text) = (index, text);
     }
-    let doc =
-        "Latencies between regions. They are added to `latency`, which can then model jitter.";
-    let regions = f.optional("regions", structure(parse_regions), doc);
+    f.move_to_end("regions");
     let doc = "Delivery script. Only the listed messages arrive, and a message listed twice is duplicated. Overrides all \
         network and link settings except `fifo`.";
     let delivery_script = f.optional("deliver", list(scripted_delivery()), doc);
@@ -80,7 +88,7 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
         default_channel,
         checksum,
         overrides,
-        regions: regions.flatten(),
+        regions,
         delivery_script,
         delayed_messages,
     }

@@ -5,6 +5,7 @@ use super::entry::{MetricKind, MetricUnit};
 use super::expect::AssertionVocabulary;
 use super::sweep::{PredictedValues, Prediction, Sweep, SweepAxis, SweepSeeds};
 use super::sweep_assertions::{SweepAssertion, SweepAssertionKind};
+use crate::metrics::canonical_name;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::expr::Value;
@@ -28,14 +29,17 @@ const SEEDS_MAX: u64 = 1_000_000;
 const AXES_MAX: usize = 200;
 
 /// Parses `sweep`. The field is not added to the resolved scenario, which describes a single run.
-pub(super) fn parse_sweep(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Sweep {
+pub(super) fn parse_sweep(
+    f: &mut Fields<'_>,
+    vocabulary: Option<&AssertionVocabulary<'_>>,
+) -> Sweep {
     let doc = "Parameter sweep for `stormglass sweep`. Single runs ignore it.";
     let node = f.take("sweep", FieldType::required("struct").or("()"), doc);
     f.parse_struct("sweep", node, "", |f| parse_sweep_fields(f, vocabulary))
         .0
 }
 
-fn parse_sweep_fields(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Sweep {
+fn parse_sweep_fields(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary<'_>>) -> Sweep {
     let axes = parse_axes(f);
     let zip = parse_zip(f, &axes);
     Sweep {
@@ -101,9 +105,9 @@ fn parse_axes(f: &mut Fields<'_>) -> Vec<SweepAxis> {
 }
 
 /// The top-level fields that a sweep can vary, in whole or in part. Nested paths are validated when each point is read.
-const SWEEPABLE_FIELDS: [&str; 10] = [
-    "nodes", "topology", "routing", "network", "timing", "protocol", "links", "workload", "faults",
-    "stop",
+const SWEEPABLE_FIELDS: [&str; 12] = [
+    "services", "names", "nodes", "topology", "routing", "network", "timing", "protocol", "links",
+    "workload", "faults", "stop",
 ];
 
 /// Returns whether `name` is a parameter or a field path. Reports an error if it is neither.
@@ -268,7 +272,7 @@ fn parse_explicit_seeds(f: &Fields<'_>, raw: RawRon<'_>, text: &str) -> Option<S
 
 fn parse_assertions(
     f: &mut Fields<'_>,
-    vocabulary: Option<&AssertionVocabulary>,
+    vocabulary: Option<&AssertionVocabulary<'_>>,
 ) -> Vec<SweepAssertion> {
     let doc = "Assertions over all runs, such as `exponent(messages, n) in 1.9 .. 2.1`";
     let texts = f.raw_strings("expect", doc);
@@ -299,14 +303,14 @@ fn report_invalid_assertion(cx: &Context<'_>, span: SourceSpan, label: String) {
     );
 }
 
-fn parse_measure(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -> Vec<String> {
+fn parse_measure(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary<'_>>) -> Vec<String> {
     let doc = "Metrics to measure in addition to those that assertions use, such as `rounds`";
     let known = |(span, name): (SourceSpan, String)| {
-        if vocabulary?.metric(&name).is_none() {
+        let info = vocabulary?.metric(&name);
+        if info.is_none() {
             f.cx.report(vocabulary?.unknown_quoted_metric_error(span, &name));
-            return None;
         }
-        Some(name)
+        Some(info?.name.to_owned())
     };
     let names = f.field("measure", list(text().spanned()), doc);
     names.into_iter().filter_map(known).collect()
@@ -317,7 +321,7 @@ fn parse_measure(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary>) -
 fn parse_theory(
     f: &mut Fields<'_>,
     axes: &[SweepAxis],
-    vocabulary: Option<&AssertionVocabulary>,
+    vocabulary: Option<&AssertionVocabulary<'_>>,
 ) -> Vec<Prediction> {
     let doc = "Predictions from the literature: formulas such as `{ \"messages\": \"n*(n-1)\" }`, or (x, y) pairs over the first axis";
     let node = f.take(
@@ -329,8 +333,9 @@ fn parse_theory(
     let entries = f.entries("theory", &node, example, |diagnostic, _, _| diagnostic);
     let mut known: Vec<String> = Vec::new();
     let parse =
-        |entry: Entry<'_>| {
+        |mut entry: Entry<'_>| {
             let vocabulary = vocabulary?;
+            entry.key = canonical_name(&entry.key);
             if known.contains(&entry.key) {
                 let title = format!("duplicate prediction for `{}`", sanitize_input(&entry.key));
                 let diagnostic = Diagnostic::error(Code::S106, entry.key_span, title);
@@ -417,11 +422,11 @@ fn validate_assertion(
     raw: RawRon<'_>,
     content: &str,
     assertion: &SweepAssertion,
-    vocabulary: &AssertionVocabulary,
+    vocabulary: &AssertionVocabulary<'_>,
 ) -> Option<()> {
     let range = |text: &str| {
-        let start = content.rfind(text).unwrap_or(0);
-        start..start + text.len()
+        let start = content.rfind(text);
+        start.map_or(0..content.len(), |start| start..start + text.len())
     };
     let span = |text: &str| {
         let Range { start, end } = range(text);

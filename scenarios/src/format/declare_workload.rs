@@ -5,17 +5,22 @@ use super::entry::ConfiguredProtocol;
 use super::nodes::{NodeSet, nodes};
 use super::scenario::{RequestInterval, RequestSchedule, Scenario, WorkloadEntry};
 use super::triggers::TriggerSpec;
+use crate::overlay::duration_from_nanos;
 use crate::syntax::choices::options;
 use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::expr::{Value, format_number};
 use crate::syntax::fields::{FieldType, Fields};
-use crate::syntax::forms::{Constructor, Form, either, list, structure};
+use crate::syntax::forms::{Constructor, Form, Leaf, either, list, structure};
 use crate::syntax::message_text::sanitize_input;
+use crate::syntax::raw::ShallowValue;
+use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{flag, integer, number, positive_time, time, to_quoted_ron};
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::vocabulary::{NOTHING, Vocabulary, Word};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::Ramp;
+use std::ops::RangeInclusive;
 
 /// The descriptions of the built-in operations. The available operations depend on the protocol.
 static OPERATIONS: Vocabulary = Vocabulary {
@@ -79,18 +84,25 @@ pub(super) fn parse_operation(
     f.field("do", operation.none_if_invalid(), OPERATION_DOC) == Some(true)
 }
 
-/// Parses the `workload` list.
+/// Parses the `workload` list. With `has_services`, an entry targets all nodes by default.
 pub(super) fn parse_workload(
     f: &mut Fields<'_>,
     mut protocol: Option<&mut Box<dyn ConfiguredProtocol>>,
+    has_services: bool,
 ) -> Vec<WorkloadEntry> {
     let mut operations = 0;
     let entry = structure(|f| {
         let schedule = parse_schedule(f);
-        let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every`.";
-        let is_numbered = !f.has("every") || f.field("numbered", flag().or(true), doc);
-        let doc = "Nodes that issue the request. A random set is sampled once for all repetitions.";
-        let node = f.field("node", nodes(), doc);
+        let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every` or `rate`.";
+        let is_numbered =
+            !(f.has("every") || f.has("rate")) || f.field("numbered", flag().or(true), doc);
+        let doc = "Nodes that issue the request. A random set is sampled once for all repetitions. With `services`, defaults to `All`.";
+        let form = if has_services {
+            nodes().or(NodeSet::All)
+        } else {
+            nodes()
+        };
+        let node = f.field("node", form, doc);
         match &mut protocol {
             Some(protocol) if !f.is_describing() => {
                 warn_if_no_node_accepts(f, protocol.as_ref(), &node);
@@ -112,7 +124,7 @@ pub(super) fn parse_workload(
         }
     });
     let entries = list(entry.display_name("a workload entry"));
-    let doc = "Client requests, issued once (`at`) or repeatedly (`every`)";
+    let doc = "Client requests, issued once (`at`) or repeatedly (`every` or `rate`)";
     let mut entries = f.field("workload", entries, doc);
     for (entry, text) in entries.iter_mut().zip(f.item_lines("workload")) {
         entry.text = text;
@@ -172,6 +184,10 @@ fn parse_schedule(f: &mut Fields<'_>) -> RequestSchedule {
     let at = f.optional("at", time(), "Time since the start of the run");
     let doc = "Fixed period or distribution of the intervals between requests. Requests after the first are numbered.";
     let every = f.optional("every", request_interval(), doc);
+    let doc = "Poisson arrivals at this total rate, divided among the nodes that accept requests. An alternative to `every`.";
+    let rate = f.optional("rate", request_rate(), doc);
+    let mean = rate.and_then(|rate| duration_from_nanos(1e9 / rate));
+    let every = every.or(mean.map(RequestInterval::Poisson));
     let doc = "Time of the first repeated request or, with a distribution, the start of the first interval. Default: 0s.";
     let from = f.optional("from", time(), doc);
     if every.is_some() && from.is_none() && !f.has("from") {
@@ -247,11 +263,51 @@ fn request_interval() -> impl Form<Value = RequestInterval> {
     )
 }
 
+/// The accepted values of `rate`, per second. The mean interval is rounded to nanoseconds, which limits the rate.
+const RATES: RangeInclusive<f64> = 1e-6..=1e7;
+
+/// Returns a parser for a number of requests per second, such as `"500/s"` or `"2*load/s"`.
+fn request_rate() -> Leaf<f64> {
+    let ron = |rate: &f64| RonValue::text(&format!("{}/s", format_number(*rate)));
+    Leaf::new(
+        "requests per second, such as \"500/s\"",
+        1.0,
+        ron,
+        |field, raw| {
+            let text = match raw.parse_shallow() {
+                ShallowValue::Text(text) => text,
+                _ => String::new(),
+            };
+            let evaluate =
+                |prefix: &str| field.parent.cx.evaluate_part(raw, &text, 0..prefix.len());
+            match text.trim_end().strip_suffix("/s").map(evaluate) {
+                Some(Some(Value::Number(rate))) if RATES.contains(&rate) => return Some(rate),
+                Some(Some(Value::Number(rate))) => {
+                    field.report_out_of_range(
+                        raw,
+                        &format_number(rate),
+                        "0.000001 to 10000000 per second",
+                    );
+                }
+                Some(None) => {}
+                _ => field.report_wrong_type(
+                    raw,
+                    "a number per second, such as \"500/s\"",
+                    &sanitize_input(raw.text),
+                ),
+            }
+            None
+        },
+    )
+}
+
 /// Returns whether the interval is always zero. Returns `false` for an invalid distribution, which is reported
 /// elsewhere.
 fn is_always_zero(every: &RequestInterval) -> bool {
     match every {
-        RequestInterval::Period(period) => *period == SimDuration::ZERO,
+        RequestInterval::Period(mean) | RequestInterval::Poisson(mean) => {
+            *mean == SimDuration::ZERO
+        }
         RequestInterval::Random(distribution) => distribution
             .sampler()
             .is_ok_and(|distribution| distribution.max() == SimDuration::ZERO),
@@ -266,25 +322,29 @@ fn validate_schedule(
     until: Option<SimDuration>,
 ) -> Option<Diagnostic> {
     let span = |name| f.span_of(name);
-    match (f.has("at"), f.has("every")) {
-        (false, false) => {
+    let mut given = ["at", "every", "rate"]
+        .into_iter()
+        .filter(|name| f.has(name));
+    let first = given.next();
+    if let Some((first, second)) = first.zip(given.next()) {
+        let title = format!("`{first}` and `{second}` are mutually exclusive");
+        let diagnostic =
+            Diagnostic::error(Code::S106, span(second), title).label("specify only one");
+        return Some(diagnostic.secondary_label(span(first), "conflicts with this field"));
+    }
+    match first {
+        None => {
             let diagnostic = Diagnostic::error(
                 Code::S103,
                 span("at"),
-                "a workload entry requires `at` or `every`",
+                "a workload entry requires `at`, `every` or `rate`",
             );
             Some(diagnostic.label("missing start time").help(
                 "add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`",
                 Vec::new(),
             ))
         }
-        (true, true) => {
-            let title = "`at` and `every` are mutually exclusive";
-            let diagnostic =
-                Diagnostic::error(Code::S106, span("every"), title).label("specify only one");
-            Some(diagnostic.secondary_label(span("at"), "conflicts with this field"))
-        }
-        (true, false) => {
+        Some("at") => {
             let name = ["from", "ramp", "until", "count"]
                 .into_iter()
                 .find(|name| f.has(name))?;
@@ -293,25 +353,25 @@ fn validate_schedule(
                 .label("this entry does not repeat");
             Some(diagnostic.secondary_label(span("at"), "runs once at this time"))
         }
-        (false, true) if !f.has("until") && !f.has("count") => {
-            let diagnostic = Diagnostic::error(Code::S103, span("every"), "`until` is missing");
+        Some(name) if !f.has("until") && !f.has("count") => {
+            let diagnostic = Diagnostic::error(Code::S103, span(name), "`until` is missing");
             Some(
                 diagnostic.label("repeats without a limit").note(
                     "set `until` to the end time, or `count` to the maximum number of requests per node",
                 ),
             )
         }
-        (false, true) if every.is_some_and(is_always_zero) => {
+        Some(_) if every.is_some_and(is_always_zero) => {
             let diagnostic =
                 Diagnostic::error(Code::S105, span("every"), "`every` is out of range");
             Some(diagnostic.label("the interval is always zero, so time would never advance"))
         }
-        (false, true) if until.is_some_and(|until| until <= from.unwrap_or_default()) => {
+        Some(_) if until.is_some_and(|until| until <= from.unwrap_or_default()) => {
             let diagnostic =
                 Diagnostic::error(Code::S105, span("until"), "this workload entry never runs");
             Some(diagnostic.label("`until` must be after `from`"))
         }
-        (false, true) => None,
+        Some(_) => None,
     }
 }
 

@@ -21,9 +21,11 @@ mod declare_clocks;
 mod declare_delay;
 mod declare_faults;
 mod declare_links;
+mod declare_names;
 mod declare_network;
 mod declare_partitions;
 mod declare_regions;
+mod declare_services;
 mod declare_sweep;
 mod declare_topology;
 mod declare_trigger;
@@ -52,6 +54,7 @@ pub use crate::syntax::expr::{Value, evaluate_formula};
 pub use crate::syntax::fields::Fields;
 pub use crate::syntax::forms::{Form, Leaf, constructor, list, structure};
 pub use crate::syntax::message_text::closest_match;
+pub use crate::syntax::node_names::NodeNames;
 pub use crate::syntax::range::parse_range;
 pub use crate::syntax::rate::{Rate, RateError};
 pub use crate::syntax::render::{
@@ -72,6 +75,7 @@ pub use declare_clocks::{Drift, Skew};
 pub use declare_delay::delay_distribution;
 pub use declare_faults::fault_kinds;
 pub(crate) use declare_faults::is_fault_end_field;
+pub(crate) use declare_names::name_fault_targets;
 pub use declare_partitions::Flap;
 pub use entry::{
     ConfiguredProtocol, FaultTolerance, LinkGuarantee, MarkInfo, MessageComplexity, MessageCost,

@@ -1,9 +1,11 @@
 //! Node sets: `3`, `[1, 4]`, `0..=3`, `All`, `First(k)`, `Random(count: 2)`.
 
+use super::declare_names::resolve_name;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::{FieldContext, Fields};
 use crate::syntax::forms::{Leaf, list};
 use crate::syntax::message_text::sanitize_input;
+use crate::syntax::node_names::Members;
 use crate::syntax::range::parse_range;
 use crate::syntax::raw::{RawRon, ShallowValue};
 use crate::syntax::resolved::RonValue;
@@ -78,6 +80,15 @@ impl NodeSet {
             NodeSet::First(count) => vec![(0, count - 1)],
             NodeSet::Count { .. } | NodeSet::Fraction { .. } | NodeSet::Marked(_) => return None,
         })
+    }
+
+    /// Returns the set that a name with these members stands for.
+    pub(crate) fn from_members(members: &[(u32, u32)]) -> NodeSet {
+        match *members {
+            [(first, last)] if first == last => NodeSet::One(first),
+            [(first, last)] => NodeSet::Range(first, last),
+            _ => NodeSet::List(members.iter().map(|(node, _)| *node).collect()),
+        }
     }
 
     /// Returns the length of [`NodeSet::resolve`]'s result without building it.
@@ -188,6 +199,18 @@ pub fn node() -> Leaf<NodeId> {
     })
 }
 
+/// Returns a parser for a list item that is the ID of a node or the name of a node set.
+fn node_or_name() -> Leaf<Members> {
+    let ron = |members: &Members| NodeSet::from_members(members).to_ron();
+    Leaf::new("node", Vec::new(), ron, |field, raw| {
+        let node = || field.parse_node(raw).map(|node| vec![(node, node)]);
+        let members = field.parse_name(raw).unwrap_or_else(node)?;
+        let (first, last) = members.first()?;
+        field.count_expansion(raw, u64::from(last - first))?;
+        Some(members)
+    })
+}
+
 /// The names of the node set constructors. `Marked` must come last: it is resolved during a run, so [`nodes`] leaves it
 /// out.
 const CONSTRUCTOR_NAMES: [&str; 4] = ["All", "First", "Random", "Marked"];
@@ -210,6 +233,9 @@ fn node_set_parser(names: &'static [&'static str]) -> Leaf<NodeSet> {
     let placeholder = NodeSet::One(0);
     let mut leaf = Leaf::from_node("nodes", placeholder, NodeSet::to_ron, |field, node| {
         let raw = node.raw?;
+        if let Some(members) = field.parse_name(raw) {
+            return Some(NodeSet::from_members(&members?));
+        }
         match raw.parse_shallow() {
             ShallowValue::Struct(..) | ShallowValue::Tuple(..) => {
                 let mut read = read_constructor;
@@ -223,16 +249,24 @@ fn node_set_parser(names: &'static [&'static str]) -> Leaf<NodeSet> {
                 parsed?.0
             }
             ShallowValue::List(items) => {
-                let ranges: Vec<(u32, u32)> = items
-                    .iter()
-                    .filter_map(|raw| field.parse_node_range(*raw))
-                    .collect();
+                let members = |raw| {
+                    let range = || field.parse_node_range(raw).map(|range| vec![range]);
+                    field.parse_name(raw).unwrap_or_else(range)
+                };
+                let ranges: Vec<(u32, u32)> =
+                    items.into_iter().filter_map(members).flatten().collect();
                 if let [(first, last)] = ranges[..]
                     && first < last
                 {
                     return Some(NodeSet::Range(first, last));
                 }
-                field.count_expansion(raw, &ranges)?;
+                let expanded = ranges.iter().filter(|(first, last)| first < last);
+                field.count_expansion(
+                    raw,
+                    expanded
+                        .map(|(first, last)| u64::from(last - first) + 1)
+                        .sum(),
+                )?;
                 let nodes = ranges.into_iter().flat_map(|(first, last)| first..=last);
                 let nodes: BTreeSet<u32> = nodes.collect();
                 Some(NodeSet::List(nodes.into_iter().collect()))
@@ -264,13 +298,9 @@ fn node_set_parser(names: &'static [&'static str]) -> Leaf<NodeSet> {
 const EXPANDED_NODES_MAX: u64 = 1_000_000;
 
 impl<'r> FieldContext<'_, 'r> {
-    /// Counts the nodes in `ranges` toward [`EXPANDED_NODES_MAX`]. If the total exceeds that limit, reports an error
+    /// Counts `count` nodes toward [`EXPANDED_NODES_MAX`]. If the total exceeds that limit, reports an error
     /// and returns `None`.
-    fn count_expansion(self, raw: RawRon<'_>, ranges: &[(u32, u32)]) -> Option<()> {
-        let ranges = ranges.iter().filter(|(first, last)| first < last);
-        let count: u64 = ranges
-            .map(|(first, last)| u64::from(last - first) + 1)
-            .sum();
+    fn count_expansion(self, raw: RawRon<'_>, count: u64) -> Option<()> {
         let total = self.parent.cx.expanded_nodes.get() + count;
         if total > EXPANDED_NODES_MAX {
             let title =
@@ -288,8 +318,37 @@ impl<'r> FieldContext<'_, 'r> {
         Some(())
     }
 
-    /// Parses the ID of an existing node.
+    /// Parses the name of a node or a node set. Returns `None` if `raw` is not a name, and `Some(None)` after reporting
+    /// an error.
+    fn parse_name(self, raw: RawRon<'_>) -> Option<Option<Members>> {
+        let ShallowValue::Text(text) = raw.parse_shallow() else {
+            return None;
+        };
+        let span = raw.content_subspan(&text, 0, text.len());
+        Some(match resolve_name(self.parent.cx, &text, span)? {
+            Ok(members) => self
+                .count_expansion(raw, members.len() as u64 - 1)
+                .map(|()| members),
+            Err(diagnostic) => {
+                self.parent.cx.report(*diagnostic);
+                None
+            }
+        })
+    }
+
+    /// Parses the ID or the name of an existing node.
     fn parse_node(self, raw: RawRon<'r>) -> Option<u32> {
+        if let Some(members) = self.parse_name(raw) {
+            if let NodeSet::One(node) = NodeSet::from_members(&members?) {
+                return Some(node);
+            }
+            self.report_wrong_type(
+                raw,
+                "one node",
+                "a set; append `.0` to select its first member",
+            );
+            return None;
+        }
         let node = self.read_integer(raw, &(0..=u64::from(u32::MAX)))?;
         self.check_exists(raw, node)
     }
@@ -425,12 +484,15 @@ fn read_constructor(f: &mut Fields<'_>) -> Option<NodeSet> {
             );
             let doc = "Fraction of all nodes to sample";
             let fraction = f.optional("fraction", probability(), doc);
-            let except: BTreeSet<NodeId> = f
-                .field("except", list(node()), "Nodes to exclude")
+            let except = f.field("except", list(node_or_name()), "Nodes to exclude");
+            let except: BTreeSet<u32> = except
                 .into_iter()
+                .flatten()
+                .flat_map(|(first, last)| first..=last)
                 .collect();
-            let except: Vec<u32> = except.into_iter().map(|node| node.0).collect();
-            let eligible = cluster_size - u32::try_from(except.len()).unwrap_or(cluster_size);
+            let except: Vec<u32> = except.into_iter().collect();
+            let eligible =
+                cluster_size.saturating_sub(u32::try_from(except.len()).unwrap_or(u32::MAX));
             match (count, fraction) {
                 (Some(count), None) if count > eligible => {
                     let title =

@@ -21,7 +21,7 @@ use crate::syntax::vocabulary::FieldDoc;
 pub use overrides::Overrides;
 use overrides::{parse_assignment, parse_axis, path_segments};
 pub use variants::Variant;
-use variants::{parse_variants, unknown_variant_error, variant_overrides};
+use variants::{parse_variants, unknown_variant_error};
 
 /// The optional struct name at the start of a scenario file.
 const STRUCT_NAME: &str = "Scenario";
@@ -213,7 +213,7 @@ fn read_variant(
 fn read_scenario<'s>(
     cx: &Context<'s>,
     raw: RawRon<'s>,
-    variants: &[(Variant, Vec<Field<'s>>)],
+    variants: &[(Variant, Vec<OwnedOverride<'s>>)],
     overrides: &Overrides,
     registry: &[&dyn RegistryEntry],
     selected_variant: Option<(&str, SourceSpan)>,
@@ -221,7 +221,7 @@ fn read_scenario<'s>(
     let mut sets = Vec::new();
     if let Some((name, span)) = selected_variant {
         match variants.iter().find(|(variant, _)| variant.name == name) {
-            Some((_, fields)) => sets.extend(variant_overrides(fields)),
+            Some((_, own)) => sets.clone_from(own),
             None => {
                 cx.report(unknown_variant_error(variants, name, span));
                 return None;
@@ -245,7 +245,7 @@ fn read_scenario<'s>(
             span,
             origin,
         };
-        Ok((path_segments(*id, text), empty))
+        Ok((path_segments(*id, text, 0), empty))
     });
     for set in params.chain(field_overrides).chain(axes).chain(removals) {
         match set {

@@ -1,21 +1,25 @@
 //! A parsed and validated scenario, with all defaults filled in.
 
 use super::chaos::ChaosSettings;
-use super::entry::ConfiguredProtocol;
-use super::expect::Assertion;
+use super::declare_names::name_fault_targets;
+use super::entry::{ConfiguredProtocol, MetricInfo};
+use super::expect::{Assertion, MetricExpr};
 use super::faults::{FaultDefinition, FaultSpec};
 use super::links::LinkSpec;
 use super::network::{NetworkSpec, Routing, Timing};
 use super::nodes::NodeSet;
 use super::sweep::Sweep;
+use crate::metrics::{available_metrics, canonical_name, labeled_metric, split_label};
 use crate::overlay::TopologySpec;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::file::FileReference;
+use crate::syntax::node_names::NodeNames;
 use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::{SourceSpan, Sources};
 use crate::syntax::variation::FreeSetting;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
+use sim_core::kernel::property::Metric;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::Ramp;
@@ -37,6 +41,8 @@ pub struct Scenario {
     pub params: Vec<(String, String)>,
     /// The number of nodes, from 1 to 10,000,000.
     pub nodes: u32,
+    /// The names of nodes and node sets.
+    pub names: NodeNames,
     /// The kind of network topology and its parameters.
     pub topology: TopologySpec,
     /// The graph generated from the topology.
@@ -98,14 +104,20 @@ pub struct FieldSpans {
 pub type BundledFile = (String, Vec<u8>);
 
 impl Scenario {
-    /// Returns the role of each process, such as `broker`, or an empty list if all have the same role.
+    /// Returns the name of each process, such as `api.0`, or else its role, such as `broker`. Returns an empty list if
+    /// none has a name and all have the same role.
     #[must_use]
     pub fn roles(&self) -> Vec<String> {
         let role = |node| self.protocol.role(NodeId(node));
-        if (1..self.nodes).all(|node| role(node) == role(0)) {
+        if self.names.sets().next().is_none() && (1..self.nodes).all(|node| role(node) == role(0)) {
             return Vec::new();
         }
-        (0..self.nodes).map(|node| role(node).to_owned()).collect()
+        let name = |node| {
+            self.names
+                .name_of(node)
+                .unwrap_or_else(|| role(node).to_owned())
+        };
+        (0..self.nodes).map(name).collect()
     }
 
     /// Returns the settings of the scenario's `Chaos(..)` fault, if it has one.
@@ -141,13 +153,17 @@ impl Scenario {
     /// Returns the resolved scenario as RON. Parsing the result yields the same scenario and the same resolved text.
     #[must_use]
     pub fn resolved_text(&self) -> String {
-        self.tree.to_file_text()
+        self.named_tree().to_file_text()
+    }
+
+    fn named_tree(&self) -> RonValue {
+        name_fault_targets(self.tree.clone(), &self.names)
     }
 
     /// Returns the resolved scenario with file paths relative to the given directory, which must exist.
     #[must_use]
     pub fn resolved_text_in(&self, directory: &Path) -> String {
-        self.tree
+        self.named_tree()
             .map_file_names(&|file| file.path_from(directory))
             .to_file_text()
     }
@@ -166,7 +182,7 @@ impl Scenario {
                 .insert(name.clone(), file.reread(sources));
             name
         };
-        let text = self.tree.map_file_names(&name).to_file_text();
+        let text = self.named_tree().map_file_names(&name).to_file_text();
         let files = files.into_inner().into_iter();
         let files = files.map(|(name, content)| Ok((name, content?.into_bytes())));
         Ok((text, files.collect::<io::Result<_>>()?))
@@ -202,6 +218,35 @@ impl Scenario {
             Some((name, variant)) => (name, Some(variant)),
             None => (&self.name, None),
         }
+    }
+
+    /// Returns the metrics of the protocol, followed by the labeled metrics that the scenario uses.
+    #[must_use]
+    pub fn port_metrics(&self) -> Vec<Metric> {
+        let enabled = self.expect.iter().filter(|it| it.is_enabled());
+        let asserted = enabled.filter_map(|it| it.kind.metric());
+        let used = self.measure.iter().map(String::as_str).chain(asserted);
+        let mut metrics = self.protocol.metrics();
+        for metric in used.filter_map(|name| labeled_metric(&*self.protocol, name)?.ok()) {
+            if !metrics.contains(&metric) {
+                metrics.push(metric);
+            }
+        }
+        metrics
+    }
+
+    /// Parses a metric expression like [`MetricExpr::parse`], and accepts every label of the protocol. To measure the
+    /// metric, add its name to [`Scenario::measure`].
+    ///
+    /// # Errors
+    /// Returns an error message if the expression is invalid.
+    pub fn parse_metric(&self, text: &str) -> Result<(MetricExpr, MetricInfo), String> {
+        let text = canonical_name(text);
+        let labeled = |name| labeled_metric(&*self.protocol, name);
+        let labeled = labeled(&text).or_else(|| labeled(split_label(&text).1?));
+        let mut metrics = self.protocol.metrics();
+        metrics.extend(labeled.transpose().map_err(|error| error.to_message())?);
+        MetricExpr::parse(&text, &available_metrics(metrics).collect::<Vec<_>>())
     }
 
     /// Returns whether an enabled assertion or the `measure` list uses the metric `name`.
@@ -265,6 +310,8 @@ pub enum RequestInterval {
     /// A random interval, sampled independently for each node. The distribution must be able to produce a nonzero
     /// interval.
     Random(Delay),
+    /// Poisson arrivals with this positive mean interval for the whole entry, divided evenly among its nodes.
+    Poisson(SimDuration),
 }
 
 /// The conditions that end a run. The run ends as soon as one of them is met.

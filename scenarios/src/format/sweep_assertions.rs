@@ -9,8 +9,9 @@
 //! may end with `where EXPR`, a condition on the parameters of the point.
 
 use super::expect::{Comparison, Statistic, parse_statistic};
+use crate::metrics::{canonical_name, split_label};
 use crate::syntax::expr::{self, ExprError, Lookup, Value};
-use crate::syntax::lexer::{Token, tokenize};
+use crate::syntax::lexer::{Token, is_identifier, mask_label, tokenize};
 use sim_core::kernel::time::SimDuration;
 use std::ops::Range;
 
@@ -85,7 +86,10 @@ impl SweepAssertion {
         };
         // The expression lexer cannot tokenize `1.9..2.1`, so replace the dots with spaces.
         let without_dots = text.replace("..", "  ");
-        let tokens = tokenize(&without_dots).map_err(convert_error)?;
+        let masked = mask_label(&without_dots, |name| {
+            name != "exponent" && parse_statistic(name).is_none()
+        });
+        let tokens = tokenize(&masked).map_err(convert_error)?;
         let where_range = tokens
             .iter()
             .find(|(token, _)| *token == Token::Name("where"))
@@ -137,20 +141,20 @@ impl<'t> SweepAssertionParser<'t> {
 
     fn parse_name(&mut self, expected: &str) -> ParseResult<&'t str> {
         match self.next(expected)? {
-            (name, _) if crate::syntax::lexer::is_identifier(name) => Ok(name),
+            (name, _) if is_identifier(split_label(name).0.trim_end()) => Ok(name),
             (_, range) => Err((range, format!("expected {expected}"))),
         }
     }
 
     fn parse_metric(&mut self) -> ParseResult<SweepMetric> {
-        let name = self.parse_name("a metric")?.to_owned();
+        let name = canonical_name(self.parse_name("a metric")?);
         if self
             .tokens
             .get(self.position)
             .is_some_and(|(symbol, _)| *symbol == "(")
         {
             self.position += 1;
-            let inner_name = self.parse_name("a metric")?.to_owned();
+            let inner_name = canonical_name(self.parse_name("a metric")?);
             self.expect(")")?;
             return Ok(SweepMetric {
                 name: inner_name,

@@ -107,7 +107,7 @@ pub(super) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
         within,
         scope: scenario.expect[index].scope.clone(),
     });
-    let metrics = scenario.protocol.metrics().into_iter();
+    let metrics = scenario.port_metrics().into_iter();
     let mut assertions = scenario.expect.iter();
     let checks_recovery =
         assertions.any(|assertion| matches!(assertion.kind, AssertionKind::Recovery { .. }));

@@ -44,7 +44,7 @@ pub(super) fn real_time_limitations(scenario: &Scenario, separate_processes: boo
             ));
         }
     }
-    let metrics = scenario.protocol.metrics();
+    let metrics = scenario.port_metrics();
     let is_gauge = |name: &str| {
         let mut gauges = metrics
             .iter()

@@ -289,7 +289,7 @@ fn run_on<'s>(
         .then(|| find_divergence(scenario, level, &outcome))
         .flatten();
     let mut metrics =
-        Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.protocol.metrics());
+        Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
     metrics.steps = communication_steps(scenario, &outcome, &metrics);
     let time_series = sampler.finish(scenario, metrics);
     let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
@@ -316,8 +316,7 @@ pub fn evaluate_outcome(
     panicked: Option<ProtocolPanic>,
     steps: Option<u32>,
 ) -> Run {
-    let metrics =
-        Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.protocol.metrics());
+    let metrics = Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.port_metrics());
     let time_series = MetricSampler::default().finish(scenario, metrics);
     let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
     if let Some(trace) = outcome
@@ -386,10 +385,11 @@ impl Evaluation {
     fn into_run(self, scenario: &Scenario, outcome: SimOutcome, options: RunOptions) -> Run {
         let Evaluation {
             time_series,
-            assertions,
-            panicked,
+            mut assertions,
+            mut panicked,
             divergence,
         } = self;
+        substitute_names(scenario, &mut assertions, panicked.as_mut());
         let faults = plan::fault_reports(scenario, &outcome.faults);
         let too_many_faulty = too_many_faulty(scenario, &outcome);
         let vacuous = options.strict && faults.iter().any(FaultReport::is_vacuous);
@@ -418,6 +418,29 @@ impl Evaluation {
             divergence,
         }
     }
+}
+
+/// Replaces node IDs with their names in the results and their explanations.
+fn substitute_names(
+    scenario: &Scenario,
+    assertions: &mut [AssertionResult],
+    panicked: Option<&mut ProtocolPanic>,
+) {
+    let substitute = |text: &mut String| *text = scenario.names.substitute(text);
+    let mut steps: Vec<_> = panicked
+        .into_iter()
+        .flat_map(|it| &mut it.explanation)
+        .collect();
+    for result in assertions {
+        substitute(&mut result.detail);
+        if let Some(violation) = &mut result.violation {
+            substitute(&mut violation.message);
+        }
+        steps.extend(&mut result.explanation);
+    }
+    steps
+        .into_iter()
+        .for_each(|step| substitute(&mut step.text));
 }
 
 /// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a violation are exempt.

@@ -216,7 +216,7 @@ fn check_declarations(scenario: &Scenario, outcome: &SimOutcome) -> Option<Proto
         );
         return Some(ProtocolPanic::new(mark.first, message));
     }
-    let metrics = scenario.protocol.metrics();
+    let metrics = scenario.port_metrics();
     let measured = outcome
         .verdicts
         .iter()

@@ -122,7 +122,7 @@ impl MetricSampler {
     /// Builds the time series from the snapshots and the final metrics of the run.
     pub(super) fn finish(self, scenario: &Scenario, end: Metrics) -> TimeSeries {
         let metrics = |snapshot: Sample| {
-            let port_metrics = scenario.protocol.metrics();
+            let port_metrics = end.port_metrics.clone();
             let moment = snapshot.reading.at;
             let values = Metrics::from_snapshot(snapshot.reading, scenario.nodes, port_metrics);
             (moment, values)
@@ -163,7 +163,8 @@ impl TimeSeries {
     /// Returns the metrics of a time window. Any part of the window after the end of the run counts as empty.
     ///
     /// Returns `None` if no snapshot was taken at a boundary of the window, as in a real-time run.
-    pub(super) fn window(&self, window: TimeWindow) -> Option<Metrics> {
+    #[must_use]
+    pub fn window(&self, window: TimeWindow) -> Option<Metrics> {
         let [from, to] = window.bounds().map(|at| Some(SimTime::ZERO.after(at?)));
         let (end, _) = self.snapshots.last()?;
         let has_snapshot =

@@ -10,12 +10,14 @@ use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer, is_fault_e
 use crate::syntax::resolved::RonValue;
 
 /// The top-level fields that reductions never change, because they define the test.
-const PRESERVED_FIELDS: [&str; 13] = [
+const PRESERVED_FIELDS: [&str; 15] = [
     "name",
     "about",
     "params",
     "seed",
+    "names",
     "protocol",
+    "services",
     "links",
     "expect_violation",
     "trace",
@@ -282,10 +284,12 @@ impl ReductionCollector<'_> {
 /// Converts a repeated job into a single request. Returns `None` for any other value.
 fn single_request(name: &str, fields: &[(&'static str, RonValue)]) -> Option<RonValue> {
     let find_field = |name: &str| fields.iter().find(|(key, _)| *key == name);
-    find_field("every").filter(|_| find_field("do").is_some())?;
+    find_field("every")
+        .or(find_field("rate"))
+        .filter(|_| find_field("do").is_some())?;
     let from = find_field("from").map(|(_, from)| from.clone());
     let at = from.unwrap_or_else(|| RonValue::text("0s"));
-    let repeated = ["every", "from", "until", "count", "numbered"];
+    let repeated = ["every", "rate", "from", "until", "count", "numbered"];
     let others = fields.iter().filter(|(key, _)| !repeated.contains(key));
     let all = std::iter::once(("at", at)).chain(others.cloned());
     Some(RonValue::Struct(name.to_owned(), all.collect()))
@@ -312,6 +316,12 @@ fn simpler_scalars(text: &str) -> Vec<RonValue> {
     let Some(quoted) = quoted else {
         return Vec::new();
     };
+    if let Some(Ok(rate)) = quoted.strip_suffix("/s").map(str::parse::<u64>) {
+        let lower = [rate / 10, rate / 2].into_iter().filter(|rate| *rate > 0);
+        return lower
+            .map(|rate| RonValue::text(&format!("{rate}/s")))
+            .collect();
+    }
     if let Ok(delivery) = quoted.parse::<ScriptedDelivery>() {
         let Some(at) = delivery.at else {
             return Vec::new();
@@ -455,6 +465,7 @@ mod tests {
             leaf("\"0->2 Vote #1 at 5100us\""),
             ["\"0->2 Vote #1\"", "\"0->2 Vote #1 at 5ms\""]
         );
+        assert_eq!(leaf("\"500/s\""), ["\"50/s\"", "\"250/s\""]);
         assert!(leaf("\"hello\"").is_empty());
     }
 }

@@ -3,17 +3,34 @@
 use crate::format::{MessageSelector, NodeSet, Scenario, Timing};
 use crate::syntax::resolved::RonValue;
 
-/// Removes a node and all references to it. Returns `None` if the scenario has only one node.
+/// Removes a node and all references to it. Returns `None` if the scenario has only one node, or if the
+/// node belongs to a group of the protocol.
 ///
 /// Higher node IDs are decremented, which changes the keyed draws of those nodes. The other nodes' draws therefore all
 /// stay the same only if the removed node has the highest ID.
 pub(super) fn without_node(scenario: &Scenario, removed: u32) -> Option<RonValue> {
     let remaining = scenario.nodes.checked_sub(1).filter(|count| *count > 0)?;
+    let groups = scenario.protocol.node_groups();
+    if groups.iter().any(|(_, nodes)| nodes.contains(&removed)) {
+        return None;
+    }
     let mut tree = scenario.with_edited_faults(|_, fault| {
         let kind = &mut fault.kind;
         kind.retain_nodes(&mut |_, nodes| renumber_set(nodes, removed))
     });
     tree.set("nodes", RonValue::Leaf(remaining.to_string()));
+    if let Some(RonValue::Map(names)) = tree.field_mut("names") {
+        let renumber = |(name, members): &(String, Vec<_>)| {
+            let mut nodes = NodeSet::from_members(members);
+            renumber_set(&mut nodes, removed).then(|| (name.clone(), nodes.to_ron()))
+        };
+        *names = scenario
+            .names
+            .declared
+            .iter()
+            .filter_map(renumber)
+            .collect();
+    }
     // Rewrites a node set of a job or a link. Returns `false` if the set becomes empty.
     let renumber = |item: &mut RonValue, name, original: &NodeSet| {
         let mut nodes = original.clone();
@@ -125,6 +142,16 @@ mod tests {
             Some(text(renumbered.tree))
         );
         assert_eq!(without_node(&scenario(1, &[], &[]), 0), None);
+    }
+
+    #[test]
+    fn removing_node_renumbers_names() {
+        let text = r#"(name: "s", nodes: 5, protocol: PushGossip, names: {"a": 1, "b": [0, 1, 4], "c": 2..=4})"#;
+        let tree = without_node(&Fixture::new(text).scenario(), 1).unwrap();
+        assert!(
+            tree.to_line()
+                .contains(r#"names: {"b": [0, 3], "c": 1..=3}"#)
+        );
     }
 
     /// Renumbering must preserve each node's role, or the scenario could fail differently.

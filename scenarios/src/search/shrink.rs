@@ -19,7 +19,7 @@ use super::constraints::Constraints;
 use super::failure::Failure;
 use super::reductions::{NODES_MAX, reductions};
 use super::remove_node::without_node;
-use crate::format::{NodeSet, Scenario, TraceLevel as Level, TriggerSpec};
+use crate::format::{NodeSet, Scenario, TraceLevel as Level, TriggerSpec, name_fault_targets};
 use crate::pool::run_in_order;
 use crate::run::{Run, RunOptions, run};
 use crate::syntax::resolved::RonValue;
@@ -187,6 +187,9 @@ pub fn shrink(
     );
     shrinker.show_implicated_settings(&mut tree);
     tree = loader.without_params(tree);
+    if let Some(minimized) = loader.read(&tree) {
+        tree = name_fault_targets(tree, &minimized.names);
+    }
     MinimizedScenario {
         runs: shrinker.runs,
         deliveries: shrinker.count_deliveries(&tree).unwrap_or_default(),

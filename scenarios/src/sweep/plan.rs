@@ -162,6 +162,13 @@ fn add_requested_metrics(
             start: 0,
             end: name.len(),
         };
+        if let Some(labeled) = metrics::labeled_metric(&*scenario.protocol, name) {
+            match labeled {
+                Ok(metric) => scenario.sweep.measure.push(metric.name.to_owned()),
+                Err(error) => unknown.push(error.to_diagnostic(span)),
+            }
+            continue;
+        }
         let title = format!("unknown metric `{name}`");
         let diagnostic = Diagnostic::error(format::Code::S130, span, title);
         unknown.push(

@@ -4,6 +4,7 @@ use super::diagnostic::{Code, Diagnostic};
 use super::expr::{self, ExprError, FUNCTIONS, Lookup, Value};
 use super::lexer::has_operator;
 use super::message_text::{closest_match, join_names, join_names_or_none, sanitize_input};
+use super::node_names::NodeNames;
 use super::raw::RawRon;
 use super::source_span::{SourceId, SourceSpan, Sources};
 use super::variation::FreeSetting;
@@ -29,6 +30,8 @@ pub(crate) struct Context<'s> {
     pub(crate) has_invalid_param_name: Cell<bool>,
     /// The number of nodes, or `None` until it has been parsed.
     pub(crate) cluster_size: RefCell<Option<ClusterSize>>,
+    /// The names of nodes that have been defined so far.
+    pub(crate) node_names: RefCell<NodeNames>,
     /// Number of nodes that ranges inside lists have expanded to so far.
     pub(crate) expanded_nodes: Cell<u64>,
     /// Number of nodes that the `for nodes` prefixes of assertions have listed so far.
@@ -94,6 +97,7 @@ impl<'s> Context<'s> {
             params: RefCell::default(),
             has_invalid_param_name: Cell::new(false),
             cluster_size: RefCell::default(),
+            node_names: RefCell::default(),
         }
     }
 

@@ -76,6 +76,14 @@ impl FieldType {
         }
     }
 
+    /// Creates the type of an optional field that has no default and no named options.
+    pub(crate) fn optional(kind: impl Into<String>) -> FieldType {
+        FieldType {
+            when_omitted: WhenOmitted::Unset,
+            ..FieldType::required(kind)
+        }
+    }
+
     /// Makes the field optional, with the given default.
     pub(crate) fn or(self, default: impl Into<String>) -> FieldType {
         let when_omitted = WhenOmitted::Default(default.into());
@@ -343,6 +351,17 @@ impl<'r> Fields<'r> {
             .position(|(field_name, _)| *field_name == other);
         let span = span.unwrap_or(self.resolved.len());
         self.resolved.insert(span, (name, ron));
+    }
+
+    /// Orders the field `name` after all fields declared so far. Use this for a field that must be parsed early.
+    pub(crate) fn move_to_end(&mut self, name: &str) {
+        self.declared_fields.sort_by_key(|field| *field == name);
+        self.resolved.sort_by_key(|(field, _)| *field == name);
+        if let Some(docs) = &self.cx.docs {
+            let path = self.child_path(name);
+            docs.borrow_mut()
+                .sort_by_key(|doc| doc.path.starts_with(&path));
+        }
     }
 
     /// Returns the name used for this struct in diagnostics.

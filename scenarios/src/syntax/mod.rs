@@ -16,6 +16,7 @@ pub(crate) mod hints;
 pub(crate) mod lexer;
 pub(crate) mod message_text;
 pub(crate) mod mixed_fields;
+pub(crate) mod node_names;
 pub(crate) mod overrides;
 pub(crate) mod params;
 pub(crate) mod parse_errors;

@@ -11,15 +11,15 @@ use crate::syntax::message_text::sanitize_input;
 use sim_core::kernel::property::{PropertyKind, Windowing};
 use std::ops::Range;
 
-impl<'a> AssertionParser<'a> {
+impl AssertionParser<'_> {
     pub(super) fn parse_metric_assertion(&self) -> Option<AssertionKind> {
         let is_call = matches!(self.tokens.get(1), Some((Token::Symbol("("), _)));
         if is_call && self.name_at(0).is_some_and(|(word, _)| word == "recovery") {
             return self.parse_recovery();
         }
         let (metric_expr, info, next) = self.parse_metric_expr(0)?;
-        let (window, next) = self.parse_window(info, next)?;
-        let (comparison, bound, bound_text) = self.parse_comparison(info, next, self.end)?;
+        let (window, next) = self.parse_window(&info, next)?;
+        let (comparison, bound, bound_text) = self.parse_comparison(&info, next, self.end)?;
         Some(AssertionKind::Metric {
             expr: metric_expr,
             window,
@@ -32,7 +32,7 @@ impl<'a> AssertionParser<'a> {
     /// Parses `recovery(METRIC op EXPR) <= T`.
     fn parse_recovery(&self) -> Option<AssertionKind> {
         let (metric_expr, info, next) = self.parse_metric_expr(2)?;
-        self.check_supports_window(info, next)?;
+        self.check_supports_window(&info, next)?;
         let mut depth = 0_usize;
         let close = self.tokens.iter().position(|(token, _)| {
             match token {
@@ -46,7 +46,7 @@ impl<'a> AssertionParser<'a> {
             return self.report_invalid(&self.range_at(1), "unclosed parenthesis");
         };
         let (comparison, bound, _) =
-            self.parse_comparison(info, next, self.range_at(close).start)?;
+            self.parse_comparison(&info, next, self.range_at(close).start)?;
         let operator = self.range_at(close + 1);
         if !matches!(
             self.tokens.get(close + 1),
@@ -64,7 +64,7 @@ impl<'a> AssertionParser<'a> {
 
     /// Parses the metric expression that starts at token `first`. Also returns the metric's metadata and the index of
     /// the next token.
-    fn parse_metric_expr(&self, first: usize) -> Option<(MetricExpr, &'a MetricInfo, usize)> {
+    fn parse_metric_expr(&self, first: usize) -> Option<(MetricExpr, MetricInfo, usize)> {
         let Some((word, word_range)) = self.name_at(first) else {
             return self.report_invalid(&self.range_at(first), "expected a metric");
         };
@@ -135,7 +135,7 @@ impl<'a> AssertionParser<'a> {
                 format!("`{metric}` supports only min, mean and max"),
             );
         }
-        let metric = metric.to_owned();
+        let metric = info.name.to_owned();
         let metric_expr = MetricExpr {
             statistic,
             metric,

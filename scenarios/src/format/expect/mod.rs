@@ -137,7 +137,8 @@ impl MetricExpr {
             metric_info.ok_or_else(|| format!("unknown metric `{}` ({help})", sanitize_input(name)))
         };
         let (mut statistic, mut kind) = (None, None);
-        let metric_info = match call {
+        let is_labeled = metrics.iter().any(|info| info.name == text);
+        let metric_info = match call.filter(|_| !is_labeled) {
             None => info(text)?,
             Some((word, inner)) => match (self::parse_statistic(word.trim()), info(word.trim())) {
                 (Some(parsed), _) => {

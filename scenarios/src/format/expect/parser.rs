@@ -3,10 +3,12 @@
 use super::vocabulary::AssertionVocabulary;
 use super::{Assertion, AssertionKind};
 use crate::engine_builder::NodeScope;
+use crate::format::declare_names::resolve_name;
 use crate::syntax::amount::Dimension;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::expr::Value;
+use crate::syntax::lexer::mask_label;
 use crate::syntax::lexer::{Token, tokenize};
 use crate::syntax::range::parse_ranges;
 use crate::syntax::raw::RawRon;
@@ -15,6 +17,7 @@ use crate::syntax::units::invalid_duration_diagnostic;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::PropertyKind;
 use sim_core::kernel::time::SimDuration;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Maximum total number of nodes in the `for nodes` prefixes of all assertions.
@@ -25,17 +28,23 @@ pub(in crate::format) fn parse_assertion(
     cx: &Context<'_>,
     raw: RawRon<'_>,
     content: &str,
-    vocabulary: &AssertionVocabulary,
+    vocabulary: &AssertionVocabulary<'_>,
 ) -> Option<Assertion> {
-    let (scope, masked) = match parse_node_scope(cx, content) {
+    let (scope, masked) = match parse_node_scope(cx, raw, content) {
         Ok((scope, end)) => (scope, " ".repeat(end) + &content[end..]),
-        Err((range, label)) => {
+        Err(None) => return None,
+        Err(Some((range, label))) => {
             let span = raw.content_subspan(content, range.start, range.end);
             let diagnostic = Diagnostic::error(Code::S132, span, "invalid assertion");
             cx.report(diagnostic.label(label).note(SYNTAX_NOTE));
             return None;
         }
     };
+    let masked = mask_label(&masked, |name| {
+        vocabulary
+            .metric(name)
+            .is_some_and(|info| !info.is_filterable_by_kind)
+    });
     let tokens = match tokenize(&masked) {
         Ok(tokens) => tokens,
         Err(error) => {
@@ -87,11 +96,12 @@ pub(in crate::format) fn parse_assertion(
 }
 
 /// Parses an optional `for nodes [0, 2..=5]:` or `for 90% of nodes:` prefix. Also returns the byte offset of the
-/// remaining text.
+/// remaining text. An error is a range and its label, or `None` if it was already reported.
 fn parse_node_scope(
     cx: &Context<'_>,
+    raw: RawRon<'_>,
     content: &str,
-) -> Result<(NodeScope, usize), (Range<usize>, String)> {
+) -> Result<(NodeScope, usize), Option<(Range<usize>, String)>> {
     let begin = content.len() - content.trim_start().len();
     if let Some((percentage, _)) = content[begin..].split_once("of nodes:")
         && let Some(percentage) = percentage.strip_prefix("for ")
@@ -104,26 +114,53 @@ fn parse_node_scope(
             .ok_or_else(|| {
                 let label =
                     "expected a percentage above 0% and up to 100%, as in `for 90% of nodes: ..`";
-                (begin..end, label.to_owned())
+                Some((begin..end, label.to_owned()))
             });
     }
     let Some(rest) = content[begin..].strip_prefix("for nodes ") else {
         return Ok((NodeScope::All, 0));
     };
     let Some(colon) = rest.find(':') else {
-        return Err((
+        return Err(Some((
             begin..content.len(),
             "expected a colon, as in `for nodes [0, 2]: ..`".to_owned(),
-        ));
+        )));
     };
     let start = content.len() - rest.len();
     let total = cx.cluster_size.borrow().as_ref().map(|total| total.nodes);
     let exists = |(_, last): &(u64, u64)| total.is_none_or(|total| *last < u64::from(total));
-    let ranges = parse_ranges(&rest[..colon]).filter(|ranges| ranges.iter().all(exists));
-    let Some(mut ranges) = ranges else {
-        let label = "expected existing nodes, as in `[0, 2..=5]`";
-        return Err((start..start + colon, label.to_owned()));
-    };
+    let list = rest[..colon].trim();
+    let inner = list.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+    let (mut ranges, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut offset = start;
+    for item in inner
+        .unwrap_or(list)
+        .split(',')
+        .map(|it| it.trim().trim_matches('"'))
+    {
+        offset += content[offset..].find(item).unwrap_or(0);
+        let span = raw.content_subspan(content, offset, offset + item.len());
+        offset += item.len();
+        if !seen.insert(item) {
+            continue;
+        }
+        match (resolve_name(cx, item, span), parse_ranges(item)) {
+            (Some(Ok(members)), _) => ranges.extend(
+                members
+                    .into_iter()
+                    .map(|(first, last)| (first.into(), last.into())),
+            ),
+            (Some(Err(diagnostic)), _) => {
+                cx.report(*diagnostic);
+                return Err(None);
+            }
+            (None, Some(numbers)) if numbers.iter().all(exists) => ranges.extend(numbers),
+            (None, _) => {
+                let label = "expected existing nodes, as in `[0, 2..=5]`";
+                return Err(Some((start..start + colon, label.to_owned())));
+            }
+        }
+    }
     // An unknown cluster size means that an error was already reported. Do not expand the unchecked ranges.
     if total.is_none() {
         ranges.clear();
@@ -137,7 +174,7 @@ fn parse_node_scope(
             let label = format!(
                 "`for nodes` lists cover more than {ASSERTED_NODES_MAX} nodes in total; omit the prefix to check all nodes"
             );
-            return Err((start..start + colon, label));
+            return Err(Some((start..start + colon, label)));
         }
         cx.asserted_nodes.set(cx.asserted_nodes.get() + count);
         nodes.extend(new_nodes.map(NodeId));
@@ -163,7 +200,7 @@ pub(super) struct AssertionParser<'a> {
     pub(super) cx: &'a Context<'a>,
     pub(super) raw: RawRon<'a>,
     pub(super) content: &'a str,
-    pub(super) vocabulary: &'a AssertionVocabulary,
+    pub(super) vocabulary: &'a AssertionVocabulary<'a>,
     pub(super) tokens: &'a [(Token<'a>, Range<usize>)],
     /// The byte offset at which the body ends: at `where`, or at the end of the text.
     pub(super) end: usize,
@@ -189,7 +226,8 @@ impl<'a> AssertionParser<'a> {
 
     pub(super) fn name_at(&self, index: usize) -> Option<(&'a str, Range<usize>)> {
         match self.tokens.get(index) {
-            Some((Token::Name(name), range)) => Some((name, range.clone())),
+            // The token of a labeled metric is masked, so take the name from the source.
+            Some((Token::Name(_), range)) => Some((&self.content[range.clone()], range.clone())),
             _ => None,
         }
     }

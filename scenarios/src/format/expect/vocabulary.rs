@@ -9,7 +9,8 @@ use crate::syntax::source_span::SourceSpan;
 use sim_core::kernel::property::{PropertyInfo, Quiescence};
 
 /// The names that assertions can use with one protocol: its properties, metrics, marks and message kinds.
-pub(in crate::format) struct AssertionVocabulary {
+pub(in crate::format) struct AssertionVocabulary<'p> {
+    configured: &'p dyn ConfiguredProtocol,
     protocol: &'static str,
     properties: Vec<PropertyInfo>,
     pub(super) metrics: Vec<MetricInfo>,
@@ -22,11 +23,11 @@ pub(in crate::format) struct AssertionVocabulary {
     message_kinds: Option<Vec<&'static str>>,
 }
 
-impl AssertionVocabulary {
+impl<'p> AssertionVocabulary<'p> {
     pub(in crate::format) fn new(
         protocol: &'static str,
-        configured: &dyn ConfiguredProtocol,
-    ) -> AssertionVocabulary {
+        configured: &'p dyn ConfiguredProtocol,
+    ) -> AssertionVocabulary<'p> {
         let mut properties = configured.properties();
         if properties
             .iter()
@@ -38,6 +39,7 @@ impl AssertionVocabulary {
             |metric: &MetricInfo| metric.name != metrics::MEMORY.name || !configured.is_opaque();
         let metrics = metrics::available_metrics(configured.metrics());
         AssertionVocabulary {
+            configured,
             protocol,
             properties,
             metrics: metrics.filter(is_measurable).collect(),
@@ -48,8 +50,10 @@ impl AssertionVocabulary {
         }
     }
 
-    pub(in crate::format) fn metric(&self, name: &str) -> Option<&MetricInfo> {
-        self.metrics.iter().find(|info| info.name == name)
+    /// Returns the metric `name`, which may have a label.
+    pub(in crate::format) fn metric(&self, name: &str) -> Option<MetricInfo> {
+        let plain = self.metrics.iter().find(|info| info.name == name).copied();
+        plain.or_else(|| Some(metrics::labeled_metric(self.configured, name)?.ok()?.into()))
     }
 
     pub(super) fn property(&self, name: &str) -> Option<&PropertyInfo> {
@@ -70,6 +74,9 @@ impl AssertionVocabulary {
         description: &str,
         candidates: &[&'static str],
     ) -> Diagnostic {
+        if let Some(Err(error)) = metrics::labeled_metric(self.configured, name) {
+            return error.to_diagnostic(span);
+        }
         let available = format!(
             "available for {}: {}",
             self.protocol,

@@ -81,7 +81,7 @@ pub(super) fn parse_assignment(
         true => ["params", path]
             .map(|name| new_segment(id, name, 0))
             .to_vec(),
-        false => path_segments(id, path),
+        false => path_segments(id, path, 0),
     };
     if value.trim().is_empty() {
         return Err(syntax_error("missing value"));
@@ -105,9 +105,8 @@ pub(super) fn parse_assignment(
     Ok((segments, raw))
 }
 
-/// Splits a path such as `faults[0].node` or `faults.0.node` into segments.
-pub(super) fn path_segments(id: SourceId, path: &str) -> Vec<Segment> {
-    let mut start = 0;
+/// Splits a path such as `faults[0].node` or `faults.0.node` into segments. It starts at byte `start` of its source.
+pub(super) fn path_segments(id: SourceId, path: &str, mut start: usize) -> Vec<Segment> {
     let next_segment = |part: &str| {
         let segment = new_segment(id, part, start);
         start += part.len() + 1;

@@ -1,6 +1,7 @@
 //! Scenario variants: named sets of overrides in a scenario file.
 
 use super::OwnedOverride;
+use super::overrides::path_segments;
 use crate::format::declare::{is_valid_directory_name, reserved_name_label};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -25,11 +26,11 @@ pub struct Variant {
 /// Maximum number of variants. Validating each variant requires reading the whole file again.
 const VARIANTS_MAX: usize = 50;
 
-/// Returns the variants of a file together with their fields. Reports malformed variants.
+/// Returns the variants of a file together with their overrides. Reports malformed variants.
 pub(super) fn parse_variants<'s>(
     cx: &Context<'s>,
     fields: &[Field<'s>],
-) -> Vec<(Variant, Vec<Field<'s>>)> {
+) -> Vec<(Variant, Vec<OwnedOverride<'s>>)> {
     let Some(field) = fields.iter().find(|field| field.key == "variants") else {
         return Vec::new();
     };
@@ -49,7 +50,7 @@ pub(super) fn parse_variants<'s>(
             return Vec::new();
         }
     };
-    let mut variants: Vec<(Variant, Vec<Field<'s>>)> = Vec::new();
+    let mut variants: Vec<(Variant, Vec<OwnedOverride<'s>>)> = Vec::new();
     for entry in entries {
         if variants.len() == VARIANTS_MAX {
             let title = format!("a scenario can have at most {VARIANTS_MAX} variants");
@@ -102,20 +103,21 @@ pub(super) fn parse_variants<'s>(
                 continue;
             }
         };
-        if let Some(inner) = fields
-            .iter()
-            .find(|field| matches!(field.key.as_str(), "name" | "variants"))
-        {
-            let title = format!("a variant cannot override `{}`", sanitize_input(&inner.key));
+        let sets = variant_overrides(cx, &fields);
+        let mut targets = sets.iter().filter_map(|(path, _)| path.first());
+        if let Some(inner) = targets.find(|it| matches!(it.name.as_str(), "name" | "variants")) {
+            let title = format!("a variant cannot override `{}`", inner.name);
             report(
                 Code::S101,
-                inner.key_span,
+                inner.span,
                 &title,
                 "allowed only at the top level",
             );
         }
-        let violations = fields.iter().find(|field| field.key == "expect_violation");
-        let expect_violation = match violations.map(|field| field.value.parse_shallow()) {
+        let violations = sets
+            .iter()
+            .rfind(|(path, _)| matches!(&path[..], [it] if it.name == "expect_violation"));
+        let expect_violation = match violations.map(|(_, value)| value.parse_shallow()) {
             Some(ShallowValue::List(items)) => {
                 let text = |raw: RawRon<'_>| match raw.parse_shallow() {
                     ShallowValue::Text(text) => Some(text),
@@ -132,21 +134,21 @@ pub(super) fn parse_variants<'s>(
                 expect_violation,
                 span,
             },
-            fields,
+            sets,
         ));
     }
     variants
 }
 
 /// Converts a variant to overrides. `params`, `network` and `stop` are merged key by key, and all other fields are
-/// replaced.
-pub(super) fn variant_overrides<'s>(fields: &[Field<'s>]) -> Vec<OwnedOverride<'s>> {
+/// replaced. The entries of `set` are applied last.
+fn variant_overrides<'s>(cx: &Context<'_>, fields: &[Field<'s>]) -> Vec<OwnedOverride<'s>> {
     let segment = |field: &Field<'s>| Segment {
         name: field.key.clone(),
         span: field.key_span,
     };
     let mut sets = Vec::new();
-    for field in fields {
+    for field in fields.iter().filter(|field| field.key != "set") {
         let inner = match (field.key.as_str(), field.value.parse_shallow()) {
             ("params", ShallowValue::Map(entries))
                 if entries.iter().all(|entry| entry.is_key_valid) =>
@@ -165,11 +167,48 @@ pub(super) fn variant_overrides<'s>(fields: &[Field<'s>]) -> Vec<OwnedOverride<'
                 .map(|inner| (vec![segment(field), segment(inner)], inner.value)),
         );
     }
+    for field in fields.iter().filter(|field| field.key == "set") {
+        sets.extend(path_overrides(cx, field.value));
+    }
     sets
 }
 
+/// Converts the entries of a variant's `set` to overrides.
+fn path_overrides<'s>(cx: &Context<'_>, set: RawRon<'s>) -> Vec<OwnedOverride<'s>> {
+    let report = |span, label: String| {
+        let title = "`set` must be a map from quoted paths to values";
+        let help = "write `set: {\"network.loss\": 0.2}`";
+        cx.report(
+            Diagnostic::error(Code::S104, span, title)
+                .label(label)
+                .help(help, Vec::new()),
+        );
+    };
+    let entries = match set.parse_shallow() {
+        ShallowValue::Map(entries) => entries,
+        other => {
+            report(set.span, format!("found {}", other.describe()));
+            Vec::new()
+        }
+    };
+    let to_override = |entry: Field<'s>| {
+        let span = entry.key_span;
+        if !entry.is_key_valid {
+            report(span, "missing quotes".to_owned());
+            return None;
+        }
+        let mut path = path_segments(span.source, &entry.key, span.start + 1);
+        // Escapes and raw strings shift the segments, so point to the whole key.
+        if span.range().len() != entry.key.len() + 2 {
+            path.iter_mut().for_each(|segment| segment.span = span);
+        }
+        Some((path, entry.value))
+    };
+    entries.into_iter().filter_map(to_override).collect()
+}
+
 pub(super) fn unknown_variant_error(
-    variants: &[(Variant, Vec<Field<'_>>)],
+    variants: &[(Variant, Vec<OwnedOverride<'_>>)],
     name: &str,
     span: SourceSpan,
 ) -> Diagnostic {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use sim_core::kernel::canonical::StableHasher;
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::{DrawKey, Purpose};
+use sim_core::kernel::random::{Delay, DrawKey, Purpose};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{self, Action, Limits, Repeat, ScriptedTimers, Setup, SimOutcome};
 
@@ -61,6 +61,9 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
     let duplicates = count_equal(before.map(|other| other.text.as_str()), &job.text);
     // The draws of a job are keyed by its text, not by its index.
     let key = draw_key(&job.text, duplicates);
+    let draws = DrawKey::new(scenario.seed, Purpose::Selection).at(1, key);
+    let mut nodes = job.node.resolve(scenario.nodes, draws);
+    nodes.retain(|node| scenario.protocol.accepts_requests(*node));
     let (at, repeat) = match &job.schedule {
         RequestSchedule::Once { at } => (*at, None),
         RequestSchedule::Repeated {
@@ -71,7 +74,7 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
             count,
         } => {
             let repeat = Repeat {
-                interarrival: interarrival_times(every, key),
+                interarrival: interarrival_times(every, key, nodes.len()),
                 ramp: *ramp,
                 until: until.unwrap_or(SimDuration::MAX),
                 count: count.unwrap_or(u64::MAX),
@@ -79,9 +82,6 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
             (*from, Some(repeat))
         }
     };
-    let draws = DrawKey::new(scenario.seed, Purpose::Selection).at(1, key);
-    let mut nodes = job.node.resolve(scenario.nodes, draws);
-    nodes.retain(|node| scenario.protocol.accepts_requests(*node));
     // Every request of a repeated job uses the same operation. Request numbers are added later, when the requests are
     // issued.
     let nth_request = |operation: &usize, _| *operation;
@@ -97,16 +97,22 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
     }
 }
 
-/// Returns the interarrival times of a job. The job's key selects the random stream.
-fn interarrival_times(every: &RequestInterval, key: u64) -> sim::Interarrival {
-    match every {
-        RequestInterval::Period(period) => sim::Interarrival::Period(*period),
-        RequestInterval::Random(distribution) => sim::Interarrival::Random {
-            distribution: distribution
-                .sampler()
-                .expect("the parser should have validated the delay distribution"),
-            stream: key,
+/// Returns the interarrival times at each of a job's `nodes`. The job's key selects the random stream.
+fn interarrival_times(every: &RequestInterval, key: u64, nodes: usize) -> sim::Interarrival {
+    let distribution = match every {
+        RequestInterval::Period(period) => return sim::Interarrival::Period(*period),
+        RequestInterval::Random(distribution) => distribution,
+        RequestInterval::Poisson(mean) => &Delay::Exponential {
+            mean: mean.saturating_mul(nodes.max(1) as u64),
+            min: SimDuration::ZERO,
+            max: None,
         },
+    };
+    sim::Interarrival::Random {
+        distribution: distribution
+            .sampler()
+            .expect("the parser should have validated the delay distribution"),
+        stream: key,
     }
 }
 
@@ -134,9 +140,13 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
             span: Some(fault.span),
         })
     });
-    scenario_faults
+    let mut all: Vec<_> = scenario_faults
         .chain(network::fault_reports(scenario))
-        .collect()
+        .collect();
+    for fault in all.iter_mut().flatten() {
+        fault.description = scenario.names.substitute(&fault.description);
+    }
+    all
 }
 
 /// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.

@@ -1,0 +1,111 @@
+//! Labeled metrics, such as `success_ratio(api)`. The whole text, without whitespace, is the name of the metric.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+use sim_core::kernel::property::Metric;
+
+use crate::format::{Code, ConfiguredProtocol, Diagnostic, SourceSpan, closest_match};
+use crate::syntax::message_text::{join_names_or_none, sanitize_input};
+
+/// Splits the name of a metric into its base name and its label, which is `None` for a plain name.
+#[must_use]
+pub fn split_label(name: &str) -> (&str, Option<&str>) {
+    match name.strip_suffix(')').and_then(|rest| rest.split_once('(')) {
+        Some((base, label)) => (base, Some(label)),
+        None => (name, None),
+    }
+}
+
+/// Returns `text` without whitespace, which is the canonical spelling of a metric.
+#[must_use]
+pub fn canonical_name(text: &str) -> String {
+    text.split_whitespace().collect()
+}
+
+/// Returns the metric `base(label)`, which has the kind and the windowing of `base`. Returns `None` if `text` has no
+/// label or `base` is not a metric of the protocol.
+pub(crate) fn labeled_metric(
+    protocol: &dyn ConfiguredProtocol,
+    text: &str,
+) -> Option<Result<Metric, UnknownLabel>> {
+    let name = canonical_name(text);
+    let (base, label) = split_label(&name);
+    let label = label?.to_owned();
+    let metric = protocol.metrics().into_iter().find(|it| it.name == base)?;
+    let (base, labels) = (metric.name, protocol.metric_labels(base));
+    Some(match labels.contains(&label) {
+        true => Ok(Metric {
+            name: intern(name),
+            ..metric
+        }),
+        false => Err(UnknownLabel {
+            base,
+            label,
+            labels,
+        }),
+    })
+}
+
+/// Returns a static copy of `name`. Each distinct name is allocated once.
+fn intern(name: String) -> &'static str {
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    let known = names.get(name.as_str()).copied();
+    let name = known.unwrap_or_else(|| name.leak());
+    names.insert(name);
+    name
+}
+
+/// A label that its metric does not accept.
+#[derive(Debug)]
+pub(crate) struct UnknownLabel {
+    base: &'static str,
+    label: String,
+    labels: Vec<String>,
+}
+
+impl UnknownLabel {
+    /// Returns the error as a diagnostic for the metric at `span`.
+    pub(crate) fn to_diagnostic(&self, span: SourceSpan) -> Diagnostic {
+        let diagnostic = Diagnostic::error(Code::S130, span, self.title())
+            .label("unknown label")
+            .note(self.note());
+        match self.suggestion() {
+            Some(name) => diagnostic.help(
+                format!("did you mean `{name}`?"),
+                vec![(span.range(), name)],
+            ),
+            None => diagnostic,
+        }
+    }
+
+    /// Returns the error as one line.
+    pub(crate) fn to_message(&self) -> String {
+        let help = self
+            .suggestion()
+            .map_or_else(|| self.note(), |name| format!("did you mean `{name}`?"));
+        format!("{} ({help})", self.title())
+    }
+
+    fn title(&self) -> String {
+        format!(
+            "`{}` has no label `{}`",
+            self.base,
+            sanitize_input(&self.label)
+        )
+    }
+
+    fn note(&self) -> String {
+        format!(
+            "labels of `{}`: {}",
+            self.base,
+            join_names_or_none(&self.labels)
+        )
+    }
+
+    fn suggestion(&self) -> Option<String> {
+        let label = closest_match(&self.label, self.labels.iter().map(String::as_str))?;
+        Some(format!("{}({label})", self.base))
+    }
+}
