@@ -11,7 +11,7 @@ use viz::results::{ChartSpec, Results, ResultsError, compare};
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::output::console::Console;
-use crate::shell::program_name;
+use crate::shell::{program_name, shell_quote};
 
 /// Reads sweep results. Results from another build are accepted with a note, so that users can compare the results from
 /// before and after a code change.
@@ -85,7 +85,8 @@ pub fn results_error(registry: &Registry, error: ResultsError) -> Error {
         ResultsError::File { .. } => Error::io(error),
         ResultsError::NoColumn { requested, .. } => match metric_of_column(registry, requested) {
             Some(metric) => Error::usage(format!(
-                "`{metric}` was not measured in this sweep; use `{program} sweep .. --measure {metric}`"
+                "`{metric}` was not measured in this sweep; use `{program} sweep .. --measure {}`",
+                shell_quote(metric)
             )),
             None => Error::usage(error),
         },

@@ -321,8 +321,23 @@ impl<'r> FieldContext<'_, 'r> {
     /// Parses the name of a node or a node set. Returns `None` if `raw` is not a name, and `Some(None)` after reporting
     /// an error.
     fn parse_name(self, raw: RawRon<'_>) -> Option<Option<Members>> {
-        let ShallowValue::Text(text) = raw.parse_shallow() else {
-            return None;
+        // A shell removes the quotes in `--set faults.0.node="db"`.
+        let is_name = |word| {
+            !CONSTRUCTOR_NAMES.contains(&word)
+                && self
+                    .parent
+                    .cx
+                    .node_names
+                    .borrow()
+                    .all()
+                    .any(|name| name == word)
+        };
+        let text = match raw.parse_shallow() {
+            ShallowValue::Text(text) => text,
+            ShallowValue::Tuple(word, items) if items.is_empty() && is_name(word) => {
+                word.to_owned()
+            }
+            _ => return None,
         };
         let span = raw.content_subspan(&text, 0, text.len());
         Some(match resolve_name(self.parent.cx, &text, span)? {

@@ -86,9 +86,9 @@ impl SweepAssertion {
         };
         // The expression lexer cannot tokenize `1.9..2.1`, so replace the dots with spaces.
         let without_dots = text.replace("..", "  ");
-        let masked = mask_label(&without_dots, |name| {
-            name != "exponent" && parse_statistic(name).is_none()
-        });
+        // The first name is `exponent` or a statistic, even if it is misspelled.
+        let (head, rest) = without_dots.split_at(without_dots.find('(').map_or(0, |at| at + 1));
+        let masked = head.to_owned() + &mask_label(rest, |name| parse_statistic(name).is_none());
         let tokens = tokenize(&masked).map_err(convert_error)?;
         let where_range = tokens
             .iter()

@@ -7,6 +7,7 @@ mod files;
 mod limits;
 mod malformed;
 mod reading;
+mod services;
 mod sweeps;
 
 use sim_core::kernel::property::{self, Metric, PropertyKind, RunEnd};
