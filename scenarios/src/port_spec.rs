@@ -55,7 +55,7 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// The metrics that accept a label, as in `success_ratio(api)`. `ProtocolSpec::metric_labels` lists the labels.
     const LABELED_METRICS: &'static [Metric] = &[];
 
-    /// Returns an observer for `base`, one of [`PortSpec::LABELED_METRICS`], that reports one measurement called `name`.
+    /// Returns an observer for `base`, one of [`PortSpec::LABELED_METRICS`]. It reports one measurement, `name`.
     /// The label is empty if `base` is requested without one and none of [`PortSpec::observers`] computes it.
     fn labeled_observer(
         _name: &'static str,

@@ -44,7 +44,7 @@ pub(super) fn parse_names(f: &mut Fields<'_>) {
     }
 }
 
-/// Defines a name for each node group of the protocol that `field` configures. Returns the number of nodes in the groups.
+/// Defines a name for each node group of the protocol that `field` configures. Returns their total size.
 pub(super) fn define_groups(
     f: &Fields<'_>,
     protocol: Option<&ProtocolWithEntry<'_>>,

@@ -55,7 +55,7 @@ impl NodeNames {
         )
     }
 
-    /// Returns the display name of a node: `db` if a set contains only this node, or else `api.0` for a member of a set.
+    /// Returns the display name of a node: `db` if a set contains only this node, or else a member such as `api.0`.
     #[must_use]
     pub fn name_of(&self, node: u32) -> Option<String> {
         if let Some((name, _)) = self.sets().find(|(_, members)| *members == [(node, node)]) {

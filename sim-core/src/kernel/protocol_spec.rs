@@ -90,8 +90,8 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
         }
     }
 
-    /// Returns named groups of consecutive nodes, which start at node 0 and have no gaps. A scenario can refer to a group
-    /// by its name, and to the first member of `api` as `api.0`.
+    /// Returns named groups of consecutive nodes, which start at node 0 and have no gaps. A scenario can refer to a
+    /// group by its name, and to the first member of `api` as `api.0`.
     fn node_groups(&self) -> Vec<(String, Range<u32>)> {
         Vec::new()
     }

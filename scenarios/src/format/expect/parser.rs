@@ -95,13 +95,16 @@ pub(in crate::format) fn parse_assertion(
     })
 }
 
+/// The byte range of an error and its label, or `None` if the error was already reported.
+type ScopeError = Option<(Range<usize>, String)>;
+
 /// Parses an optional `for nodes [0, 2..=5]:` or `for 90% of nodes:` prefix. Also returns the byte offset of the
-/// remaining text. An error is a range and its label, or `None` if it was already reported.
+/// remaining text.
 fn parse_node_scope(
     cx: &Context<'_>,
     raw: RawRon<'_>,
     content: &str,
-) -> Result<(NodeScope, usize), Option<(Range<usize>, String)>> {
+) -> Result<(NodeScope, usize), ScopeError> {
     let begin = content.len() - content.trim_start().len();
     if let Some((percentage, _)) = content[begin..].split_once("of nodes:")
         && let Some(percentage) = percentage.strip_prefix("for ")
