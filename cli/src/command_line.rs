@@ -307,7 +307,9 @@ fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<E
         Command::Export(args) => {
             commands::export::export(out.exiting_on_closed_pipe(), registry, args)
         }
-        Command::Trace(args) => commands::trace::trace(out.exiting_on_closed_pipe(), args),
+        Command::Trace(args) => {
+            commands::trace::trace(out.exiting_on_closed_pipe(), registry, args)
+        }
         Command::Udp(command) => commands::udp::udp(out, registry, command),
         Command::Replay(args) => commands::udp::replay(out, registry, args),
         Command::Keygen(args) => commands::udp::keygen(out, args),

@@ -227,7 +227,8 @@ fn link_message_kinds(payload_has_no_kind: bool) -> Option<Vec<&'static str>> {
     }
     let mut all = message_kinds::<Hop<AnyFrame<Named>>>()?;
     all.retain(|kind| *kind != "Named");
-    Some(all)
+    // A TCP segment with a TLS handshake or only a part of a message has no payload.
+    Some(append_missing(all, vec!["Segment"]))
 }
 
 /// Appends the items of `others` that are not already in `all`.
@@ -285,6 +286,10 @@ impl<R: RunnableSpec> ConfiguredProtocol for ConfiguredSpec<R> {
     fn warning_mark(&self, name: &str) -> Option<&'static MarkInfo> {
         let mark = R::MARKS.iter().find(|mark| mark.name == name)?;
         R::WARNING_MARKS.contains(&name).then_some(mark)
+    }
+
+    fn required_links(&self) -> LinkGuarantee {
+        R::Links::GUARANTEE
     }
 
     fn tolerates_restarts(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Link implementations: their guarantees and costs on an unreliable network.
 
 use protocols::link::property::{Guarantees, checker};
+use protocols::link::tcp::TcpSettings;
 use protocols::link::{
     AnyLink, CongestionControl, DEFAULT_MAX_BACKLOG, EliminateDuplicates, Keyring, LinkConfig,
     PerfectLink, RetransmissionConfig, RetransmitUntil, Rto, StubbornConfig, StubbornLink,
@@ -196,6 +197,7 @@ fn every_link_meets_its_guarantee() {
     assert_guarantee::<Perfect>(LinkConfig::Perfect(adaptive), 20);
     assert_guarantee::<Logged>(LinkConfig::Logged(RELIABLE), 20);
     assert_guarantee::<Fifo>(LinkConfig::Fifo(RELIABLE), 20);
+    assert_guarantee::<Fifo>(LinkConfig::Tcp(TcpSettings::DEFAULT), 5);
     assert_guarantee::<Authenticated>(LinkConfig::Authenticated(RELIABLE), 20);
 }
 

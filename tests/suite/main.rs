@@ -39,6 +39,7 @@ mod rpc;
 mod runner;
 mod scale;
 mod search;
+mod services;
 mod stacks;
 mod swarm;
 mod sweep;

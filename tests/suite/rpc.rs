@@ -47,7 +47,7 @@ fn process(node: NodeId, policy: &CallPolicy) -> Process {
             Some(dedup_retention()),
             Storage::Durable,
         )),
-        _ => Either::Left(Client::new(policy.clone(), vec![SERVER])),
+        _ => Either::Left(Client::new(policy, SERVER.0..SERVER.0 + 1)),
     }
 }
 

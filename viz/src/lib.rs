@@ -33,6 +33,7 @@ mod png;
 pub mod report;
 pub mod results;
 pub mod runs;
+pub mod service_graph;
 pub mod space_time;
 mod svg;
 mod table;

@@ -6,7 +6,9 @@ use std::fmt::Write;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use scenarios::storage::run_directory::open_trace;
+use scenarios::format::{Overrides, read};
+use scenarios::registry::Registry;
+use scenarios::storage::run_directory::{self, open_trace};
 use scenarios::storage::trace::TraceHeader;
 use sim_core::trace::clocks::{LamportTimestamp, LogicalTimestamp, VectorTimestamp, timestamps};
 use sim_core::trace::{Trace, TraceEvent, causes};
@@ -15,9 +17,13 @@ use crate::args::event_filter::EventFilter;
 use crate::build_id::note_if_other_build;
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::files;
 use crate::output::console::{Console, sanitize};
 use crate::output::event::format_event;
 use crate::saved::trace::{load_trace, missing_event, stream_trace};
+
+/// The maximum number of nodes in the legend.
+const LEGEND_NODES: usize = 100;
 
 /// Arguments of `stormglass trace`.
 #[derive(Clone, Debug, Args)]
@@ -48,7 +54,8 @@ pub enum ClockKind {
 }
 
 /// Prints a trace.
-pub fn trace(out: Console, args: &TraceArgs) -> Result<Exit, Error> {
+pub fn trace(out: Console, registry: &Registry, args: &TraceArgs) -> Result<Exit, Error> {
+    out.print(legend(registry, args).unwrap_or_default());
     if args.filter.why.is_some() || args.clocks.is_some() {
         print_loaded(out, args)?;
     } else {
@@ -103,6 +110,19 @@ fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), Error> {
     }
     print_events(out, args, &header, &trace, &selected);
     Ok(())
+}
+
+/// Returns a line with the names of the nodes, if the run's scenario has any.
+fn legend(registry: &Registry, args: &TraceArgs) -> Option<String> {
+    let (text, path) =
+        run_directory::read(&args.runs_dir, &args.run, run_directory::RESOLVED).ok()?;
+    let mut sources = files::library_sources(registry);
+    let source = sources.add(path.display().to_string(), text);
+    let scenario = read(&sources, source, &Overrides::default(), registry.entries()).scenario?;
+    let nodes = (0..scenario.nodes).take(LEGEND_NODES);
+    let names = nodes.filter_map(|node| Some(format!("n{node} {}", scenario.names.name_of(node)?)));
+    let names: Vec<String> = names.collect();
+    (!names.is_empty()).then(|| format!("# {}\n", sanitize(&names.join(", "))))
 }
 
 /// Returns the header line.

@@ -33,6 +33,7 @@ pub const fn theme(dark: bool) -> Theme {
     if dark { Theme::Dark } else { Theme::Light }
 }
 
-fn is_png(path: &Path) -> bool {
+/// Returns whether the file extension selects PNG instead of SVG.
+pub fn is_png(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "png")
 }

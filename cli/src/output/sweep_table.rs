@@ -33,7 +33,7 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
             .any(|point| !point.numbers(&column).is_empty())
     };
     let theory = has_theory("messages");
-    let metrics: Vec<(SweepMetric, bool)> = extra_metrics(description)
+    let metrics: Vec<(SweepMetric, bool)> = extra_metrics(description, &points)
         .into_iter()
         .map(|metric| {
             let has_theory = has_theory(&column_name(&metric));
@@ -245,22 +245,33 @@ pub fn format_interval(mean: Option<Mean>) -> String {
     }
 }
 
-/// Returns the metrics, other than `messages`, that appear in a sweep assertion or have theoretical values.
-fn extra_metrics(description: &SweepDescription) -> Vec<SweepMetric> {
+/// Returns the metrics, other than `messages`, that have theoretical values, appear in a sweep assertion or were
+/// requested. A requested metric with many samples per run is shown as its median and its 99th percentile.
+fn extra_metrics(description: &SweepDescription, points: &[SweepPoint<'_>]) -> Vec<SweepMetric> {
     let theory = description.theory.keys().filter(|name| *name != "messages");
     let without_statistic = |name: &String| SweepMetric {
         name: name.clone(),
         statistic: None,
     };
     let mut metrics: Vec<SweepMetric> = theory.map(without_statistic).collect();
-    for assertion in description
-        .expect
-        .iter()
-        .filter_map(|text| SweepAssertion::parse(text).ok())
-    {
-        let metric = assertion.metric();
-        if column_name(metric) != "messages" && !metrics.contains(metric) {
-            metrics.push(metric.clone());
+    let assertions = description.expect.iter();
+    let asserted =
+        assertions.filter_map(|text| Some(SweepAssertion::parse(text).ok()?.metric().clone()));
+    let requested = description.measure.iter().flat_map(|name| {
+        [None, Some("p50"), Some("p99")].map(|statistic| SweepMetric {
+            name: name.clone(),
+            statistic: statistic.map(str::to_owned),
+        })
+    });
+    let has_values = |metric: &SweepMetric| {
+        let column = column_name(metric);
+        points
+            .iter()
+            .any(|point| !point.numbers(&column).is_empty())
+    };
+    for metric in asserted.chain(requested.filter(has_values)) {
+        if column_name(&metric) != "messages" && !metrics.contains(&metric) {
+            metrics.push(metric);
         }
     }
     metrics

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use clap::Args;
-use scenarios::format::{Scenario, Sources, TraceLevel as Level, format_size};
+use scenarios::format::{MetricUnit, Scenario, Sources, TraceLevel as Level, format_size};
 use scenarios::run::{Run, RunOptions, TooManyFaulty, Verdict};
 use scenarios::storage::json;
 use scenarios::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
@@ -23,6 +23,7 @@ use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::output::run_report::{self, RunName};
+use crate::output::sweep_table::format_number;
 use crate::plan::{self, PlannedRun};
 use crate::saved::bundle::report_fingerprint_match;
 use crate::shell::{program_name, shell_join, shell_quote};
@@ -53,6 +54,9 @@ pub struct RunnerArgs {
     /// Whether more runs follow, in which case `latest` will not refer to this run
     #[arg(skip)]
     pub has_more_runs: bool,
+    /// The metrics to print after each report
+    #[arg(skip)]
+    pub printed_metrics: Vec<String>,
 }
 
 impl RunnerArgs {
@@ -66,6 +70,7 @@ impl RunnerArgs {
             profile: false,
             runs_dir: dir.to_owned(),
             has_more_runs: false,
+            printed_metrics: Vec::new(),
         }
     }
 }
@@ -166,6 +171,9 @@ pub fn run_all(
                     out.print("\n");
                 }
                 out.print(report.render(out, many));
+                for metric in &args.printed_metrics {
+                    out.print(format_args!("measured   {metric} = {}\n", format_metric(scenario, &run, metric)));
+                }
             }
             match &saved {
                 Ok(SavedRun { path, .. }) if !args.json && many.is_none() => {
@@ -264,6 +272,20 @@ pub fn run_all(
         out.print(counts.summary_line(out));
     }
     worst_exit
+}
+
+/// Formats the value of a metric expression.
+fn format_metric(scenario: &Scenario, run: &Run, metric: &str) -> String {
+    let parsed = scenario.parse_metric(metric).ok();
+    match parsed
+        .and_then(|(expression, info)| Some((run.metrics.evaluate(&expression)?, info.unit)))
+    {
+        None => "nothing to measure in this run".to_owned(),
+        Some((value, MetricUnit::Time)) => {
+            format!("{}ms", format_number(Some(value.to_f64()), 1e6))
+        }
+        Some((value, _)) => format_number(Some(value.to_f64()), 1.0),
+    }
 }
 
 /// Runs a scenario and prints its report, without writing a run directory.

@@ -1,6 +1,7 @@
 //! Samples the metrics of a re-executed run over virtual time.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use scenarios::format::{
     AssertionKind, MetricExpr, MetricInfo, MetricKind, MetricUnit, Scenario, TimeWindow,
@@ -8,8 +9,10 @@ use scenarios::format::{
 };
 use scenarios::metrics::{self, MetricValue, Metrics};
 use scenarios::run::{self, Run, RunOptions};
+use scenarios::storage::run_directory;
 use sim_core::kernel::property::Windowing;
 use sim_core::kernel::time::{SimDuration, SimTime};
+use sim_core::trace::format_fingerprint;
 use viz::view;
 use viz::{Point, Unit};
 
@@ -25,6 +28,17 @@ pub fn parse_metrics(
 ) -> Result<Vec<(MetricExpr, MetricInfo)>, Error> {
     let expression = |text: &String| scenario.parse_metric(text).map_err(Error::usage);
     requested.iter().map(expression).collect()
+}
+
+/// Checks that re-executing the saved run `name` has reproduced it.
+pub fn check_reproduced(root: &Path, name: &str, run: &Run) -> Result<(), Error> {
+    let (text, _) = run_directory::read(root, name, run_directory::RESULT).map_err(Error::read)?;
+    match text.contains(&format_fingerprint(run.fingerprint)) {
+        true => Ok(()),
+        false => Err(Error::usage(format!(
+            "this plot repeats the run in the simulator, which does not reproduce `{name}`; it ran over UDP or with another build"
+        ))),
+    }
 }
 
 /// Returns time series for the trace viewer: the requested metrics, plus every metric that an assertion checks over
@@ -122,13 +136,15 @@ fn midpoint(start: SimTime, end: SimTime) -> f64 {
 /// Returns the unit of the y-axis for a metric.
 pub fn chart_unit(info: &MetricInfo, points: &[Point]) -> Unit {
     let (base, _) = metrics::split_label(info.name);
-    let is_ratio = base.ends_with("ratio") || matches!(base, "residue" | "utilization");
+    let is_ratio = base.ends_with("ratio") || base == "residue";
     match info.unit {
         MetricUnit::Time => Unit::Nanoseconds,
         MetricUnit::Size => Unit::Bytes,
         MetricUnit::Number if is_ratio && !points.iter().any(|point| point.y > 1.0) => {
             Unit::Fraction
         }
+        MetricUnit::Number if base.ends_with("utilization") => Unit::Fraction,
+        MetricUnit::Number if matches!(base, "attempts" | "parallelism") => Unit::None,
         MetricUnit::Number if is_count(info) => Unit::Named("per second".to_owned()),
         MetricUnit::Number => Unit::None,
     }

@@ -82,6 +82,41 @@ fn sweep_chart_includes_theory_and_fit() {
     assert!(printed.contains("no completed sweep found"), "{printed}");
 }
 
+#[test]
+fn service_graph_shows_load_and_errors_within_a_window() {
+    let directory = temp_dir();
+    let dir = directory.path();
+    let scenario = r#"Scenario(name: "shop", network: (latency: Fixed("1ms")),
+        services: {
+            "api": (replicas: 2, on: {"get": [Call("db")]}, calls: {"db": [Timeout("20ms")]}),
+            "db": (on: {"get": [Cpu("5ms")]}),
+        },
+        workload: [(every: "100ms", from: "50ms", count: 20, do: Call("api"))],
+        faults: [Crash(node: "db", at: "1s")], expect: ["calls > 0"], stop: (at: "2s", when: Never))"#;
+    fs::write(dir.join("shop.ron"), scenario).expect("writing the file should succeed");
+    run_successfully(dir, &["run", "shop.ron"]);
+    let plot = |options: &[&'static str]| [&["plot", "latest", "--services"], options].concat();
+    for (window, name, errors) in [
+        (&[][..], "whole.svg", "50% errors"),
+        (&["--until", "1s"], "before.svg", "0% errors"),
+        (&["--from", "1s"], "after.svg", "100% errors"),
+    ] {
+        let svg = to_text(&render_twice(dir, &plot(window), name));
+        for text in ["client", "api", "db", "2 nodes", "10 calls/s", errors] {
+            assert!(
+                svg.contains(&format!(">{text}<")),
+                "{text} is missing from {svg}"
+            );
+        }
+    }
+    assert!(render_twice(dir, &plot(&["--dark"]), "graph.png").starts_with(b"\x89PNG"));
+    let error = expect_usage_error(dir, &plot(&["--from", "2s", "--until", "1s"]));
+    assert!(error.contains("must be earlier"), "{error}");
+    run_successfully(dir, &["run", &library_path("multicast/eager.ron")]);
+    let error = expect_usage_error(dir, &plot(&[]));
+    assert!(error.contains("a scenario with `services`"), "{error}");
+}
+
 /// The report links each point to its runs, even if the shards ran in separate directories and were merged afterward.
 #[test]
 fn merged_sweep_links_to_its_runs() {

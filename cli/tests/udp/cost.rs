@@ -47,7 +47,7 @@ fn metric_values(metrics: &Value) -> Vec<Option<u64>> {
 
 /// Returns whether the scenario alone determines the protocol's message counts. Gossip counts depend on peer selection.
 /// Counts for failure detectors, leader-based protocols and circulating tokens depend on when the run ends. Counts for
-/// consensus, quorums and sagas depend on races.
+/// consensus, quorums, sagas and the delayed acks between services depend on races.
 fn has_fixed_message_count(protocol: &str) -> bool {
     let mut entries = builtin_registry().entries().iter();
     let entry = entries.find(|entry| entry.info().name == protocol);
@@ -61,6 +61,7 @@ fn has_fixed_message_count(protocol: &str) -> bool {
         "InSyncReplicas",
         "QuorumLog",
         "Saga",
+        "Services",
         "TokenRing",
         "Maekawa",
     ];

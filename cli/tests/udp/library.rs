@@ -110,7 +110,10 @@ fn name(text: &str) -> &str {
     text.split('(').next().unwrap_or(text)
 }
 
-/// Returns all scenario files in sorted order.
+/// The service graphs that can pass over UDP. The others assert exact latencies or metrics of a time window.
+const SERVICE_GRAPHS: [&str; 2] = ["idempotency-store.ron", "session-guarantees.ron"];
+
+/// Returns the scenario files in sorted order. Of the service graphs, only [`SERVICE_GRAPHS`] are included.
 fn files() -> Vec<PathBuf> {
     let mut results = Vec::new();
     let mut directories = vec![library_dir()];
@@ -124,6 +127,10 @@ fn files() -> Vec<PathBuf> {
             }
         }
     }
+    let services = library_dir().join("services");
+    results.retain(|path| {
+        !path.starts_with(&services) || SERVICE_GRAPHS.iter().any(|name| path.ends_with(name))
+    });
     results.sort();
     results
 }

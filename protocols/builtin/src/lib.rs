@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use protocols::{
     broadcast, clock, consensus, coordination, detectors, gossip, messaging, replication, rpc,
-    standalone_links,
+    services, standalone_links,
 };
 use scenarios::registry::Registry;
 
@@ -48,6 +48,7 @@ fn registry() -> Registry {
         .with::<coordination::exclusion::RicartAgrawalaSettings>()
         .with::<coordination::exclusion::MaekawaSettings>()
         .with::<rpc::RetryRpcSettings>()
+        .with::<services::ServicesSettings>()
         .with::<messaging::queue::QueueSpec>()
         .with::<messaging::partitioned_log::PartitionedLogSettings>()
         .with::<messaging::partitioned_log::in_sync::InSyncSettings>()

@@ -29,6 +29,7 @@ pub mod replicated_log;
 pub mod rpc;
 pub mod saga;
 pub mod seen;
+pub mod services;
 pub mod signature;
 #[cfg(test)]
 mod test_support;

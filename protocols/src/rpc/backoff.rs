@@ -4,6 +4,7 @@
 
 use sim_core::kernel::protocol::{Effects, Protocol};
 use sim_core::kernel::time::SimDuration;
+use spec::services::permille;
 
 /// Resolution of the jitter. The range of delays is divided into this many equal steps.
 const JITTER_STEPS: u32 = 1 << 24;
@@ -141,14 +142,4 @@ impl From<BackoffKind> for Backoff {
             jitter,
         }
     }
-}
-
-/// Converts a number to thousandths, rounding to the nearest integer.
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "the field's range is non-negative and fits in a u32 after scaling"
-)]
-pub(super) fn permille(number: f64) -> u32 {
-    (number * 1000.0 + 0.5) as u32
 }

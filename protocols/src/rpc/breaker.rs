@@ -50,31 +50,34 @@ impl CircuitBreaker {
         }
     }
 
+    /// Returns whether the breaker would admit an attempt now.
+    #[must_use]
+    pub fn admits(&self, now: LocalTime) -> bool {
+        let since = match self.state {
+            State::Closed(_) => None,
+            State::Open { since } => Some(since),
+            State::HalfOpen { probe_sent_at, .. } => probe_sent_at,
+        };
+        since.is_none_or(|since| now.since(since) >= self.settings.reset_timeout)
+    }
+
     /// Returns a permit if the breaker admits an attempt now. The caller must then make the attempt, because a
     /// half-open breaker treats it as the probe and waits for its result.
     pub fn try_acquire(&mut self, now: LocalTime) -> Option<Permit> {
-        let is_admitted = match &mut self.state {
-            State::Closed(_) => true,
-            State::Open { since } => {
-                let reset_elapsed = now.since(*since) >= self.settings.reset_timeout;
-                if reset_elapsed {
-                    self.state = State::HalfOpen {
-                        successes: 0,
-                        probe_sent_at: Some(now),
-                    };
-                }
-                reset_elapsed
+        if !self.admits(now) {
+            return None;
+        }
+        match &mut self.state {
+            State::Closed(_) => (),
+            State::Open { .. } => {
+                self.state = State::HalfOpen {
+                    successes: 0,
+                    probe_sent_at: Some(now),
+                };
             }
-            State::HalfOpen { probe_sent_at, .. } => {
-                let is_admitted = probe_sent_at
-                    .is_none_or(|sent_at| now.since(sent_at) >= self.settings.reset_timeout);
-                if is_admitted {
-                    *probe_sent_at = Some(now);
-                }
-                is_admitted
-            }
-        };
-        is_admitted.then_some(Permit(self.generation))
+            State::HalfOpen { probe_sent_at, .. } => *probe_sent_at = Some(now),
+        }
+        Some(Permit(self.generation))
     }
 
     /// Records a successful attempt. Returns `true` if the breaker closes as a result.

@@ -13,13 +13,15 @@
 //! it receives.
 
 use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
 use core::marker::PhantomData;
+use core::ops::Range;
 
 use sim_core::kernel::prelude::*;
 use spec::rpc::{Call, CallEvent, CallOutcome, ClientPort, FollowUp, IdempotencyKey, Service};
 
-use super::caller::{Caller, CompletedCall, NewCall};
+use super::backoff::Backoff;
+use super::caller::{Caller, CompletedCall, Edge, Hosts, NewCall};
+use super::layer::{MessageOf, RpcLayer};
 use super::message::{Message, Timer};
 use super::policy::CallPolicy;
 
@@ -34,6 +36,11 @@ use super::policy::CallPolicy;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Client<S: Service, Q> {
     caller: Caller<S>,
+    servers: Hosts,
+    /// The time limit of an operation, including all its calls.
+    deadline: Option<SimDuration>,
+    /// The backoff after a conflict.
+    backoff: Backoff,
     /// The operation that each pending call belongs to, by call number.
     operations: BTreeMap<u32, PendingOperation<S::Request>>,
     /// Operations that are backing off after a conflict, by timer ID.
@@ -53,14 +60,17 @@ struct PendingOperation<R> {
 }
 
 impl<S: Service, Q> Client<S, Q> {
-    /// Creates a client of the given servers.
+    /// Creates a client of the servers with the given IDs.
     ///
     /// # Panics
     /// Panics if `servers` is empty.
     #[must_use]
-    pub fn new(policy: CallPolicy, servers: Vec<NodeId>) -> Self {
+    pub fn new(policy: &CallPolicy, servers: Range<u32>) -> Self {
         Client {
-            caller: Caller::new(policy, servers),
+            caller: Caller::new(alloc::vec![Edge::from(policy)]),
+            servers: servers.into(),
+            deadline: policy.deadline,
+            backoff: policy.backoff,
             operations: BTreeMap::new(),
             backing_off: BTreeMap::new(),
             last_backoff_id: 0,
@@ -82,41 +92,41 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Client<S, Q> {
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let completed = match event {
-            Event::Boot(boot) => return self.caller.boot(boot.incarnation),
+        match event {
+            Event::Boot(boot) => self.caller.boot(boot.incarnation),
             Event::Request(Call(request)) => {
                 let operation = PendingOperation {
                     first_request: request.clone(),
                     conflicts: 0,
                     last_backoff: None,
-                    deadline: self.caller.effective_deadline(None, fx),
+                    deadline: self.deadline.map(|limit| fx.monotonic().after(limit)),
                 };
-                return self.start_call(request, operation, fx);
+                self.start_call(request, operation, fx);
             }
             Event::Indication(Arrival {
                 from,
-                msg:
-                    Message::Reply {
-                        call_id,
-                        attempt,
-                        result,
-                        ..
-                    },
-            }) => self.caller.on_reply(from, (call_id, attempt, result), fx),
-            Event::Indication(_) => return fx.mark("rpc_message_rejected"),
-            Event::Timer(Timer::Attempt(number)) => self.caller.on_attempt_timer(number, fx),
-            Event::Timer(Timer::Hedge(number)) => return self.caller.on_hedge_timer(number, fx),
+                msg: msg @ Message::Reply { .. },
+            }) => {
+                self.caller.on_message(from, msg, fx);
+            }
+            Event::Indication(_) => fx.mark("rpc_message_rejected"),
+            Event::Timer(Timer::Attempt(number)) => self.caller.on_timer(number, fx),
             Event::Timer(Timer::ConflictBackoff(backoff_id)) => {
                 if let Some(operation) = self.backing_off.remove(&backoff_id) {
                     self.start_call(operation.first_request.clone(), operation, fx);
                 }
-                return;
             }
-            Event::Timer(Timer::Cpu(_) | Timer::Io(_)) => return,
-        };
-        if let Some(completed) = completed {
+            Event::Timer(Timer::Read(_) | Timer::Cpu(_) | Timer::Io(_)) => (),
+        }
+        while let Some(completed) = self.caller.next_completed(fx) {
             self.on_call_completed(completed, fx);
         }
+    }
+}
+
+impl<S: Service, Q: AtLeast<FairLoss>> RpcLayer<S> for Client<S, Q> {
+    fn datagram(to: NodeId, msg: MessageOf<S>) -> Req<Self::Needs> {
+        Transmit { to: to.into(), msg }
     }
 }
 
@@ -146,13 +156,13 @@ impl<S: Service, Q: AtLeast<FairLoss>> Client<S, Q> {
         let call = NewCall {
             key,
             request,
-            target: None,
+            edge: 0,
+            hosts: self.servers.clone(),
             deadline: absolute_deadline,
             first_incomplete: None,
+            job: 0,
         };
-        if let Some(completed) = self.caller.call(call, fx) {
-            self.on_call_completed(completed, fx);
-        }
+        self.caller.call(call, fx);
     }
 
     fn on_call_completed(
@@ -162,10 +172,10 @@ impl<S: Service, Q: AtLeast<FairLoss>> Client<S, Q> {
     ) {
         let CompletedCall {
             number,
-            key,
-            request,
+            call: NewCall { key, request, .. },
             outcome,
             attempts,
+            ..
         } = completed;
         let operation = self.operations.remove(&number);
         let follow_up = match (&outcome, &operation) {
@@ -194,7 +204,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> Client<S, Q> {
         fx: &mut impl Effects<Self>,
     ) {
         fx.mark("conflict");
-        let backoff = self.caller.policy().backoff;
+        let backoff = self.backoff;
         let delay = backoff.sample(operation.conflicts, operation.last_backoff, fx);
         operation.conflicts += 1;
         operation.last_backoff = Some(delay);

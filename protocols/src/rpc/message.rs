@@ -4,6 +4,7 @@ use core::fmt;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
+use spec::link::tcp::ConnectionId;
 use spec::rpc::IdempotencyKey;
 
 /// The ID of a call between one caller and its servers. All attempts of a call share the ID, and the caller uses it to
@@ -29,6 +30,10 @@ pub enum CallResult<R> {
     Unknown,
     /// This replica is not the leader and did not execute the request. Contains the leader, if known.
     NotLeader(Option<NodeId>),
+    /// The call failed, and a retry would fail as well.
+    Permanent,
+    /// The server does not have the requested endpoint.
+    Unimplemented,
 }
 
 impl<R: fmt::Display> fmt::Display for CallResult<R> {
@@ -38,6 +43,8 @@ impl<R: fmt::Display> fmt::Display for CallResult<R> {
             CallResult::Rejected => f.write_str("rejected"),
             CallResult::Expired => f.write_str("expired"),
             CallResult::Unknown => f.write_str("unknown"),
+            CallResult::Permanent => f.write_str("permanent error"),
+            CallResult::Unimplemented => f.write_str("not implemented"),
             CallResult::NotLeader(Some(leader)) => write!(f, "redirect to {leader}"),
             CallResult::NotLeader(None) => f.write_str("no leader"),
         }
@@ -50,6 +57,8 @@ pub(super) struct Waiter {
     pub(super) caller: NodeId,
     pub(super) call_id: CallId,
     pub(super) attempt: u32,
+    /// The connection on which the request arrived, or `None` for a datagram.
+    pub(super) connection: Option<ConnectionId>,
 }
 
 impl Waiter {
@@ -105,6 +114,17 @@ pub enum Message<Q, R> {
         /// Idempotency key of the operation.
         key: IdempotencyKey,
     },
+    /// Server to caller: one message of a streaming response. The reply ends the stream.
+    Chunk {
+        /// Call ID of the request.
+        call_id: CallId,
+        /// Attempt number of the request.
+        attempt: u32,
+        /// Idempotency key of the operation.
+        key: IdempotencyKey,
+        /// Size of the message in bytes.
+        size: u32,
+    },
 }
 
 impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
@@ -123,6 +143,7 @@ impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
                 f.write_str("}")
             }
             Message::Reply { key, result, .. } => write!(f, "Reply{{{key} {result}}}"),
+            Message::Chunk { key, .. } => write!(f, "Chunk{{{key}}}"),
             Message::Cancel { key, .. } => write!(f, "Cancel{{{key}}}"),
         }
     }
@@ -131,12 +152,12 @@ impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
 /// A timer of a caller or a server.
 #[payload(Copy)]
 pub enum Timer {
-    /// Caller: an attempt of the given call timed out, the call's deadline passed, or its backoff ended.
+    /// Caller: an attempt of the given call timed out, or the call's deadline, backoff or hedging delay ended.
     #[display("call {_0}")]
     Attempt(u32),
-    /// Caller: the hedging delay of the given call elapsed.
-    #[display("hedge call {_0}")]
-    Hedge(u32),
+    /// Caller: a message of a streaming response on the given connection has been processed.
+    #[display("read, connection {_0}")]
+    Read(u32),
     /// Client: the backoff after a conflict ended.
     #[display("conflict backoff {_0}")]
     ConflictBackoff(u32),

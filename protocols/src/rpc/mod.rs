@@ -20,8 +20,10 @@
 mod backoff;
 mod breaker;
 mod budget;
-mod caller;
+pub(crate) mod caller;
 mod client;
+pub(crate) mod executor;
+pub(crate) mod layer;
 mod message;
 mod policy;
 mod replica;
@@ -29,9 +31,10 @@ mod replicated_spec;
 mod retry_spec;
 mod server;
 mod server_state;
+mod table;
 #[cfg(test)]
 mod tests;
-mod worker_pool;
+pub(crate) mod worker_pool;
 
 pub use backoff::{Backoff, Jitter};
 pub use breaker::{CircuitBreaker, Permit};
@@ -44,7 +47,9 @@ pub use policy::{
 pub use replica::ReplicatedServer;
 pub use replicated_spec::ReplicatedServiceSettings;
 pub use retry_spec::RetryRpcSettings;
-pub use server::{Backends, FanOut, Server, Storage};
-pub use server_state::{CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState};
+pub use server::{Backends, FanOut, Server};
+pub use server_state::{
+    CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState, Storage,
+};
 pub use spec::rpc::*;
 pub use worker_pool::Capacity;

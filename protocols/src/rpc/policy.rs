@@ -6,7 +6,9 @@
 
 use sim_core::kernel::time::SimDuration;
 
-use super::backoff::{Backoff, BackoffKind, permille};
+use spec::services::permille;
+
+use super::backoff::{Backoff, BackoffKind};
 use crate::MAX_COUNT;
 
 /// The configuration of a caller. Every mechanism except the timeout is optional.
@@ -59,7 +61,7 @@ pub struct CallPolicy {
     #[setting(map = Some(max_in_flight), when = is_complete, otherwise = defaults.max_in_flight)]
     pub max_in_flight: Option<u32>,
     /// Load balancing per attempt: the first server, round-robin, random, or the least loaded server of a random
-    /// sample. Default: the first server.
+    /// sample. A retry goes to another server. By default, all attempts except hedged ones go to the first server.
     #[setting(name = "balance", from = Option<BalancingKind>)]
     #[setting(map = load_balancing.map_or(defaults.load_balancing, LoadBalancing::from))]
     #[setting(when = is_complete, otherwise = defaults.load_balancing)]
@@ -140,6 +142,12 @@ pub enum LoadBalancing {
     LeastRequest(u32),
     /// The presumed leader of a group of replicas. After a failed attempt, the caller tries the next replica.
     Leader,
+    /// The first server that has not failed.
+    Failover,
+    /// The same server for each key, by consistent hashing.
+    ByKey,
+    /// A random server, which is used for all calls until this time has passed.
+    Dns(SimDuration),
 }
 
 impl CallPolicy {
@@ -186,7 +194,7 @@ enum BalancingKind {
 impl From<BalancingKind> for LoadBalancing {
     fn from(kind: BalancingKind) -> LoadBalancing {
         match kind {
-            BalancingKind::First => LoadBalancing::PickFirst,
+            BalancingKind::First => LoadBalancing::Failover,
             BalancingKind::RoundRobin => LoadBalancing::RoundRobin,
             BalancingKind::Random => LoadBalancing::Random,
             BalancingKind::Least { of } => LoadBalancing::LeastRequest(of),

@@ -112,6 +112,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for ReplicatedServer<S, Q> {
                         caller: from,
                         call_id,
                         attempt,
+                        connection: None,
                     };
                     self.on_request(waiter, key, first_incomplete, request, fx);
                 }

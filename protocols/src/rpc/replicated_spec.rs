@@ -97,8 +97,9 @@ impl ProtocolSpec for ReplicatedServiceSettings {
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         if node.0 >= self.servers {
-            let servers = (0..self.servers).map(NodeId).collect();
-            return Either::Left(Client::new(self.policy, servers).over(SharedLink::new()));
+            return Either::Left(
+                Client::new(&self.policy, 0..self.servers).over(SharedLink::new()),
+            );
         }
         let settings = RaftSettings {
             members: Some(self.servers),

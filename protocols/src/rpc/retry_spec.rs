@@ -117,11 +117,10 @@ impl ProtocolSpec for RetryRpcSettings {
             first - count..first
         });
         let tiers: Vec<Range<u32>> = tiers.collect();
-        let servers = |tier: &Range<u32>| -> Vec<NodeId> { tier.clone().map(NodeId).collect() };
         let Some(tier_index) = tiers.iter().position(|tier| tier.contains(&node.0)) else {
-            return Either::Left(Client::new(self.policy, servers(&tiers[0])));
+            return Either::Left(Client::new(&self.policy, tiers[0].clone()));
         };
-        let server = match tiers.get(tier_index + 1).map(servers) {
+        let server = match tiers.get(tier_index + 1).cloned() {
             None => Server::new(
                 self.backend_capacity,
                 self.idempotency.retention(),
@@ -142,7 +141,7 @@ impl ProtocolSpec for RetryRpcSettings {
         };
         let frontends = tier_index
             .checked_sub(1)
-            .map(|tier_index| servers(&tiers[tier_index]));
+            .map(|tier_index| tiers[tier_index].clone());
         Either::Right(server.with_frontends(frontends.unwrap_or_default()))
     }
 }

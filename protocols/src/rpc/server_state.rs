@@ -20,6 +20,18 @@ use spec::rpc::{EffectNumber, Executed, IdempotencyKey, Service};
 use super::policy::EXECUTION_PROPERTIES;
 use crate::MAX_COUNT;
 
+/// The data that a server persists across crashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub enum Storage {
+    /// The service state and the completion records, in one atomic write.
+    Durable,
+    /// Only the service state, without the completion records. This setting demonstrates duplicate execution after a
+    /// crash.
+    VolatileTable,
+    /// Nothing is persisted.
+    Volatile,
+}
+
 /// Limits on the age and number of the completion records that a server keeps for deduplication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct DedupRetention {
@@ -198,6 +210,12 @@ impl<S: Service> ServerState<S> {
         };
         self.last_executed = Some(executed.clone());
         executed
+    }
+
+    /// Returns the state of the service.
+    #[must_use]
+    pub const fn service_state(&self) -> &S::State {
+        &self.state
     }
 
     /// Returns the most recent state change.

@@ -1,6 +1,5 @@
 //! Unit tests for RPC clients and servers.
 
-use alloc::vec;
 use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
@@ -13,6 +12,7 @@ type TestServer = Server<Counter, FairLoss>;
 type TestMessage = Message<CounterRequest, CounterReply>;
 
 const TIMEOUT: SimDuration = SimDuration::from_millis(50);
+const HEDGE_DELAY: SimDuration = SimDuration::from_millis(5);
 const ADD: CounterRequest = CounterRequest::Add(1);
 
 fn policy(retries: u32) -> CallPolicy {
@@ -27,7 +27,7 @@ fn policy(retries: u32) -> CallPolicy {
 
 /// Returns a client at node 2 of 3 that calls nodes 0 and 1.
 fn client(policy: CallPolicy) -> TestHarness<TestClient> {
-    let mut harness = TestHarness::new(Client::new(policy, vec![NodeId(0), NodeId(1)]));
+    let mut harness = TestHarness::new(Client::new(&policy, 0..2));
     harness.as_node(NodeId(2), 3).boot();
     harness
 }
@@ -159,7 +159,7 @@ fn timeout_triggers_retry_then_unknown_outcome() {
         [send(0, request(1, 2)), arm_attempt_timer(1, TIMEOUT)]
     );
     let final_effects = client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
-    assert_eq!(final_effects[1], ended_effect(1, CallOutcome::Unknown, 2));
+    assert_eq!(final_effects[0], ended_effect(1, CallOutcome::Unknown, 2));
 }
 
 #[test]
@@ -217,7 +217,7 @@ fn deadline_spans_all_attempts_and_propagates() {
     );
     assert_eq!(retry[1], arm_attempt_timer(1, time_left));
     let final_effects = client.advance(time_left).timer(Timer::Attempt(1)).effects();
-    assert_eq!(final_effects[1], ended_effect(1, CallOutcome::Unknown, 2));
+    assert_eq!(final_effects[0], ended_effect(1, CallOutcome::Unknown, 2));
     assert_eq!(
         client.marks(),
         ["timed_out", "timed_out", "deadline_passed"]
@@ -226,18 +226,15 @@ fn deadline_spans_all_attempts_and_propagates() {
 
 #[test]
 fn hedging_calls_second_server_and_cancels_slower_request() {
-    let hedge = HedgingPolicy {
-        delay: SimDuration::from_millis(5),
-        cancel_slower: true,
-    };
-    let mut client = client(CallPolicy {
-        hedge: Some(hedge),
-        ..policy(0)
-    });
+    let mut client = client(hedging_policy());
     let sent = call(&mut client);
-    assert_eq!(sent[3], Effect::Arm(Timer::Hedge(1), hedge.delay));
-    let hedged = client.timer(Timer::Hedge(1)).effects();
-    assert_eq!(hedged, [send(1, request(1, 2))]);
+    assert_eq!(sent[2..], [arm_attempt_timer(1, HEDGE_DELAY)]);
+    let hedged = client
+        .advance(HEDGE_DELAY)
+        .timer(Timer::Attempt(1))
+        .effects();
+    let until_first_timeout = arm_attempt_timer(1, SimDuration::from_millis(45));
+    assert_eq!(hedged, [send(1, request(1, 2)), until_first_timeout]);
     let final_effects = receive(&mut client, 1, reply(1, 2, success(1)));
     let (call_id, key) = (call_id(1), key(1));
     assert!(final_effects.contains(&send(0, Message::Cancel { call_id, key })));
@@ -246,6 +243,82 @@ fn hedging_calls_second_server_and_cancels_slower_request() {
         CallOutcome::Success(CounterReply::Value(1)),
         2
     )));
+}
+
+fn hedging_policy() -> CallPolicy {
+    let hedge = HedgingPolicy {
+        delay: HEDGE_DELAY,
+        cancel_slower: true,
+    };
+    CallPolicy {
+        hedge: Some(hedge),
+        ..policy(0)
+    }
+}
+
+#[test]
+fn call_to_a_single_server_is_not_hedged() {
+    let mut client: TestHarness<TestClient> =
+        TestHarness::new(Client::new(&hedging_policy(), 0..1));
+    client.as_node(NodeId(2), 3).boot();
+    assert_eq!(call(&mut client)[2..], [arm_attempt_timer(1, TIMEOUT)]);
+}
+
+#[test]
+fn slower_hedged_attempt_is_not_a_breaker_failure() {
+    let breaker = CircuitBreakerSettings {
+        failure_threshold: 1,
+        window: SimDuration::from_secs(1),
+        reset_timeout: SimDuration::from_secs(1),
+        success_threshold: 1,
+    };
+    let mut client = client(CallPolicy {
+        breaker: Some(breaker),
+        ..hedging_policy()
+    });
+    call(&mut client);
+    client
+        .advance(HEDGE_DELAY)
+        .timer(Timer::Attempt(1))
+        .effects();
+    receive(&mut client, 1, reply(1, 2, success(1)));
+    assert_eq!(client.marks(), ["hedged"]);
+    assert!(is_sent_to(&call(&mut client), 0));
+}
+
+/// A second call moves the round-robin cursor back to the server that fails, and every random choice selects it.
+#[test]
+fn retry_avoids_the_server_that_just_failed() {
+    for load_balancing in [
+        LoadBalancing::RoundRobin,
+        LoadBalancing::Random,
+        LoadBalancing::LeastRequest(1),
+        LoadBalancing::LeastRequest(2),
+        LoadBalancing::Failover,
+    ] {
+        let mut client = client(CallPolicy {
+            load_balancing,
+            ..policy(3)
+        });
+        client.choices(&[0; 16]);
+        assert!(is_sent_to(&call(&mut client), 0), "{load_balancing:?}");
+        call(&mut client);
+        for server in [1, 0, 1] {
+            client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
+            let retry = client.timer(Timer::Attempt(1)).effects();
+            assert!(is_sent_to(&retry, server), "{load_balancing:?}: {retry:?}");
+        }
+    }
+}
+
+#[test]
+fn permanent_errors_are_not_retried() {
+    for result in [CallResult::Permanent, CallResult::Unimplemented] {
+        let mut client = client(policy(3));
+        call(&mut client);
+        receive(&mut client, 0, reply(1, 1, result.clone()));
+        assert_eq!(client.layer.in_flight(), 0, "{result}");
+    }
 }
 
 #[test]
@@ -296,7 +369,7 @@ fn bulkhead_limits_calls_and_budget_limits_retries() {
     client.timer(Timer::Attempt(1)).effects();
     let final_effects = client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
     assert_eq!(
-        final_effects[1],
+        final_effects[0],
         ended_effect(1, CallOutcome::Unknown, 2),
         "the budget allows only one retry"
     );
@@ -313,7 +386,7 @@ fn bulkhead_limits_calls_and_budget_limits_retries() {
 fn client_ignores_replies_to_earlier_incarnation() {
     let mut client = client(policy(0));
     call(&mut client);
-    client.layer = Client::new(policy(0), vec![NodeId(0)]);
+    client.layer = Client::new(&policy(0), 0..1);
     let boot = Boot {
         disk: (),
         incarnation: 1,
@@ -654,8 +727,8 @@ fn only_frontends_may_call_on_behalf_of_clients() {
     let mut direct = server(retention(), Storage::Durable, instant_capacity());
     assert_eq!(receive(&mut direct, 1, request(1, 1)), []);
     assert_eq!(direct.marks(), ["rpc_message_rejected"]);
-    let backend = Server::new(instant_capacity(), retention(), Storage::Durable)
-        .with_frontends(vec![NodeId(1)]);
+    let backend =
+        Server::new(instant_capacity(), retention(), Storage::Durable).with_frontends(1..2);
     let mut backend: TestHarness<TestServer> = TestHarness::new(backend);
     backend.as_node(NodeId(0), 3).boot();
     assert_eq!(receive(&mut backend, 1, request(1, 1)).len(), 3);
@@ -699,9 +772,7 @@ fn server_replies_to_every_waiter_of_a_call() {
         cpu: Some(sampler()),
         ..instant_capacity()
     };
-    let frontends = vec![NodeId(1), NodeId(2)];
-    let shared_server =
-        Server::new(capacity, retention(), Storage::Durable).with_frontends(frontends);
+    let shared_server = Server::new(capacity, retention(), Storage::Durable).with_frontends(1..3);
     let mut shared_server: TestHarness<TestServer> = TestHarness::new(shared_server);
     shared_server.as_node(NodeId(0), 3).choices(&[7]).boot();
     receive(&mut shared_server, 1, request(1, 1));
@@ -732,7 +803,7 @@ fn proxy_forwards_client_key_and_holds_a_thread() {
         ..instant_capacity()
     };
     let proxy = Server::new(capacity, retention(), Storage::Volatile).with_backends(Backends {
-        servers: vec![NodeId(1)],
+        servers: 1..2,
         fan_out: FanOut::One,
         policy: policy(0),
     });
@@ -764,7 +835,7 @@ fn proxy_forwards_client_key_and_holds_a_thread() {
     assert_eq!(on_backend_reply[1], send(2, reply(7, 1, success(3))));
     receive(&mut proxy, 2, request(8, 2));
     let on_timeout = proxy.advance(TIMEOUT).timer(Timer::Attempt(2)).effects();
-    assert_eq!(on_timeout[1], send(2, reply(8, 2, CallResult::Unknown)));
+    assert_eq!(on_timeout[0], send(2, reply(8, 2, CallResult::Unknown)));
 }
 
 #[test]
@@ -772,7 +843,7 @@ fn fan_out_uses_distinct_keys_and_merges_results() {
     let fan_out_call = |fan_out| {
         let proxy = Server::new(instant_capacity(), retention(), Storage::Volatile).with_backends(
             Backends {
-                servers: vec![NodeId(1), NodeId(2)],
+                servers: 1..3,
                 fan_out,
                 policy: policy(0),
             },

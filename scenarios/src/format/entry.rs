@@ -169,6 +169,11 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     fn warning_mark(&self, _name: &str) -> Option<&'static MarkInfo> {
         None
     }
+    /// Returns the link guarantee that the protocol requires.
+    fn required_links(&self) -> LinkGuarantee {
+        LinkGuarantee::FairLoss
+    }
+
     /// Returns whether the fault model is crash-recovery rather than crash-stop.
     fn tolerates_restarts(&self) -> bool {
         false

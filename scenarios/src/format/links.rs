@@ -83,6 +83,15 @@ impl LinkSpec {
         }
     }
 
+    /// Returns whether the links are TCP connections.
+    #[must_use]
+    pub const fn is_tcp(&self) -> bool {
+        matches!(
+            self,
+            LinkSpec::Simulated(LinkLayerSpec::Tcp(_)) | LinkSpec::Weaker(LinkLayerSpec::Tcp(_))
+        )
+    }
+
     /// Returns whether the guarantee is assumed rather than implemented by a link layer.
     #[must_use]
     pub const fn is_assumed(&self) -> bool {

@@ -14,6 +14,7 @@ mod register;
 mod replicated_log;
 mod rpc;
 mod saga;
+mod services;
 
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::Port;

@@ -522,6 +522,14 @@ fn round_for_comparison(value: f64, limits: &[f64]) -> f64 {
         .unwrap_or(value)
 }
 
+/// Formats a bound without the rounding errors of its expression, unless they decide its comparison with `value`.
+fn format_bound(bound: f64, value: f64) -> String {
+    let rounded = format!("{bound:.12e}").parse::<f64>().ok();
+    let is_equivalent =
+        |it: &f64| it.fract() != 0.0 && it.partial_cmp(&value) == bound.partial_cmp(&value);
+    rounded.filter(is_equivalent).unwrap_or(bound).to_string()
+}
+
 /// Formats a duration in nanoseconds with enough digits to compare it with `bound`: `1.82s`, or `9.001ms` if the
 /// bound is `9ms`.
 fn format_duration(ns: f64, bound: SimDuration) -> String {
@@ -590,12 +598,12 @@ fn compare(
             [format_duration(left, bound), bound.to_string()],
         ),
         (Threshold::Number(bound), MetricValue::Integer(_)) => {
-            (bound, [value.to_string(), bound.to_string()])
+            (bound, [value.to_string(), format_bound(bound, left)])
         }
         (Threshold::Number(bound), MetricValue::Ratio(..)) => {
             // A success ratio of 0.9999 must not be printed as 1.
             let rounded = round_for_comparison(left, &[bound, 1.0]);
-            (bound, [rounded.to_string(), bound.to_string()])
+            (bound, [rounded.to_string(), format_bound(bound, left)])
         }
     };
     (comparison.holds(&left, &right), [left, right], texts)
@@ -637,7 +645,7 @@ fn check_metric(
 
 #[cfg(test)]
 mod tests {
-    use super::{SimDuration, format_duration, round_for_comparison};
+    use super::{SimDuration, format_bound, format_duration, round_for_comparison};
 
     #[test]
     fn durations_have_three_significant_digits() {
@@ -653,6 +661,8 @@ mod tests {
         assert_eq!(format_duration(9_000_001.0, bound), "9.000001ms");
         assert_eq!(format_duration(8_999_600.0, bound), "8.9996ms");
         assert_eq!(format_duration(9_000_000.0, bound), "9ms");
+        assert_eq!(format_bound(0.1 + 0.2, 0.5), "0.3");
+        assert_eq!(format_bound(0.1 + 0.2, 0.3), "0.30000000000000004");
         let ratio = round_for_comparison(0.989_96, &[0.99]);
         assert_eq!(ratio.to_string(), "0.98996");
     }

@@ -16,6 +16,7 @@ mod plan;
 mod playback;
 mod replications;
 mod simulate;
+mod spans;
 mod time_series;
 
 use std::collections::BTreeMap;
@@ -294,6 +295,7 @@ fn run_on<'s>(
     let time_series = sampler.finish(scenario, metrics);
     let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
     if !options.skip_explanations && divergence.is_none() {
+        spans::explain(scenario, outcome.end_time, &mut assertions);
         divergence = explain(scenario, &outcome, &mut assertions, panicked.as_mut()).err();
     }
     let evaluation = Evaluation {

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::format::LinkGuarantee;
+use sim_core::kernel::message_kinds::message_kinds;
 use sim_core::kernel::time::SimDuration;
+use spec::link::tcp::Segment;
 
 use super::baseline::Baseline;
 use crate::format::{
@@ -113,6 +116,8 @@ impl Chaos {
         // A protocol that persists state is assumed to support restarts, even if it does not declare the
         // crash-recovery model.
         let recovers = scenario.protocol.tolerates_restarts() || counters.writes > 0;
+        let loses_messages_at_restart = scenario.links.is_tcp()
+            && scenario.protocol.required_links() != LinkGuarantee::FairLoss;
         let skip_reason = |family: FaultFamily| match family {
             FaultFamily::Crashes | FaultFamily::Byzantine if faulty == Some(0) => {
                 Some("`faulty` is 0")
@@ -137,6 +142,9 @@ impl Chaos {
             }
             FaultFamily::Restarts if !recovers && !settings.is_explicit => Some(
                 "the protocol does not declare the crash-recovery model (`--chaos restarts` injects them anyway)",
+            ),
+            FaultFamily::Restarts if loses_messages_at_restart && !settings.is_explicit => Some(
+                "TCP loses messages when a node restarts (`--chaos restarts` injects them anyway)",
             ),
             FaultFamily::Losses | FaultFamily::Partitions if !may_lose => {
                 Some("the links are weaker than the protocol requires")
@@ -170,7 +178,12 @@ impl Chaos {
         let declared_marks = scenario.protocol.marks();
         marks.retain(|mark| declared_marks.contains(mark));
         let baseline_kinds: Vec<&str> = counters.kinds.iter().map(|(kind, _)| kind).collect();
-        let kinds = scenario.protocol.message_kinds();
+        let mut kinds = scenario.protocol.message_kinds();
+        // Triggers on the segments of TCP would be wasted in a scenario that has no connections.
+        if let Some(kinds) = kinds.as_mut().filter(|_| !baseline_kinds.contains(&"Syn")) {
+            let segments = message_kinds::<Segment<()>>().unwrap_or_default();
+            kinds.retain(|kind| !segments.contains(kind) || baseline_kinds.contains(kind));
+        }
         Chaos {
             settings: settings.clone(),
             varies_settings: false,

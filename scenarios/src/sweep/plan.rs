@@ -157,6 +157,11 @@ fn add_requested_metrics(
             scenario.sweep.measure.push(name.to_owned());
             continue;
         }
+        // A sweep records all statistics of a metric, so `p99(call_latency)` stands for `call_latency`.
+        if let Ok((_, metric)) = scenario.parse_metric(name) {
+            scenario.sweep.measure.push(metric.name.to_owned());
+            continue;
+        }
         let span = format::SourceSpan {
             source: *id,
             start: 0,

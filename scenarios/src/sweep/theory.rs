@@ -92,7 +92,8 @@ pub(super) fn expected_messages(
         return None;
     };
     let has_no_link_acks = scenario.links.is_assumed()
-        || scenario.links.guarantee() == crate::format::LinkGuarantee::FairLoss;
+        || (scenario.links.guarantee() == crate::format::LinkGuarantee::FairLoss
+            && !scenario.links.is_tcp());
     if scenario.topology != TopologySpec::Complete
         || !has_no_link_acks
         || scenario.workload.is_empty()

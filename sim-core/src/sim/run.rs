@@ -141,6 +141,9 @@ impl AnyEngine<'_> {
         let mut next_check = max_event.min(self.next_memory_check);
         loop {
             if self.is_quiescent() {
+                if !self.limits.stop_when_quiescent && last_time < end.as_nanos() {
+                    return None;
+                }
                 self.check_slot_leaks();
                 let idle_since = Some(
                     self.idle_period

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::rc::Rc;
 
 use protocols::rpc::{
@@ -215,16 +216,16 @@ impl Cluster {
 
     fn process(&self, node: NodeId) -> Process {
         let mut first = 0;
-        let tiers: Vec<Vec<NodeId>> = self
+        let tiers: Vec<Range<u32>> = self
             .tiers
             .iter()
             .map(|count| {
                 first += count;
-                (first - count..first).map(NodeId).collect()
+                first - count..first
             })
             .collect();
-        let Some(tier_index) = tiers.iter().position(|tier| tier.contains(&node)) else {
-            return Either::Left(Client::new(self.policy.clone(), tiers[0].clone()));
+        let Some(tier_index) = tiers.iter().position(|tier| tier.contains(&node.0)) else {
+            return Either::Left(Client::new(&self.policy, tiers[0].clone()));
         };
         let server =
             |capacity: Capacity| Server::new(capacity, self.dedup_retention, Storage::Durable);

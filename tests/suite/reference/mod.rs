@@ -23,6 +23,7 @@ mod register;
 mod replicated_log;
 mod rpc;
 mod saga;
+mod services;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -139,6 +140,8 @@ const REFERENCES: &[Reference] = &[
     .with_precondition(publish_subscribe::is_well_formed),
     reference::<spec::saga::SagaCluster>("saga", "all_or_nothing", saga::check)
         .with_precondition(saga::is_well_formed),
+    reference::<spec::services::ServiceGraph>("services", "read_your_writes", services::check)
+        .with_precondition(services::is_well_formed),
 ];
 
 fn reference_for(properties: &[PropertyInfo]) -> &'static Reference {

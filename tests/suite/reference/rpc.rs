@@ -16,7 +16,7 @@ use super::linearizability;
 pub type Port = Rpc<Services>;
 type Request = <Services as Service>::Request;
 type Reply = <Services as Service>::Reply;
-type Execution<'e> = Event<&'e Executed<Request, Reply>>;
+type Execution<'e, Q = Request, R = Reply> = Event<&'e Executed<Q, R>>;
 
 /// A call as observed by its client.
 struct Call<'c> {
@@ -53,11 +53,11 @@ pub fn is_well_formed(h: &History) -> bool {
 
 /// Filters out repeated reports of the same execution. Also returns whether a server assigned one effect number to two
 /// different effects.
-fn deduplicate_executions<'e>(
+pub fn deduplicate_executions<'e, Q, R>(
     h: &History,
-    executions: &[Execution<'e>],
-) -> (Vec<Execution<'e>>, bool) {
-    let (mut unique_executions, mut is_rewound): (Vec<Execution>, _) = (Vec::new(), false);
+    executions: &[Execution<'e, Q, R>],
+) -> (Vec<Execution<'e, Q, R>>, bool) {
+    let (mut unique_executions, mut is_rewound): (Vec<Execution<Q, R>>, _) = (Vec::new(), false);
     // The calls whose effects make up the shared state.
     let mut shared = BTreeMap::new();
     for x in executions {

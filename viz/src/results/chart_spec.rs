@@ -344,12 +344,21 @@ impl Results {
     /// Returns the varied parameters that the chart does not group by.
     fn averaged_parameters(&self, grouped_by: &[Option<&str>]) -> Vec<String> {
         let axes = self.info.axes.iter().map(|axis| axis.name.as_str());
-        axes.chain(["variant"])
-            .filter(|name| !grouped_by.contains(&Some(name)))
-            .filter(|name| {
-                self.column(name)
-                    .is_ok_and(|column| self.distinct_values(column).len() > 1)
+        let is_grouped = |name: &&str| grouped_by.contains(&Some(name));
+        let (grouped, others): (Vec<&str>, Vec<&str>) =
+            axes.chain(["variant"]).partition(is_grouped);
+        let grouped: Vec<usize> = grouped.iter().flat_map(|name| self.column(name)).collect();
+        // An axis that is zipped with a grouping axis has only one value per group.
+        let varies_within_group = |column: usize| {
+            let mut values = BTreeMap::new();
+            self.rows.iter().any(|row| {
+                let group: Vec<&String> = grouped.iter().map(|it| &row[*it]).collect();
+                *values.entry(group).or_insert(&row[column]) != &row[column]
             })
+        };
+        others
+            .into_iter()
+            .filter(|name| self.column(name).is_ok_and(varies_within_group))
             .map(str::to_owned)
             .collect()
     }

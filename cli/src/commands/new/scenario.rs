@@ -325,11 +325,23 @@ impl ScenarioSkeleton<'_> {
             }
         }
         let field = |field: &str, comment: &str| format!("    {field:<44} // {comment}\n");
-        let mut text = TEMPLATE.replace("NAME", self.name);
-        text.push_str(&field(
-            &format!("protocol: {},", self.protocol),
-            "`stormglass list protocols -v` shows the parameters",
-        ));
+        let services = self
+            .protocol
+            .strip_prefix("Services(")
+            .and_then(|it| it.strip_suffix(')'));
+        let nodes = if services.is_some() { "" } else { NODES };
+        let mut text = TEMPLATE.replace("NODES", nodes).replace("NAME", self.name);
+        if let Some(services) = services {
+            text.push_str(&field(
+                &format!("{services},"),
+                "see `stormglass explain Services`",
+            ));
+        } else {
+            text.push_str(&field(
+                &format!("protocol: {},", self.protocol),
+                "`stormglass list protocols -v` shows the parameters",
+            ));
+        }
         if self.entry.required_links() == LinkGuarantee::Reliable {
             let comment = "no loss, duplicates or acknowledgments";
             text.push_str(&field("links: Assumed(Reliable),", comment));
@@ -361,9 +373,11 @@ Scenario(
     name: "NAME",
     about: "A one-line summary of this scenario.",
     seed: 1,                                     // the same seed gives the same run on any machine
-    params: { "n": 5 },                          // override with -p n=7
+NODES    network: (latency: Uniform("1ms", "5ms")),   // also: loss: 0.1, duplicate: 0.01
+"#;
+
+const NODES: &str = r#"    params: { "n": 5 },                          // override with -p n=7
     nodes: "n",                                  // a quoted number is an expression
-    network: (latency: Uniform("1ms", "5ms")),   // also: loss: 0.1, duplicate: 0.01
 "#;
 
 const NO_CRASH: &str = "    faults: [

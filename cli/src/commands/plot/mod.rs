@@ -1,6 +1,7 @@
 //! `stormglass plot`: charts of sweep results and runs.
 
 mod over_time;
+mod services;
 
 use std::path::PathBuf;
 
@@ -13,16 +14,17 @@ use viz::{Chart, Scale};
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::output::chart::write_chart;
+use crate::output::chart::{PNG_SCALE, is_png, theme, write_chart};
 use crate::output::console::Console;
+use crate::output::write::write_file;
 use crate::saved::results::{column_name, combined_chart, read_results, results_error, x_column};
 use crate::saved::trace::load_trace;
 
 /// Arguments of `stormglass plot`.
 #[derive(Clone, Debug, Args)]
 pub struct PlotArgs {
-    /// Sweep directories or `latest`. Several sweeps share the same axes. `--spread`, `--latency` and `--over-time`
-    /// take run directories instead of sweep directories.
+    /// Sweep directories or `latest`. Several sweeps share the same axes. `--spread`, `--latency`, `--over-time` and
+    /// `--services` take run directories instead of sweep directories.
     #[arg(required = true, value_name = "RESULTS")]
     pub results: Vec<PathBuf>,
     /// Parameter or metric on the x-axis [default: the only varied parameter, or `n`]
@@ -61,6 +63,15 @@ pub struct PlotArgs {
     /// Plot a metric of a run against virtual time, such as `throughput` or `p99(call_latency)`. Can be repeated.
     #[arg(long, value_name = "METRIC", conflicts_with_all = ["fit", "heat", "cdf", "by", "log", "log_x", "log_y", "spread", "latency"])]
     pub over_time: Vec<String>,
+    /// Draw the service graph of a run, with the load, latency and errors on each edge
+    #[arg(long, conflicts_with_all = ["fit", "heat", "cdf", "by", "log", "log_x", "log_y", "spread", "latency", "over_time"])]
+    pub services: bool,
+    /// Start of the time window for `--services` [default: the start of the run]
+    #[arg(long, value_name = "TIME", requires = "services")]
+    pub from: Option<SimDuration>,
+    /// End of the time window for `--services` [default: the end of the run]
+    #[arg(long, value_name = "TIME", requires = "services")]
+    pub until: Option<SimDuration>,
     /// Measure time in rounds of this length: `--spread --round 100ms`
     #[arg(long, value_name = "TIME", requires = "spread")]
     pub round: Option<SimDuration>,
@@ -80,6 +91,20 @@ pub struct PlotArgs {
 
 /// Draws one chart.
 pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Result<Exit, Error> {
+    if args.services {
+        let [run] = args.results.as_slice() else {
+            return Err(Error::usage("`--services` draws a single run"));
+        };
+        let window = [args.from, args.until];
+        let graph = services::build_graph(registry, &args.runs, &run.to_string_lossy(), window)?;
+        out.print(services::format_graph(&graph));
+        let bytes = match is_png(&args.output) {
+            true => graph.png(theme(args.dark), PNG_SCALE),
+            false => graph.svg(theme(args.dark)).into_bytes(),
+        };
+        write_file(out, &args.output, &bytes, args.force)?;
+        return Ok(Exit::Success);
+    }
     let chart = if !args.over_time.is_empty() {
         let runs = args
             .results

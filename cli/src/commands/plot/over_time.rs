@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use scenarios::format::{MetricUnit, Overrides, Scenario, TraceLevel as Level, read};
-use scenarios::metrics::MetricValue;
+use scenarios::metrics::{MetricValue, split_label};
 use scenarios::registry::Registry;
 use scenarios::run::{self, RunOptions, fault_names};
 use scenarios::storage::run_directory;
@@ -18,7 +18,7 @@ use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
 
 use crate::error::Error;
 use crate::files;
-use crate::saved::time_series::{chart_unit, parse_metrics, sample_points};
+use crate::saved::time_series::{chart_unit, check_reproduced, parse_metrics, sample_points};
 
 /// File name of the table in a run directory.
 const CSV_FILE: &str = "over-time.csv";
@@ -63,6 +63,7 @@ pub fn build_chart(
             scenario.trace = Level::Off;
             run::run(&scenario, options)
         };
+        check_reproduced(root, run, &outcome)?;
         let mut columns = Vec::new();
         for (text, (expression, info)) in requested.iter().zip(&expressions) {
             let points = sample_points(&outcome, expression, info);
@@ -93,6 +94,12 @@ pub fn build_chart(
         }
     }
     let (label, unit) = axis.unwrap_or_default();
+    // Metrics that differ only in their labels share a name.
+    let mut bases = requested.iter().map(|text| split_label(text).0);
+    let label = match bases.next() {
+        Some(base) if requested.len() > 1 && bases.all(|it| it == base) => base.replace('_', " "),
+        _ => label,
+    };
     let time = Axis::linear("virtual time").with_unit(Unit::Nanoseconds);
     let title = format!("{label} over time");
     let is_ratio = unit == Unit::Fraction;

@@ -17,6 +17,7 @@ use crate::output::console::Console;
 use crate::plan::plan_runs;
 use crate::runner::{RunnerArgs, run_all, run_options};
 use crate::saved::bundle::unpack_scenarios;
+use crate::saved::time_series::parse_metrics;
 use crate::shell::{program_name, shell_quote};
 
 use seeds::{SeedSearchResult, Seeds, find_failing_seed};
@@ -33,6 +34,9 @@ pub struct RunArgs {
     /// Try these seeds in order, and stop at the first failure: `--seeds 1..100`, `--seeds 1,5,9`, `--seeds 100`
     #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "profile"])]
     pub seeds: Option<Seeds>,
+    /// Print a metric without asserting anything: `--measure 'p99(call_latency)'`. Can be repeated
+    #[arg(long, value_name = "METRIC", conflicts_with = "seeds")]
+    pub measure: Vec<String>,
     /// Runner options
     #[command(flatten)]
     pub runner: RunnerArgs,
@@ -78,6 +82,15 @@ pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Er
         out.note(format_args!("note: {message}"));
         return Ok(Exit::Success);
     }
+    for planned_run in &mut planned {
+        let metrics = parse_metrics(&planned_run.scenario, &args.measure)?;
+        let names = metrics.into_iter().map(|(expression, _)| expression.metric);
+        planned_run.scenario.measure.extend(names);
+    }
+    let runner = RunnerArgs {
+        printed_metrics: args.measure.clone(),
+        ..args.runner.clone()
+    };
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
     interrupt::install_handler(!out.is_terminal());
@@ -94,11 +107,5 @@ pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Er
             SeedSearchResult::Finished(exit) => return Ok(exit),
         }
     }
-    Ok(run_all(
-        out,
-        &args.runner,
-        &args.overrides,
-        &sources,
-        &planned,
-    ))
+    Ok(run_all(out, &runner, &args.overrides, &sources, &planned))
 }

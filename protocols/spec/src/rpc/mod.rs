@@ -5,8 +5,8 @@ pub mod property;
 mod service;
 
 pub use port::{
-    Call, CallEvent, CallOutcome, ClientPort, EffectNumber, Executed, FailureCause, IdempotencyKey,
-    Rpc, ServerPort,
+    Call, CallEvent, CallOutcome, ClientPort, EffectNumber, ErrorCause, Executed, FailureCause,
+    IdempotencyKey, Rpc, ServerPort,
 };
 pub use service::{
     Bank, BankReply, BankRequest, Combined, CombinedState, Counter, CounterReply, CounterRequest,

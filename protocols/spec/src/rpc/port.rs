@@ -64,6 +64,50 @@ pub enum FailureCause {
     DeadlineExceeded,
 }
 
+/// The reason why a call or one of its attempts failed.
+#[payload(Copy)]
+pub enum ErrorCause {
+    /// No response arrived within the timeout.
+    #[display("timed out")]
+    TimedOut,
+    /// The deadline of the call passed.
+    #[display("deadline exceeded")]
+    DeadlineExceeded,
+    /// The server did not execute the request, for example because it was overloaded (HTTP 503).
+    #[display("rejected")]
+    Rejected,
+    /// The server or one of its dependencies failed, and the request may have had an effect (HTTP 500).
+    #[display("server error")]
+    ServerError,
+    /// The server returned an error that a retry cannot fix (HTTP 400).
+    #[display("permanent error")]
+    Permanent,
+    /// The server's version does not have the endpoint (HTTP 501).
+    #[display("endpoint not implemented")]
+    Unimplemented,
+    /// The server no longer keeps a record of the call.
+    #[display("idempotency key expired")]
+    Expired,
+    /// A circuit breaker was open.
+    #[display("circuit breaker open")]
+    BreakerOpen,
+    /// Too many calls were in flight.
+    #[display("concurrency limit reached")]
+    LimitReached,
+    /// The connection pool had no free connection in time.
+    #[display("pool exhausted")]
+    PoolExhausted,
+    /// The connection was refused, or its handshake timed out.
+    #[display("connection failed")]
+    ConnectFailed,
+    /// All ephemeral ports were in use or in TIME_WAIT.
+    #[display("ephemeral ports exhausted")]
+    PortsExhausted,
+    /// The connection ended before the response arrived.
+    #[display("connection reset")]
+    Reset,
+}
+
 impl<R> CallOutcome<R> {
     /// Returns whether the client knows that the call was not executed.
     pub const fn is_definite_failure(&self) -> bool {

@@ -1,152 +1,146 @@
-//! Server selection and client-side throttling: load balancing, circuit breakers and the retry budget.
+//! Load balancing: the selection of a host for an attempt.
 
 use alloc::vec::Vec;
 
+use sim_core::kernel::canonical::StableHasher;
 use sim_core::kernel::prelude::*;
-use spec::rpc::Service;
 
-use super::{Attempt, AttemptState, Caller};
-use crate::rpc::breaker::{CircuitBreaker, Permit};
-use crate::rpc::budget::RetryBudget;
+use super::call::{Call, Route};
+use super::{Edge, Hosts};
 use crate::rpc::policy::LoadBalancing;
 
-impl<S: Service> Caller<S> {
-    /// Picks the server for the next attempt. Returns `None` if every candidate's circuit breaker rejects the attempt.
-    pub(super) fn pick_server<P: Protocol>(
+impl Edge {
+    /// Selects a host. If the strategy's choice is out of rotation, has an open circuit breaker or has already been
+    /// tried, selects the most suitable other host.
+    pub(super) fn pick<Q, P: Protocol>(
         &mut self,
-        number: u32,
-        fx: &mut impl Effects<P>,
-    ) -> Option<(NodeId, Option<Permit>)> {
-        if let Some(target) = self.pending.get(&number)?.call.target {
-            return self
-                .acquire_permit(target, fx)
-                .map(|permit| (target, permit));
-        }
-        let count = u32::try_from(self.servers.len()).unwrap_or(u32::MAX);
-        let (first_index, candidate_count) = match self.policy.load_balancing {
-            LoadBalancing::PickFirst => (0, 1),
-            LoadBalancing::RoundRobin => {
-                self.server_index = (self.server_index + 1) % count;
-                ((self.server_index + count - 1) % count, count)
-            }
-            LoadBalancing::Random => (fx.pick("server", count), count),
-            LoadBalancing::LeastRequest(choices) => {
-                let sampled = (0..choices.max(1)).map(|_| fx.pick("server", count));
-                let sampled: Vec<u32> = sampled.collect();
-                let least_loaded = sampled
-                    .into_iter()
-                    .min_by_key(|index| self.in_flight_to(*index));
-                (least_loaded.unwrap_or(0), count)
-            }
-            LoadBalancing::Leader => (self.server_index, count),
-        };
-        for index in first_index..first_index + candidate_count {
-            let server = self.servers[(index % count) as usize];
-            if let Some(permit) = self.acquire_permit(server, fx) {
-                return Some((server, permit));
-            }
-        }
-        None
-    }
-
-    /// Returns the number of attempts in flight to the server at `index`.
-    fn in_flight_to(&self, index: u32) -> usize {
-        let server = self.servers[index as usize];
-        let attempts = self.pending.values().flat_map(|pending| &pending.attempts);
-        let is_in_flight = |attempt: &&Attempt| {
-            attempt.server == server && attempt.state == AttemptState::InFlight
-        };
-        attempts.filter(is_in_flight).count()
-    }
-
-    /// Acquires a permit from a server's circuit breaker. Returns `None` if the breaker rejects the attempt, and
-    /// `Some(None)` if the policy has no breaker.
-    pub(super) fn acquire_permit<P: Protocol>(
-        &mut self,
-        server: NodeId,
-        fx: &mut impl Effects<P>,
-    ) -> Option<Option<Permit>> {
-        let Some(settings) = self.policy.breaker else {
-            return Some(None);
-        };
-        let now = fx.monotonic();
-        let breaker = self.breakers.entry(server);
-        let permit = breaker
-            .or_insert_with(|| CircuitBreaker::new(settings))
-            .try_acquire(now)?;
-        Some(Some(permit))
-    }
-
-    /// Reports a successful attempt to the server's circuit breaker.
-    pub(super) fn record_success<P: Protocol>(
-        &mut self,
-        server: NodeId,
-        permit: Option<Permit>,
-        fx: &mut impl Effects<P>,
-    ) {
-        if let (Some(breaker), Some(permit)) = (self.breakers.get_mut(&server), permit)
-            && breaker.record_success(permit)
-        {
-            fx.mark("breaker_closed");
-        }
-    }
-
-    /// Reports a failed attempt to the server's circuit breaker. If the server was the presumed leader, moves on to the
-    /// next replica.
-    pub(super) fn record_failure<P: Protocol>(
-        &mut self,
-        server: NodeId,
-        permit: Option<Permit>,
+        strategy: LoadBalancing,
+        call: &Call<Q>,
+        route: &Route,
         now: LocalTime,
         fx: &mut impl Effects<P>,
-    ) {
-        if self.policy.load_balancing == LoadBalancing::Leader
-            && self.servers[self.server_index as usize] == server
-        {
-            self.server_index =
-                (self.server_index + 1) % u32::try_from(self.servers.len()).unwrap_or(u32::MAX);
+    ) -> NodeId {
+        let hosts = &call.parameters.hosts;
+        let (first, count) = (hosts.nodes.start, hosts.count());
+        if count == 1 {
+            return NodeId(first);
         }
-        if let (Some(breaker), Some(permit)) = (self.breakers.get_mut(&server), permit)
-            && breaker.record_failure(permit, now)
-        {
-            fx.mark("breaker_opened");
-        }
-    }
-
-    /// Handles a redirect to `leader`. Returns `true` if the call should be resent immediately.
-    ///
-    /// If a call is redirected more often than there are servers, no leader is known yet, so the call must back off.
-    pub(super) fn follow_redirect(&mut self, number: u32, from: NodeId, leader: NodeId) -> bool {
-        let index = self.servers.iter().position(|server| *server == leader);
-        let (Some(index), Some(pending)) = (index, self.pending.get_mut(&number)) else {
-            return false;
+        let load = |offset: &u32| {
+            let in_flight = self
+                .in_flight
+                .get(&(route.next - 1, NodeId(first + offset)));
+            in_flight.copied().unwrap_or(0)
         };
-        if self.policy.load_balancing != LoadBalancing::Leader || leader == from {
-            return false;
+        let penalty = |offset: &u32| {
+            let host = NodeId(first + offset);
+            let mut breakers = self.breakers.range((route.next, host)..);
+            let is_open = strategy != LoadBalancing::PickFirst
+                && breakers.any(|((_, it), breaker)| *it == host && !breaker.admits(now));
+            // If all hosts have been tried, prefer the one that was tried longest ago.
+            let tried = call.attempts.iter().rposition(|it| it.host == host);
+            let tried = tried.filter(|_| route.avoids_tried);
+            (hosts.draining == Some(host), is_open, tried)
+        };
+        // A cached DNS record is used even if its host has left the rotation, but not if the host is known to fail.
+        let record = self
+            .records
+            .get(&first)
+            .filter(|(_, expires)| now < *expires);
+        if let Some((host, _)) = record
+            && matches!(penalty(&(host.0 - first)), (_, false, None))
+        {
+            return *host;
         }
-        self.server_index = u32::try_from(index).unwrap_or(0);
-        pending.redirects += 1;
-        let is_in_flight = pending
-            .attempts
-            .iter()
-            .any(|attempt| attempt.state == AttemptState::InFlight);
-        !is_in_flight && !pending.is_backing_off && pending.redirects as usize <= self.servers.len()
+        let has_record = record.is_some();
+        let preferred = match strategy {
+            LoadBalancing::PickFirst | LoadBalancing::Failover => 0,
+            LoadBalancing::RoundRobin | LoadBalancing::Leader => self.cursor % count,
+            LoadBalancing::ByKey => consistent_hash(hash_key(hosts.key, "replica"), count),
+            LoadBalancing::Random | LoadBalancing::Dns(_) => fx.pick("server", count),
+            LoadBalancing::LeastRequest(choices) if choices >= count => {
+                let start = fx.pick("server", count);
+                let all = (start..start + count).map(|offset| offset % count);
+                all.min_by_key(load).unwrap_or(0)
+            }
+            LoadBalancing::LeastRequest(choices) => {
+                let sample = (0..choices).map(|_| fx.pick("server", count));
+                sample.min_by_key(load).unwrap_or(0)
+            }
+        };
+
+        let mut offset = preferred;
+        if penalty(&preferred) != (false, false, None) {
+            let all = (preferred..preferred + count).map(|offset| offset % count);
+            let lowest = all.clone().map(|offset| penalty(&offset)).min();
+            let best: Vec<u32> = all.filter(|it| Some(penalty(it)) == lowest).collect();
+            offset = match strategy {
+                LoadBalancing::LeastRequest(_) => best.into_iter().min_by_key(load).unwrap_or(0),
+                LoadBalancing::Random | LoadBalancing::Dns(_) if best.len() > 1 => {
+                    best[fx.pick("server", u32::try_from(best.len()).unwrap_or(1)) as usize]
+                }
+                _ => best[0],
+            };
+        }
+
+        let host = NodeId(first + offset);
+        match strategy {
+            LoadBalancing::RoundRobin => self.cursor = offset + 1,
+            LoadBalancing::Dns(ttl) if !has_record => {
+                _ = self.records.insert(first, (host, now.after(ttl)))
+            }
+            _ => (),
+        }
+        host
     }
 
-    /// Returns `true` if the retry budget allows another attempt.
-    pub(super) fn has_budget<P: Protocol>(&self, fx: &mut impl Effects<P>) -> bool {
-        let is_allowed = self.budget.as_ref().is_none_or(RetryBudget::has_token);
-        if !is_allowed {
-            fx.mark("retry_budget_empty");
-        }
-        is_allowed
+    /// Returns the presumed leader.
+    pub(super) const fn leader(&self, hosts: &Hosts) -> NodeId {
+        NodeId(hosts.nodes.start + self.cursor % hosts.count())
     }
 
-    pub(super) fn withdraw<P: Protocol>(&mut self, fx: &mut impl Effects<P>) -> bool {
-        let is_allowed = self.has_budget(fx);
-        if let Some(budget) = self.budget.as_mut() {
-            budget.withdraw();
+    /// Moves on to the next replica if the host that failed is the presumed leader.
+    pub(super) fn skip_leader(&mut self, hosts: &Hosts, failed: Option<NodeId>) {
+        if failed == Some(self.leader(hosts)) {
+            self.cursor = (self.cursor + 1) % hosts.count();
         }
-        is_allowed
+    }
+
+    /// Handles a redirect from the host `from` to `leader`. Returns whether the redirect is valid.
+    pub(super) fn follow(&mut self, hosts: &Hosts, from: NodeId, leader: NodeId) -> bool {
+        let is_valid = hosts.nodes.contains(&leader.0) && leader != from;
+        if is_valid {
+            self.cursor = leader.0 - hosts.nodes.start;
+        }
+        is_valid
+    }
+}
+
+impl Hosts {
+    const fn count(&self) -> u32 {
+        self.nodes.end - self.nodes.start
+    }
+}
+
+/// Hashes a key. Hashes for different purposes are independent.
+pub(crate) fn hash_key(key: u64, purpose: &str) -> u64 {
+    let mut hasher = StableHasher::default();
+    hasher.write_bytes(purpose.as_bytes());
+    hasher.write_word(key);
+    hasher.finish()
+}
+
+/// Maps a hash to one of `buckets`. Adding a bucket to n buckets moves 1/(n+1) of the hashes, all to the new bucket.
+///
+/// Source: Lamping and Veach 2014, "A fast, minimal memory, consistent hash algorithm".
+pub(crate) fn consistent_hash(hash: u64, buckets: u32) -> u32 {
+    let (mut state, mut bucket) = (hash, 0);
+    loop {
+        // The next jump goes to (bucket + 1) / r, where r is uniform in (0, 1].
+        state = hash_key(state, "");
+        let next = ((u64::from(bucket) + 1) << 32) / ((state >> 32) + 1);
+        match u32::try_from(next) {
+            Ok(next) if next < buckets => bucket = next,
+            _ => return bucket,
+        }
     }
 }

@@ -43,6 +43,9 @@ pub struct SweepDescription {
     pub theory: BTreeMap<String, Theory>,
     /// Assertions on the sweep as a whole.
     pub expect: Vec<String>,
+    /// The metrics that `sweep.measure` or `--measure` lists.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub measure: Vec<String>,
 }
 
 impl PartialEq for SweepDescription {
@@ -103,6 +106,7 @@ pub(super) fn describe(
         runs: points * variants.len() * seeds as usize,
         variants,
         theory: BTreeMap::new(),
+        measure: sweep.measure.clone(),
         expect: sweep
             .expect
             .iter()

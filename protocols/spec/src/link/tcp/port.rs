@@ -135,3 +135,18 @@ pub enum CloseReason {
     /// Data remained unacknowledged for `user_timeout`.
     TimedOut,
 }
+
+impl<M> SocketEvent<M> {
+    /// Returns the connection that the event is about.
+    #[must_use]
+    pub const fn connection(&self) -> ConnectionId {
+        match self {
+            SocketEvent::Connected(connection)
+            | SocketEvent::Accepted(connection)
+            | SocketEvent::Writable(connection)
+            | SocketEvent::Idle(connection)
+            | SocketEvent::Received { connection, .. }
+            | SocketEvent::Closed { connection, .. } => *connection,
+        }
+    }
+}

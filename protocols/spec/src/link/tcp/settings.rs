@@ -9,6 +9,7 @@ pub(super) const MIN_WINDOW: u64 = 4096;
 /// The version of the TLS handshake that follows the TCP handshake.
 #[payload(Copy)]
 #[derive(derive_more::Display, macros::Settings)]
+#[settings(example = "links: Tcp(tls: ..)")]
 pub enum Tls {
     /// No TLS.
     Off,

@@ -31,7 +31,7 @@ pub use at_most_once_effect::AtMostOnceEffect;
 pub use availability::Availability;
 pub use call_metrics::CallMetrics;
 use deadline_respected::DeadlineRespected;
-use every_call_answered::EveryCallAnswered;
+pub(crate) use every_call_answered::EveryCallAnswered;
 use exactly_once_effect::ExactlyOnceEffect;
 use honest_outcome::HonestOutcome;
 pub use latency::Latency;

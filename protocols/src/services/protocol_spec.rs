@@ -1,0 +1,191 @@
+//! `Services` as a protocol in scenarios.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::ops::Range;
+
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::property::Metric;
+use sim_core::kernel::settings::{Named, SpannedText};
+use sim_core::kernel::text::Text;
+use spec::link::IdentityLink;
+use spec::link::tcp::{Segment, Tcp};
+use spec::services::property::{CALL_METRICS, METRICS};
+use spec::services::{Invoke, Rows, ServiceGraph};
+
+use super::graph::{Builder, ServiceInfo, SharedGraph};
+use super::instance::Instance;
+use super::message::Datagram;
+use super::program::BODY_MAX;
+use super::settings::ServiceSettings;
+use crate::rpc::RetryRpcSettings;
+use crate::rpc::layer::MessageOf;
+
+/// The name of the client that a graph gets if it declares none.
+const DEFAULT_CLIENT: &str = "client";
+
+/// The settings of `Services`.
+#[derive(Clone, Debug, macros::Settings)]
+#[marks(
+    ..RetryRpcSettings::MARKS,
+    fallback = "a `Fallback` policy replaced an error with an empty response",
+    pool_exhausted = "a call failed because it waited too long for a connection pool",
+    connection_lost = "a connection ended while a call was waiting for its response",
+    coalesced = "a cache miss waited for a concurrent computation of the same key",
+    process_stopped = "a process was killed, stopped for an upgrade or removed by an autoscaler",
+    process_started = "a process restarted after it had stopped",
+    scaled_up = "new replicas started to serve requests",
+    scaled_down = "an autoscaler removed replicas",
+)]
+pub struct ServicesSettings {
+    /// The services by name. A service without handlers is a client. If there is none, one called `client` is added.
+    #[setting(name = "services", from = Named<ServiceSettings>, map = build(graph, reader))]
+    graph: SharedGraph,
+    #[setting(value = false)]
+    links_duplicate: bool,
+}
+
+fn build(Named(mut services): Named<ServiceSettings>, reader: &dyn Reader) -> SharedGraph {
+    let is_client = |it: &ServiceSettings| {
+        it.on.0.is_empty() && it.store.is_none() && it.poll.is_none() && it.upgrade.is_none()
+    };
+    let taken = services
+        .iter()
+        .find(|(name, _)| name.as_str() == DEFAULT_CLIENT);
+    match (services.last(), taken) {
+        (None, _) => {
+            let label = r#"for example, `services: {"api": (on: {"get": [Cpu("1ms")]})}`"#;
+            reader.error(
+                ErrorKind::Missing,
+                "services",
+                "there are no services",
+                label,
+            );
+        }
+        _ if services.iter().any(|(_, settings)| is_client(settings)) => (),
+        (_, Some((name, _))) => {
+            let label = "remove its handlers, or add a service without handlers";
+            reader.error(
+                ErrorKind::Conflict,
+                name.span,
+                "`client` is not a client, and there is no other one",
+                label,
+            );
+        }
+        (Some((name, settings)), None) => {
+            let name = SpannedText {
+                span: name.span,
+                text: Text::from(DEFAULT_CLIENT),
+            };
+            let client = ServiceSettings::client(settings.server);
+            services.push((name, client));
+        }
+    }
+    let graph = Builder::build(&services, reader);
+    let nodes = graph.node_groups().last().map_or(0, |(_, nodes)| nodes.end);
+    reader.has_nodes("services", nodes.into());
+    SharedGraph(Arc::new(graph))
+}
+
+impl ProtocolSpec for ServicesSettings {
+    const CRASH_RECOVERY: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Services",
+        description: "graph of services with retries, pools, caches and databases",
+        messages: MessageComplexity::Approximate("2 per call"),
+        source: "Nygard 2007; Beyer et al. 2016",
+        layers: &["Instance", "Tcp or FairLoss"],
+    };
+    const GAUGES: &'static [Metric] = RetryRpcSettings::GAUGES;
+    const NOT_GUARANTEED: &'static [&'static str] =
+        &["at_most_once_effect", "read_your_writes", "monotonic_reads"];
+    const TEMPLATE: Template = Template {
+        parameters: r#"services: {"hello": (on: {"get": [Cpu("1ms")]})}"#,
+        deadline: "20s",
+    };
+
+    type Port = ServiceGraph;
+    type Message = Either<Datagram, Segment<MessageOf<Rows>>>;
+    type Links = FairLoss;
+
+    fn check(&self, operation: &dyn Reader, request: &Invoke) {
+        let endpoint = self.graph.find_endpoint(&request.endpoint);
+        let name = endpoint.map_or(&request.endpoint, |it| &self.graph.endpoints[it].name);
+        operation.check_name(
+            "endpoint".into(),
+            "endpoint",
+            name.as_str(),
+            &self.graph.callable_endpoints(),
+        );
+        if request.size > BODY_MAX.into() {
+            operation.error(
+                ErrorKind::OutOfRange,
+                "size",
+                "the request is too large",
+                "the limit is 1GiB",
+            );
+        }
+    }
+
+    fn accepts_requests(&self, node: NodeId) -> bool {
+        let service = self.graph.services.get(self.graph.service_of(node));
+        service.is_none_or(ServiceInfo::is_client)
+    }
+
+    fn expect_duplicates(&mut self) {
+        self.links_duplicate = true;
+    }
+
+    fn node_groups(&self) -> Vec<(String, Range<u32>)> {
+        self.graph.node_groups()
+    }
+
+    /// Returns services and endpoints, followed by edges for a metric of callers and nodes for a metric of servers.
+    fn metric_labels(&self, metric: &str) -> Vec<String> {
+        let has = |metrics: &[Metric]| metrics.iter().any(|it| it.name == metric);
+        let servers = self.graph.services.iter().filter(|it| !it.is_client());
+        let mut labels: Vec<String> = servers
+            .clone()
+            .map(|it| it.name.as_str().to_string())
+            .collect();
+        if has(CALL_METRICS)
+            || matches!(
+                metric,
+                "served" | "shed_ratio" | "queue_time" | "stale_ratio"
+            )
+        {
+            labels.extend(
+                self.graph
+                    .endpoints
+                    .iter()
+                    .map(|it| it.name.as_str().to_string()),
+            );
+        }
+        if has(CALL_METRICS) {
+            for caller in &self.graph.services {
+                let callees = caller
+                    .edges
+                    .iter()
+                    .map(|(it, _)| self.graph.services[*it].name.as_str());
+                labels.extend(callees.map(|callee| format!("{}->{callee}", caller.name.as_str())));
+            }
+        } else {
+            for service in servers {
+                labels.extend(
+                    (0..service.nodes.len())
+                        .map(|index| format!("{}.{index}", service.name.as_str())),
+                );
+            }
+        }
+        labels.retain(|_| has(METRICS));
+        labels
+    }
+
+    fn layers(self, node: NodeId) -> impl Layers<Self> {
+        let service = self.graph.service_of(node);
+        let tcp = Tcp::new(self.graph.services[service].settings.tcp);
+        Instance::new(self.graph, node, self.links_duplicate).over(IdentityLink::new().beside(tcp))
+    }
+}
