@@ -324,7 +324,16 @@ fn guide_images_match_their_commands() {
     run_successfully(dir, &["run", "-q", &library_path("rpc/brown-out.ron")]);
     let over_time = ["--over-time", "success_ratio", "-o", "brown-out.svg"];
     run_successfully(dir, &[&["plot", "latest"], &over_time[..]].concat());
-    let mut images = vec!["brown-out", "compare", "demers-counter", "frieze-grimmett"];
+    run_successfully(dir, &["run", "-q", &library_path("services/checkout.ron")]);
+    let graph = "plot latest --services --from 11s --until 15s -o checkout.svg";
+    run_successfully(dir, &graph.split(' ').collect::<Vec<_>>());
+    let mut images = vec![
+        "brown-out",
+        "checkout",
+        "compare",
+        "demers-counter",
+        "frieze-grimmett",
+    ];
     for (name, variant, metric, image) in [
         ("consensus/cap", "", "success_ratio", "cap"),
         (
