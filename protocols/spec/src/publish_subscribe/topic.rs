@@ -68,7 +68,8 @@ impl fmt::Display for Topic {
 pub struct TopicFilter(pub Topic);
 
 impl TopicFilter {
-    /// Returns whether `topic` matches the filter's name and satisfies all of its conditions.
+    /// Returns whether `topic` matches the filter's name and satisfies all of its conditions. A filter that
+    /// starts with a wildcard does not match a topic that starts with `$` (MQTT 3.1.1, section 4.7.2).
     #[must_use]
     pub fn matches(&self, topic: &Topic) -> bool {
         let TopicFilter(Topic { name, headers }) = self;
@@ -76,7 +77,11 @@ impl TopicFilter {
             let condition = HeaderCondition::parse(header.as_str());
             condition.is_some_and(|condition| condition.matches(&topic.headers))
         };
-        matches(name.as_str(), topic.name.as_str(), '/', "+") && headers.iter().all(is_satisfied)
+        let is_reserved =
+            topic.name.as_str().starts_with('$') && name.as_str().starts_with(['#', '+']);
+        !is_reserved
+            && matches(name.as_str(), topic.name.as_str(), '/', "+")
+            && headers.iter().all(is_satisfied)
     }
 }
 

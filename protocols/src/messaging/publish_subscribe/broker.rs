@@ -24,7 +24,6 @@ use spec::publish_subscribe::{Request, Topic, WatchCounter};
 use super::message::{Message, Published};
 use super::store::{SessionChange, SessionStore};
 use crate::messaging::MessageId;
-use crate::messaging::queue::Overflow;
 
 /// An MQTT quality of service (QoS) level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -35,6 +34,17 @@ pub enum QoS {
     AtLeastOnce,
     /// QoS 2: like QoS 1, but the receiver discards duplicates, even after a crash.
     ExactlyOnce,
+}
+
+/// The behavior of the broker when an event arrives for a subscriber whose backlog is full.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub enum BacklogOverflow {
+    /// The broker accepts the event, and drops it only for that subscriber, as Mosquitto does.
+    DropNewest,
+    /// The broker drops the subscriber's oldest queued event.
+    DropOldest,
+    /// The broker rejects the event, so no subscriber receives it.
+    Reject,
 }
 
 /// The settings of a publish/subscribe broker.
@@ -50,10 +60,17 @@ pub struct BrokerSettings {
     pub receipts: bool,
     /// Maximum number of unacknowledged notifications in flight per client. `None` means unlimited.
     pub prefetch: Option<u32>,
-    /// Maximum number of pending events per client. `None` means unlimited.
+    /// Maximum number of pending events per client, in addition to the `prefetch` window. `None` means unlimited.
     pub max_backlog: Option<u32>,
     /// Behavior when a client's backlog is full.
-    pub overflow: Overflow,
+    pub overflow: BacklogOverflow,
+}
+
+impl BrokerSettings {
+    /// Returns the maximum number of pending events per client, including those in flight.
+    fn capacity(&self) -> Option<usize> {
+        Some((self.max_backlog? as usize).saturating_add(self.prefetch.unwrap_or(0) as usize))
+    }
 }
 
 /// The retransmission timer for a client's unacknowledged notifications.
@@ -116,6 +133,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                         self.write(SessionChange::SessionCleared(id), fx);
                     }
                     fx.send(from, Message::Ack(id));
+                    self.notify_client(from, 0, fx);
                 }
                 Message::NotifyAck(sequence) => {
                     if self.store.is_pending(from, sequence) {
@@ -157,11 +175,7 @@ fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
     for broker in brokers.iter().filter_map(NodeView::state) {
         for node in broker.store.clients_with_backlog() {
             let backlog = broker.store.backlog(node);
-            if let Some(limit) = broker
-                .settings
-                .max_backlog
-                .filter(|max_backlog| backlog > *max_backlog as usize)
-            {
+            if let Some(limit) = broker.settings.capacity().filter(|limit| backlog > *limit) {
                 let node = node.0;
                 return Err(format!(
                     "node {node} has {backlog} pending events, but the limit is {limit}"
@@ -186,9 +200,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if !is_duplicate {
             match request {
                 Request::Publish { topic, retain } => {
-                    if !self.reserve_capacity(&topic, fx) {
+                    let Some(skipped) = self.reserve_capacity(&topic, fx) else {
                         return fx.send(id.producer.node, Message::Rejected(id));
-                    }
+                    };
                     let event = Published { id, topic };
                     if retain {
                         self.write(SessionChange::Retained(event.clone()), fx);
@@ -205,7 +219,11 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                         }
                         return;
                     }
-                    self.write(SessionChange::Published(event.clone()), fx);
+                    let change = match skipped.is_empty() {
+                        true => SessionChange::Published(event.clone()),
+                        false => SessionChange::PublishedExcept(event.clone(), skipped),
+                    };
+                    self.write(change, fx);
                     for node in watchers {
                         self.enqueue_for(node, event.clone(), fx);
                     }
@@ -245,37 +263,42 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         triggered
     }
 
-    /// Ensures that every subscriber of `topic` has backlog capacity for one more event, dropping old notifications if
-    /// the overflow policy allows it. Returns `false` if the event must be rejected.
-    fn reserve_capacity(&mut self, topic: &Topic, fx: &mut impl Effects<Self>) -> bool {
+    /// Applies the overflow policy to the subscribers of `topic` whose backlogs are full. Returns the subscribers that do
+    /// not receive the event, or `None` if the event must be rejected.
+    fn reserve_capacity(
+        &mut self,
+        topic: &Topic,
+        fx: &mut impl Effects<Self>,
+    ) -> Option<Vec<NodeId>> {
         if self.settings.max_backlog.is_none() {
-            return true;
+            return Some(Vec::new());
         }
-        let subscribers = self.store.subscribers(topic).into_iter();
-        let full_clients: Vec<NodeId> = subscribers.filter(|node| self.is_full(*node)).collect();
-        if self.settings.overflow == Overflow::Reject {
-            return full_clients.is_empty();
+        let mut full_clients = self.store.subscribers(topic);
+        full_clients.retain(|node| self.is_full(*node));
+        match self.settings.overflow {
+            BacklogOverflow::Reject if !full_clients.is_empty() => return None,
+            BacklogOverflow::DropOldest => full_clients
+                .drain(..)
+                .for_each(|node| self.drop_oldest(node, fx)),
+            _ => full_clients
+                .iter()
+                .for_each(|_| fx.mark("notification_dropped")),
         }
-        for node in full_clients {
-            self.drop_oldest(node, fx);
-        }
-        true
+        Some(full_clients)
     }
 
-    /// Returns `true` if the client's backlog has reached `max_backlog`.
+    /// Returns `true` if the client's backlog has reached its capacity.
     fn is_full(&self, node: NodeId) -> bool {
-        let backlog = self.store.backlog(node);
-        let limit = self.settings.max_backlog;
-        limit.is_some_and(|limit| backlog >= limit as usize)
+        let capacity = self.settings.capacity();
+        capacity.is_some_and(|capacity| self.store.backlog(node) >= capacity)
     }
 
-    /// Drops the client's oldest notification beyond the prefetch window. If all notifications are within the window,
-    /// drops the newest. Notifications in flight are kept where possible, because dropping one would not stop it from
-    /// reaching the client.
+    /// Drops the client's oldest notification beyond the prefetch window. Dropping a notification in flight would not stop
+    /// it from reaching the client.
     fn drop_oldest(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
         let pending = self.store.pending(node, 0);
         let in_flight = self.settings.prefetch.map_or(0, |limit| limit as usize);
-        let oldest = pending.get(in_flight.min(pending.len().saturating_sub(1)));
+        let oldest = pending.get(in_flight);
         if let Some((sequence, _)) = oldest {
             fx.mark("notification_dropped");
             self.write(SessionChange::Dequeued(node, *sequence), fx);
@@ -286,7 +309,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     /// whether the new or an old notification is dropped. The request that caused the notification is never rejected.
     fn enqueue_for(&mut self, node: NodeId, event: Published, fx: &mut impl Effects<Self>) {
         if self.is_full(node) {
-            if self.settings.overflow == Overflow::Reject {
+            if self.settings.overflow != BacklogOverflow::DropOldest {
                 return fx.mark("notification_dropped");
             }
             self.drop_oldest(node, fx);

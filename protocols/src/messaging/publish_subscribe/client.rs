@@ -112,6 +112,8 @@ impl<Q: AtLeast<FairLoss>> Protocol for Client<Q> {
             Event::Indication(Arrival { from, msg }) if from == self.settings.broker => match msg {
                 Message::Ack(id) => self.on_response(id, true, fx),
                 Message::Rejected(id) => self.on_response(id, false, fx),
+                // The broker resends the backlog in order after the reconnect. An earlier notification would overtake it.
+                Message::Notify { .. } if self.is_reconnecting() => (),
                 Message::Notify { sequence, event } => self.on_notification(sequence, event, fx),
                 Message::Missed { id, node } => {
                     // The broker repeats this message after every retry interval. Report each missed delivery only
@@ -142,6 +144,11 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
             self.unsent.push_back((id, None));
             self.send_pending(fx);
         }
+    }
+
+    /// Returns `true` if the client has restarted and the broker has not acknowledged its reconnect.
+    fn is_reconnecting(&self) -> bool {
+        matches!(self.pending.first_key_value(), Some((_, None)))
     }
 
     /// Allocates the ID of the next request.

@@ -12,7 +12,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use broker::{Broker, BrokerSettings, QoS, RedeliveryTimer};
+pub use broker::{BacklogOverflow, Broker, BrokerSettings, QoS, RedeliveryTimer};
 pub use client::{Client, ClientSettings, EventReceived, ReceivedEvents, RequestRetryTimer};
 pub use message::{Message, Published};
 pub use protocol_spec::TopicsSettings;

@@ -3,10 +3,11 @@
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::Metric;
 
-use super::{Broker, BrokerSettings, Client, ClientSettings, Message, PubSubCluster, QoS};
+use super::{
+    BacklogOverflow, Broker, BrokerSettings, Client, ClientSettings, Message, PubSubCluster, QoS,
+};
 use crate::MAX_COUNT;
 use crate::messaging::common::BROKER;
-use crate::messaging::queue::Overflow;
 
 /// The settings of `Topics`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
@@ -35,13 +36,13 @@ pub struct TopicsSettings {
     /// Maximum number of unacknowledged events per subscriber. Default: unlimited.
     #[setting(range = 1..=MAX_COUNT, vary = [1, 2])]
     prefetch: Option<u32>,
-    /// Maximum number of queued events per subscriber. Default: unlimited.
+    /// Maximum number of queued events per subscriber, in addition to `prefetch`. Default: unlimited.
     #[setting(name = "limit", range = 1..=MAX_COUNT, vary = [1, 3])]
     #[setting(forfeits = &["every_subscriber_notified", "every_miss_reported"])]
     max_backlog: Option<u32>,
-    /// Behavior of a full queue: reject the new event, or drop the oldest one.
-    #[setting(default = Reject)]
-    overflow: Overflow,
+    /// Behavior of a full queue: drop the new or the oldest event for that subscriber, or reject the publish.
+    #[setting(default = DropNewest)]
+    overflow: BacklogOverflow,
 }
 
 impl ProtocolSpec for TopicsSettings {

@@ -58,6 +58,9 @@ pub enum SessionChange {
     /// A client registered a watch, which notifies it only after several matching events.
     #[display("{_0} watches {_1}")]
     WatchAdded(MessageId, Watch),
+    /// An event was published, and a notification was queued for each subscriber except those listed.
+    #[display("{} published, except to full backlogs", _0.id)]
+    PublishedExcept(Published, Vec<NodeId>),
 }
 
 impl SessionStore {
@@ -150,6 +153,17 @@ impl SessionStore {
         self.next_sequence
     }
 
+    /// Queues a notification of `event` for each subscriber that is not in `skipped`.
+    fn publish(&mut self, event: &Published, skipped: &[NodeId]) {
+        self.published_ids
+            .insert_from(event.id.producer, event.id.seq);
+        for node in self.subscribers(&event.topic) {
+            if !skipped.contains(&node) {
+                self.apply(SessionChange::Queued(node, event.clone()));
+            }
+        }
+    }
+
     /// Records `id` as the latest subscription request of its client, and returns that client.
     fn record_request(&mut self, id: MessageId) -> NodeId {
         self.last_request.insert(id.producer.node, id);
@@ -176,13 +190,8 @@ impl Disk for SessionStore {
                     patterns.remove(&pattern);
                 }
             }
-            SessionChange::Published(event) => {
-                let id = event.id;
-                self.published_ids.insert_from(id.producer, id.seq);
-                for node in self.subscribers(&event.topic) {
-                    self.apply(SessionChange::Queued(node, event.clone()));
-                }
-            }
+            SessionChange::Published(event) => self.publish(&event, &[]),
+            SessionChange::PublishedExcept(event, skipped) => self.publish(&event, &skipped),
             SessionChange::Retained(event) => {
                 let retained_id = self
                     .retained

@@ -9,7 +9,6 @@ use sim_core::kernel::test_harness::TestHarness;
 use super::message::Published;
 use super::*;
 use crate::messaging::MessageId;
-use crate::messaging::queue::Overflow;
 use crate::messaging::test_support::{Receive, booted, restarted, sent};
 
 type TestBroker = Broker<FairLoss>;
@@ -25,7 +24,7 @@ const fn settings(qos: QoS, persistent_sessions: bool) -> BrokerSettings {
         receipts: false,
         prefetch: None,
         max_backlog: None,
-        overflow: Overflow::Reject,
+        overflow: BacklogOverflow::Reject,
     }
 }
 
@@ -119,10 +118,10 @@ fn qos_0_notifies_once() {
 /// One notification can be in flight, and two more can be queued.
 #[test]
 fn slow_subscriber_has_bounded_backlog() {
-    for overflow in [Overflow::Reject, Overflow::DropOldest] {
+    for overflow in [BacklogOverflow::Reject, BacklogOverflow::DropOldest] {
         let mut harness = booted(Broker::new(BrokerSettings {
             prefetch: Some(1),
-            max_backlog: Some(3),
+            max_backlog: Some(2),
             overflow,
             ..settings(QoS::AtLeastOnce, true)
         }));
@@ -135,7 +134,11 @@ fn slow_subscriber_has_bounded_backlog() {
             "later events are queued"
         );
         // With `DropOldest`, the last event has evicted the oldest queued one.
-        let next = if overflow == Overflow::Reject { 1 } else { 2 };
+        let next = if overflow == BacklogOverflow::Reject {
+            1
+        } else {
+            2
+        };
         assert_eq!(
             receive(&mut harness, 1, Message::NotifyAck(0)),
             [(1, Some(next))]
@@ -234,7 +237,23 @@ fn delivery_counts(qos: QoS) -> [(usize, usize); 3] {
     [1, 2, 3].map(|delivery| {
         if delivery == 3 {
             harness = restarted(TestClient::new(settings), disk.clone());
-            harness.effects();
+            let reconnect = sent(&harness.effects()).find_map(|(_, msg)| match msg {
+                Message::Reconnect(id) => Some(id),
+                _ => None,
+            });
+            let early = Message::Notify {
+                sequence,
+                event: event.clone(),
+            };
+            assert_eq!(
+                harness.receive(NodeId(3), early),
+                [],
+                "the client is not connected yet"
+            );
+            harness.receive(
+                NodeId(3),
+                Message::Ack(reconnect.expect("the client should reconnect")),
+            );
         }
         let event = event.clone();
         let mut counts = (0, 0);

@@ -52,6 +52,8 @@ pub struct ConsumerSettings {
     pub mirror: Option<NodeId>,
     /// Whether to send the broker a receipt for each delivery.
     pub receipts: bool,
+    /// Whether to notify the broker after a restart, so that it requeues the messages of the previous incarnation.
+    pub reconnects: bool,
     /// Acknowledgment mode.
     pub ack_mode: AckMode,
     /// Maximum number of unacknowledged messages. `None` means unlimited.
@@ -230,6 +232,17 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
             _ if self.has_stopped => return,
             Event::Boot(boot) => {
                 self.incarnation = boot.incarnation;
+                if self.settings.reconnects && boot.is_recovery() {
+                    for broker in [self.settings.broker]
+                        .into_iter()
+                        .chain(self.settings.mirror)
+                    {
+                        fx.send(
+                            broker,
+                            Either::Right(ConsumerMessage::HeartbeatAck(self.incarnation)),
+                        );
+                    }
+                }
                 self.inbox = boot.disk;
                 // The consumer may have crashed after it persisted the inbox entry but before it reported the message
                 // as processed.

@@ -54,10 +54,10 @@ struct NamedQueue {
     /// Message time to live. Default: the broker's `ttl`.
     #[setting(positive)]
     ttl: Option<SimDuration>,
-    /// Maximum number of messages; this and `limit_bytes` replace the broker's limits.
+    /// Maximum number of undelivered messages; this and `limit_bytes` replace the broker's limits.
     #[setting(range = 1..=MAX_COUNT)]
     limit: Option<u32>,
-    /// Maximum total size of the messages.
+    /// Maximum total body size of the undelivered messages.
     #[setting(size)]
     limit_bytes: Option<u64>,
     /// Number of failed deliveries before a message is dead-lettered. Default: the broker's `attempts`.

@@ -175,7 +175,7 @@ impl RoutingTable {
         }
         let is_match = |binding: &&Binding| match exchange.exchange_type {
             ExchangeType::Direct => binding.key == publish.key,
-            ExchangeType::Topic => matches(binding.key.as_str(), publish.key.as_str(), '.', "*"),
+            ExchangeType::Topic => binding.matches_topic(publish.key.as_str()),
             ExchangeType::Fanout | ExchangeType::ConsistentHash => true,
             ExchangeType::Headers => binding.matches_headers(publish.properties.as_deref()),
         };
@@ -190,6 +190,15 @@ fn exchange_name(publish: &Publish) -> &str {
 }
 
 impl Binding {
+    fn matches_topic(&self, key: &str) -> bool {
+        let pattern = self.key.as_str();
+        match key {
+            // An empty key has no words, so `*` does not match it.
+            "" => pattern.is_empty() || pattern.split('.').all(|word| word == "#"),
+            _ => matches(pattern, key, '.', "*"),
+        }
+    }
+
     fn matches_headers(&self, properties: Option<&MessageProperties>) -> bool {
         let headers = properties.map_or(&[][..], |properties| &properties.headers);
         let mut conditions = self.headers.iter();

@@ -39,7 +39,7 @@ pub enum ConsumerMessage {
     },
     /// Broker to consumer: a heartbeat request.
     Heartbeat,
-    /// Consumer to broker: a heartbeat response with the consumer's incarnation.
+    /// Consumer to broker: a heartbeat response with the consumer's incarnation. Also sent after a restart.
     HeartbeatAck(u32),
     /// A message between the primary and its mirror.
     Mirror(MirrorMessage),

@@ -43,9 +43,13 @@ const NEED_PROCESSING: &[&str] = &["no_lost_message", "no_lost_event", "every_re
     message_too_large = "the broker rejected a message larger than `size_max`",
     read_forbidden = "a consumer was not authorized to read a queue",
     unroutable = "a message matched no queue and was dropped, or rejected if it was mandatory",
+    dead_letter_cycle = "a dead letter was discarded instead of returning to a queue that had expired or dropped it",
     broker_message_rejected = "a node received an unexpected message"
 )]
 pub struct QueueSpec {
+    /// Product whose defaults apply. `RabbitMq`: `visibility: "30min"`, `heartbeat: "30s"`, `overflow: DropOldest`. `Sqs`:
+    /// `poll: "100ms"`. Both: `idempotent: false`. Default: none.
+    like: Option<Product>,
     #[setting(flatten, from = Declarations, map = Queues::new(queues, reader))]
     queues: Queues,
     /// Durability of a message when the broker confirms it. With `AtReplica`, the node after the consumers mirrors the
@@ -67,17 +71,18 @@ pub struct QueueSpec {
     #[setting(forfeits = NEED_PROCESSING)]
     ack_mode: AckMode,
     /// Visibility timeout, after which an unacknowledged message is redelivered.
-    #[setting(name = "visibility", default = "30s", positive, vary = ["1s", "5s"])]
+    #[setting(name = "visibility", default = { Product::visibility_timeout(like) }, positive, vary = ["1s", "5s"])]
     visibility_timeout: SimDuration,
-    /// Heartbeat interval; the broker requeues the messages of a consumer that misses two heartbeats. Default: no
-    /// heartbeats.
+    /// Heartbeat interval; the broker requeues the messages of a consumer that misses two heartbeats or restarts.
+    /// Default: no heartbeats.
+    #[setting(map = heartbeat_interval.or(Product::heartbeat_interval(like)))]
     #[setting(name = "heartbeat", positive, vary = ["200ms", "1s"])]
     heartbeat_interval: Option<SimDuration>,
     /// Number of failed deliveries before a message is dead-lettered. Default: unlimited.
     #[setting(name = "attempts", range = 1..=MAX_COUNT, vary = [1, 3], forfeits = NEED_PROCESSING)]
     max_attempts: Option<u32>,
     /// Whether the broker deduplicates retransmitted messages.
-    #[setting(default = true, vary = [false], forfeits = NEED_IDEMPOTENCE)]
+    #[setting(default = { like.is_none() }, vary = [false], forfeits = NEED_IDEMPOTENCE)]
     idempotent: bool,
     /// Maximum message size; larger messages are rejected. Default: unlimited.
     #[setting(name = "size_max", size)]
@@ -85,16 +90,17 @@ pub struct QueueSpec {
     /// Maximum number of unacknowledged messages per consumer. Default: unlimited.
     #[setting(range = 1..=MAX_COUNT, vary = [1, 2, 10])]
     prefetch: Option<u32>,
-    /// Maximum number of messages per queue. Default: unlimited.
+    /// Maximum number of undelivered messages per queue. Default: unlimited.
     #[setting(range = 1..=MAX_COUNT, vary = [1, 3])]
     limit: Option<u32>,
-    /// Maximum total size of the messages in a queue. Default: unlimited.
+    /// Maximum total body size of the undelivered messages in a queue. Default: unlimited.
     #[setting(size)]
     limit_bytes: Option<u64>,
-    /// Behavior of a full queue: reject the new message, or drop the oldest ones.
-    #[setting(default = Reject)]
+    /// Behavior of a full queue: reject the new message, or drop the oldest ones. Default: `Reject`.
+    #[setting(from = Option<Overflow>, map = overflow.unwrap_or(Product::overflow(like)))]
     overflow: Overflow,
-    /// Messages that are delivered one at a time, in order: none, those with the same key, or all.
+    /// Messages that are delivered one at a time, in order: none, those with the same key, or all. `SingleActive` instead
+    /// delivers to one consumer at a time, up to `prefetch`.
     #[setting(default = Off, vary = [ByKey, Total])]
     order: QueueOrdering,
     /// Processing time per message. Default: zero.
@@ -119,6 +125,7 @@ pub struct QueueSpec {
     details_size: MessageBody,
     /// Polling interval of consumers while the queue is empty. Default: the broker pushes messages.
     #[setting(name = "poll", positive, vary = ["50ms", "200ms"], forfeits = &["quiescent"])]
+    #[setting(map = poll_interval.or(Product::poll_interval(like)))]
     poll_interval: Option<SimDuration>,
     /// Long-polling time: how long the broker holds a poll while the queue is empty.
     #[setting(default = "0s", vary = ["100ms"])]
@@ -147,8 +154,12 @@ impl ProtocolSpec for QueueSpec {
     };
     const NOT_GUARANTEED: &'static [&'static str] =
         &["partition_order", "every_record_replayed", "exact_counts"];
-    const WARNING_MARKS: &'static [&'static str] =
-        &["visibility_timeout", "heartbeat_missed", "failover"];
+    const WARNING_MARKS: &'static [&'static str] = &[
+        "visibility_timeout",
+        "heartbeat_missed",
+        "failover",
+        "dead_letter_cycle",
+    ];
     const GAUGES: &'static [Metric] = &[
         Metric::gauge(
             "depth",
@@ -245,6 +256,40 @@ enum ConfirmLevel {
     AtReplica,
 }
 
+/// A broker product, which determines the defaults of several settings.
+#[derive(Clone, Copy, Debug, PartialEq, macros::Settings)]
+enum Product {
+    RabbitMq,
+    Sqs,
+}
+
+impl Product {
+    /// Returns the default of RabbitMQ's `consumer_timeout`, or else of SQS's `VisibilityTimeout`.
+    fn visibility_timeout(like: Option<Product>) -> SimDuration {
+        match like {
+            Some(Product::RabbitMq) => SimDuration::from_secs(30 * 60),
+            _ => SimDuration::from_secs(30),
+        }
+    }
+
+    /// Returns the default heartbeat interval. RabbitMQ uses half of its heartbeat timeout.
+    fn heartbeat_interval(like: Option<Product>) -> Option<SimDuration> {
+        (like == Some(Product::RabbitMq)).then_some(SimDuration::from_secs(30))
+    }
+
+    fn overflow(like: Option<Product>) -> Overflow {
+        match like {
+            Some(Product::RabbitMq) => Overflow::DropOldest,
+            _ => Overflow::Reject,
+        }
+    }
+
+    /// Returns the default polling interval. SQS cannot push messages, and leaves the interval to the application.
+    fn poll_interval(like: Option<Product>) -> Option<SimDuration> {
+        (like == Some(Product::Sqs)).then_some(SimDuration::from_millis(100))
+    }
+}
+
 impl QueueSpec {
     /// Returns the broker's mirror, which is the node after the consumers.
     fn mirror(&self) -> Option<NodeId> {
@@ -306,6 +351,16 @@ impl QueueSpec {
             self.confirm_mode,
             ConfirmMode::UntilDelivered | ConfirmMode::UntilProcessed
         );
+        let has_groups = matches!(self.order, QueueOrdering::ByKey | QueueOrdering::Total);
+        if has_groups && self.like == Some(Product::RabbitMq) {
+            let title =
+                "RabbitMQ does not hold back a message until its predecessor is acknowledged";
+            conflict("order", title, "use `SingleActive`, or remove `like`");
+        }
+        if polls && self.order == QueueOrdering::SingleActive {
+            let title = "a single active consumer cannot poll";
+            conflict("order", title, "use `Total`, or push messages");
+        }
         if polls && self.transient {
             let title = "a transient broker cannot be polled";
             conflict("poll", title, "remove this or `transient`");
@@ -335,7 +390,9 @@ impl QueueSpec {
         }
     }
 
-    fn broker(self) -> BrokerSettings {
+    /// Returns the settings of the broker and its mirror.
+    #[must_use]
+    pub fn broker(self) -> BrokerSettings {
         BrokerSettings {
             mirror: self.mirror().map(|mirror| MirrorSettings {
                 primary: BROKER,
@@ -371,6 +428,7 @@ impl QueueSpec {
         ConsumerSettings {
             broker: BROKER,
             mirror: self.mirror(),
+            reconnects: self.heartbeat_interval.is_some(),
             receipts: self.confirm_mode == ConfirmMode::UntilDelivered,
             polling: self.poll_interval.map(|interval| PollSettings {
                 interval,

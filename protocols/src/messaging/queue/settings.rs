@@ -10,7 +10,8 @@ use super::exchange::RoutingTable;
 use super::mirror::MirrorSettings;
 use crate::messaging::Durability;
 
-/// The ordering guarantee of a queue. An ordered message is delivered only after its predecessor has left the queue.
+/// The ordering guarantee of a queue. With `ByKey` and `Total`, a message is delivered only after its predecessor has
+/// left the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum QueueOrdering {
     /// No ordering. All consumers can process messages concurrently.
@@ -19,6 +20,9 @@ pub enum QueueOrdering {
     ByKey,
     /// All messages are ordered.
     Total,
+    /// One consumer receives all messages until it fails (`x-single-active-consumer`). A requeued message follows the
+    /// messages that the consumer has prefetched.
+    SingleActive,
 }
 
 /// The behavior of a full queue when a new message arrives.
@@ -26,16 +30,16 @@ pub enum QueueOrdering {
 pub enum Overflow {
     /// The broker rejects the new message (`reject-publish`).
     Reject,
-    /// The broker drops the oldest undelivered messages (`drop-head`).
+    /// The broker drops the undelivered messages at the head of the queue (`drop-head`).
     DropOldest,
 }
 
-/// The capacity of a queue. Unacknowledged messages count toward it.
+/// The capacity of a queue. As in RabbitMQ, unacknowledged messages do not count toward it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct QueueLimit {
     /// Maximum number of messages. `None` means unlimited.
     pub messages: Option<u32>,
-    /// Maximum total size of the messages, in bytes. `None` means unlimited.
+    /// Maximum total size of the message bodies, in bytes. `None` means unlimited.
     pub bytes: Option<u64>,
 }
 

@@ -38,6 +38,8 @@ pub struct QueueStore {
     pub deliver_at: BTreeMap<u64, LocalTime>,
     /// The source queue number of each moved message, by offset.
     pub source_queues: BTreeMap<u64, u8>,
+    /// The queues that have expired or dropped each message since it last exhausted its attempts, by offset.
+    pub deaths: BTreeMap<u64, Vec<u8>>,
     /// Events of prepared transactions, with the IDs of their copies in the destination queues.
     pub prepared: BTreeMap<MessageId, (Vec<MessageId>, Publish)>,
     /// Whether this broker is a mirror that has taken over from the primary.
@@ -73,6 +75,8 @@ pub enum QueueChange {
         offset: u64,
         /// One entry per destination queue: the queue number and the message's expiry time in that queue.
         queues: Vec<(u8, Option<LocalTime>)>,
+        /// The message's new entry in [`QueueStore::deaths`].
+        deaths: Vec<u8>,
     },
     /// A message was enqueued and becomes deliverable at the given time.
     Delayed(StoredMessage, LocalTime),
@@ -162,6 +166,7 @@ impl Disk for QueueStore {
         {
             self.deliver_at.remove(offset);
             self.source_queues.remove(offset);
+            self.deaths.remove(offset);
         }
         match change {
             QueueChange::Delayed(stored, due) => {
@@ -214,13 +219,20 @@ impl Disk for QueueStore {
                     }
                 }
             }
-            QueueChange::Moved { offset, queues } => {
+            QueueChange::Moved {
+                offset,
+                queues,
+                deaths,
+            } => {
                 let Some(stored) = self.messages.remove(&offset) else {
                     return;
                 };
                 for (queue, expires_at) in queues {
                     self.source_queues
                         .insert(self.next_offset, stored.id.producer.queue);
+                    if !deaths.is_empty() {
+                        self.deaths.insert(self.next_offset, deaths.clone());
+                    }
                     let copy = StoredMessage {
                         id: stored.id.in_queue(queue),
                         expires_at,

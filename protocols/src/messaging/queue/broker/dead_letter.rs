@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
+use super::super::queue_state::Usage;
 use super::super::store::QueueChange;
 use super::{Broker, queue_index, queue_number};
 use crate::messaging::{MessageEvent, RemovalReason};
@@ -15,7 +16,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         while let Some((expires_at, offset)) = self.next_expiry()
             && expires_at <= fx.now()
         {
-            self.discard(offset, RemovalReason::Expired, fx);
+            let targets = self.discard(offset, RemovalReason::Expired, fx);
+            self.drop_excess(targets, fx);
         }
     }
 
@@ -28,18 +30,19 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         expires_at.min()
     }
 
-    /// Dead-letters a message that no consumer holds.
+    /// Dead-letters a message that no consumer holds. Returns the queues that received it.
     pub(super) fn discard(
         &mut self,
         offset: u64,
         reason: RemovalReason,
         fx: &mut impl Effects<Self>,
-    ) {
+    ) -> Vec<usize> {
         let failures = self.store.messages[&offset].failures;
-        self.dead_letter(offset, reason, failures, fx);
+        self.dead_letter(offset, reason, failures, fx)
     }
 
     /// Moves an unprocessed message to its queue's dead-letter target, or removes it if no target queue can take it.
+    /// Returns the target queues, which the caller must pass to `drop_excess`.
     ///
     /// The broker reports the outcome before the write, so a crash can duplicate the indication but cannot lose it.
     pub(super) fn dead_letter(
@@ -48,9 +51,14 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         reason: RemovalReason,
         failures: u32,
         fx: &mut impl Effects<Self>,
-    ) {
+    ) -> Vec<usize> {
         let id = self.store.messages[&offset].id;
-        let targets = self.dead_letter_queues(offset, reason);
+        let mut deaths = Vec::new();
+        if reason != RemovalReason::DeadLettered {
+            deaths.extend(self.store.deaths.get(&offset).into_iter().flatten());
+            deaths.push(id.producer.queue);
+        }
+        let targets = self.dead_letter_queues(offset, &deaths, fx);
         let queues = &self.settings.queues;
         if targets.iter().all(|queue| queues[*queue].is_terminal()) {
             fx.indicate(MessageEvent::Removed {
@@ -67,56 +75,74 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 RemovalReason::DeadLettered => QueueChange::DeadLettered(offset),
                 _ => QueueChange::Removed(offset),
             };
-            return self.remove(offset, change, fx);
+            self.remove(offset, change, fx);
+        } else {
+            self.move_to_queues(offset, &targets, deaths, fx);
         }
-        self.move_to_queues(offset, &targets, fx);
+        for queue in &targets {
+            self.deliver_from(*queue, fx);
+        }
+        targets
     }
 
-    /// Moves a message to the given queues in one atomic write.
+    /// Moves a message to the given queues in one atomic write. `deaths` is its new entry in `QueueStore::deaths`.
     pub(super) fn move_to_queues(
         &mut self,
         offset: u64,
         targets: &[usize],
+        deaths: Vec<u8>,
         fx: &mut impl Effects<Self>,
     ) {
         let queues = targets
             .iter()
             .map(|queue| (queue_number(*queue), self.expiry_time(*queue, fx)));
         let (queues, first_offset) = (queues.collect(), self.store.next_offset());
-        self.remove(offset, QueueChange::Moved { offset, queues }, fx);
+        self.remove(
+            offset,
+            QueueChange::Moved {
+                offset,
+                queues,
+                deaths,
+            },
+            fx,
+        );
         for offset in first_offset..self.store.next_offset() {
             self.add_to_queue(offset, fx);
         }
     }
 
-    /// Returns the dead-letter queues for a message, excluding those that are full.
-    fn dead_letter_queues(&self, offset: u64, reason: RemovalReason) -> Vec<usize> {
+    /// Returns the dead-letter queues for a message, excluding those that reject it.
+    ///
+    /// Like RabbitMQ, the broker breaks a cycle in which no consumer rejected the message: the message does not return to
+    /// a queue in `deaths`.
+    fn dead_letter_queues(
+        &self,
+        offset: u64,
+        deaths: &[u8],
+        fx: &mut impl Effects<Self>,
+    ) -> Vec<usize> {
         let stored = &self.store.messages[&offset];
         let source_queue = queue_index(stored.id);
         let dead_letter_target = &self.settings.queues[source_queue].dead_letter_target;
         let (Some(routes), Some(target)) = (&self.settings.routes, dead_letter_target) else {
             return vec![];
         };
-        let queues = routes.route_to(target, &stored.publish).into_iter();
-        let usage = self.usage_of(&stored.publish);
-        // A message that was dropped on overflow must not return to the same queue.
-        let is_eligible =
-            |queue: &usize| (reason, *queue) != (RemovalReason::Dropped, source_queue);
-        let queues = queues.filter(|queue| is_eligible(queue) && self.has_capacity(*queue, usage));
-        queues.collect()
+        let mut queues = Vec::new();
+        for queue in routes.route_to(target, &stored.publish) {
+            if deaths.contains(&queue_number(queue)) {
+                fx.mark("dead_letter_cycle");
+            } else if self.accepts(queue, Usage::of(&stored.publish)) {
+                queues.push(queue);
+            }
+        }
+        queues
     }
 
     /// Removes a message from its queue and writes `change`, which records the removal.
     pub(super) fn remove(&mut self, offset: u64, change: QueueChange, fx: &mut impl Effects<Self>) {
         let stored = &self.store.messages[&offset];
-        let usage = self.usage_of(&stored.publish);
         let is_unacked = self.unacked.contains_key(&offset);
-        self.queues[queue_index(stored.id)].remove(
-            offset,
-            usage.bytes,
-            &stored.publish,
-            is_unacked,
-        );
+        self.queues[queue_index(stored.id)].remove(offset, &stored.publish, is_unacked);
         let id = stored.id;
         let is_final = !matches!(change, QueueChange::Moved { .. });
         let was_received = self.received_offsets.remove(&offset);

@@ -16,43 +16,55 @@ const MAX_MISSED_HEARTBEATS: u32 = 2;
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
     pub(super) fn deliver(&mut self, fx: &mut impl Effects<Self>) {
-        for (queue, settings) in self.queues.iter_mut().zip(&self.settings.queues) {
-            // Without heartbeats, the broker probes an unresponsive consumer by sending it one message at a time.
-            let has_heartbeats =
-                self.settings.heartbeat_interval.is_some() && settings.requester.is_none();
-            let max_probes = u32::from(!has_heartbeats);
-            let is_polled = self.settings.poll_wait.is_some() && settings.requester.is_none();
-            let has_credit = |state: &ConsumerState| match (is_polled, state.is_unresponsive) {
-                (true, _) => state.poll_pending,
-                (false, true) => state.in_flight < max_probes,
-                (false, false) => state.in_flight < self.settings.prefetch.unwrap_or(u32::MAX),
+        for queue in 0..self.queues.len() {
+            self.deliver_from(queue, fx);
+        }
+    }
+
+    /// Delivers the ready messages of one queue while its consumers have credit.
+    pub(super) fn deliver_from(&mut self, queue: usize, fx: &mut impl Effects<Self>) {
+        let (queue, settings) = (&mut self.queues[queue], &self.settings.queues[queue]);
+        // Without heartbeats, the broker probes an unresponsive consumer by sending it one message at a time.
+        let has_heartbeats =
+            self.settings.heartbeat_interval.is_some() && settings.requester.is_none();
+        let max_probes = u32::from(!has_heartbeats);
+        let is_polled = self.settings.poll_wait.is_some() && settings.requester.is_none();
+        let has_credit = |state: &ConsumerState| match (is_polled, state.is_unresponsive) {
+            (true, _) => state.poll_pending,
+            (false, true) => state.in_flight < max_probes,
+            (false, false) => state.in_flight < self.settings.prefetch.unwrap_or(u32::MAX),
+        };
+        let now = fx.now();
+        let has_expired = |offset| {
+            self.store.messages[&offset]
+                .expires_at
+                .is_some_and(|at| at <= now)
+        };
+        while let Some((offset, state)) = queue.deliver(has_credit, has_expired) {
+            let stored = &self.store.messages[&offset];
+            if stored.failures > 0 {
+                fx.mark("redelivered");
+            }
+            let id = stored.id;
+            self.unacked.insert(offset, state.node);
+            let msg = match settings.requester {
+                Some(_) => Either::Left(ProducerMessage::Reply { offset, id }),
+                None => Either::Right(ConsumerMessage::Deliver(Delivery {
+                    incarnation: self.incarnation,
+                    delivery_tag: state.next_delivery_tag - 1,
+                    offset,
+                    id,
+                    attempt: stored.failures + 1,
+                    publish: stored.publish.clone(),
+                })),
             };
-            while let Some((offset, state)) = queue.deliver(has_credit) {
-                let stored = &self.store.messages[&offset];
-                if stored.failures > 0 {
-                    fx.mark("redelivered");
-                }
-                let id = stored.id;
-                self.unacked.insert(offset, state.node);
-                let msg = match settings.requester {
-                    Some(_) => Either::Left(ProducerMessage::Reply { offset, id }),
-                    None => Either::Right(ConsumerMessage::Deliver(Delivery {
-                        incarnation: self.incarnation,
-                        delivery_tag: state.next_delivery_tag - 1,
-                        offset,
-                        id,
-                        attempt: stored.failures + 1,
-                        publish: stored.publish.clone(),
-                    })),
-                };
-                fx.send(state.node, msg);
-                let visibility = settings
-                    .visibility_timeout
-                    .unwrap_or(self.settings.visibility_timeout);
-                fx.arm(BrokerTimer::VisibilityTimeout(offset), visibility);
-                if core::mem::take(&mut state.poll_pending) {
-                    fx.disarm(BrokerTimer::PollTimeout(state.node));
-                }
+            fx.send(state.node, msg);
+            let visibility = settings
+                .visibility_timeout
+                .unwrap_or(self.settings.visibility_timeout);
+            fx.arm(BrokerTimer::VisibilityTimeout(offset), visibility);
+            if core::mem::take(&mut state.poll_pending) {
+                fx.disarm(BrokerTimer::PollTimeout(state.node));
             }
         }
     }
@@ -88,7 +100,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if self.store.messages.contains_key(&offset) {
             match self.reply_queue(offset) {
                 None => self.remove(offset, QueueChange::Removed(offset), fx),
-                Some(queue) => self.move_to_queues(offset, &[queue], fx),
+                Some(queue) => self.move_to_queues(offset, &[queue], Vec::new(), fx),
             }
         }
         if is_holder {
@@ -109,7 +121,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     pub(super) fn on_nack(&mut self, from: NodeId, offset: u64, fx: &mut impl Effects<Self>) {
         if self.release(from, offset) {
             fx.disarm(BrokerTimer::VisibilityTimeout(offset));
-            self.on_failure(offset, fx);
+            self.on_failure(&[offset], fx);
         }
     }
 
@@ -128,22 +140,27 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             return;
         };
         self.release(holder, offset);
-        if let Some(state) = self.consumer(holder) {
-            state.is_unresponsive = true;
-        }
-        self.on_failure(offset, fx);
+        self.set_unresponsive(holder, true);
+        self.on_failure(&[offset], fx);
     }
 
-    /// Requeues all unacknowledged messages of a consumer. Each counts as a failed attempt.
+    fn set_unresponsive(&mut self, consumer: NodeId, is_unresponsive: bool) {
+        for queue in &mut self.queues {
+            queue.set_unresponsive(consumer, is_unresponsive);
+        }
+    }
+
+    /// Marks a consumer as unresponsive and requeues its unacknowledged messages. Each counts as a failed attempt.
     fn requeue_unacked(&mut self, consumer: NodeId, fx: &mut impl Effects<Self>) {
         let unacked_offsets = self.unacked.iter();
         let unacked_offsets = unacked_offsets.filter(|(_, holder)| **holder == consumer);
         let unacked_offsets: Vec<u64> = unacked_offsets.map(|(offset, _)| *offset).collect();
-        for offset in unacked_offsets {
-            fx.disarm(BrokerTimer::VisibilityTimeout(offset));
-            self.release(consumer, offset);
-            self.on_failure(offset, fx);
+        for offset in &unacked_offsets {
+            fx.disarm(BrokerTimer::VisibilityTimeout(*offset));
+            self.release(consumer, *offset);
         }
+        self.set_unresponsive(consumer, true);
+        self.on_failure(&unacked_offsets, fx);
     }
 
     /// Records a delivery receipt. With `ConfirmMode::UntilDelivered`, the receipt can trigger the publisher confirm.
@@ -156,7 +173,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Handles a heartbeat response. A consumer that has restarted has lost its messages, so the broker requeues them.
+    /// Handles a heartbeat response or a reconnect. A consumer that has restarted has lost its messages. Its old connection
+    /// closed before the new one opened, so the broker first offers those messages to the other consumers.
     pub(super) fn on_heartbeat_ack(
         &mut self,
         from: NodeId,
@@ -171,6 +189,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if state.incarnation < incarnation {
             state.incarnation = incarnation;
             self.requeue_unacked(from, fx);
+            self.dispatch(fx);
+            self.set_unresponsive(from, false);
         }
     }
 
@@ -192,27 +212,39 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         for node in unresponsive {
             fx.mark("heartbeat_missed");
             self.requeue_unacked(node, fx);
-            if let Some(state) = self.consumer(node) {
-                state.is_unresponsive = true;
-            }
         }
     }
 
-    /// Handles a failed delivery attempt. Requeues the message at its original position, or dead-letters it after the
+    /// Handles failed delivery attempts. Requeues each message at its original position, or dead-letters it after the
     /// maximum number of attempts. A message that another consumer has already acknowledged is not requeued.
-    pub(super) fn on_failure(&mut self, offset: u64, fx: &mut impl Effects<Self>) {
-        if let Some(stored) = self.store.messages.get(&offset) {
-            let failures = stored.failures + 1;
-            let queue_attempts = self.settings.queues[queue_index(stored.id)].max_attempts;
-            let max_attempts = queue_attempts.or(self.settings.max_attempts);
-            if max_attempts.is_some_and(|max| failures >= max) {
-                self.dead_letter(offset, RemovalReason::DeadLettered, failures, fx);
-            } else {
-                let queue = &mut self.queues[queue_index(stored.id)];
-                queue.requeue(offset, &stored.publish);
-                self.write(QueueChange::Failed(offset), fx);
+    ///
+    /// As in RabbitMQ, a requeued message can overflow its queue before it is redelivered. A dead letter reaches its target
+    /// only after the source queue has used the consumer's free prefetch slot.
+    pub(super) fn on_failure(&mut self, offsets: &[u64], fx: &mut impl Effects<Self>) {
+        let mut grown_queues = Vec::new();
+        for &offset in offsets {
+            if let Some(stored) = self.store.messages.get(&offset) {
+                let (queue, failures) = (queue_index(stored.id), stored.failures + 1);
+                let settings = &self.settings.queues[queue];
+                let max_attempts = settings.max_attempts.or(self.settings.max_attempts);
+                if max_attempts.is_some_and(|max| failures >= max) {
+                    if settings.dead_letter_target.is_some() {
+                        self.deliver_from(queue, fx);
+                    }
+                    grown_queues.extend(self.dead_letter(
+                        offset,
+                        RemovalReason::DeadLettered,
+                        failures,
+                        fx,
+                    ));
+                } else {
+                    self.queues[queue].requeue(offset, &stored.publish);
+                    self.write(QueueChange::Failed(offset), fx);
+                    grown_queues.push(queue);
+                }
             }
+            self.unacked.remove(&offset);
         }
-        self.unacked.remove(&offset);
+        self.drop_excess(grown_queues, fx);
     }
 }

@@ -72,13 +72,14 @@ pub enum BrokerTimer {
 /// * `visibility_timeout`: a visibility timeout elapsed.
 /// * `heartbeat_missed`: a consumer stopped responding to heartbeats.
 /// * `unroutable`: no queue is bound for a message.
+/// * `dead_letter_cycle`: a dead letter was discarded instead of returning to a queue that had expired or dropped it.
 /// * `publish_forbidden`: a producer lacks permission to publish to the destination.
 /// * `message_too_large`: a message exceeds the size limit.
 /// * `read_forbidden`: a consumer lacks permission to read its queue.
 /// * `failover`: the mirror took over the queues.
 /// * `broker_message_rejected`: the broker received an unexpected message.
 ///
-/// Gauges: `depth` is the total number of messages in all queues. `queue_bytes` is their total size, and is reported
+/// Gauges: `depth` is the total number of messages in all queues. `queue_bytes` is the size of their bodies, and is reported
 /// only if a queue has a byte limit.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Broker<Q> {

@@ -6,15 +6,15 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
+use super::super::queue_state::Usage;
 use super::super::store::{QueueChange, StoredMessage};
-use super::limits::Usage;
 use super::{Broker, BrokerTimer, queue_index, queue_number};
 use crate::messaging::{
-    ConfirmStatus, MessageEvent, MessageId, MessageProperties, Publish, RemovalReason, Replay,
+    ConfirmStatus, MessageEvent, MessageId, MessageProperties, Publish, Replay,
 };
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Routes and enqueues a batch. The broker accepts either the whole batch or none of it.
+    /// Routes and enqueues a message or a batch.
     pub(super) fn on_publish(
         &mut self,
         messages: Vec<(MessageId, Publish)>,
@@ -51,7 +51,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         (!copies.is_empty() || !is_mandatory).then_some(copies)
     }
 
-    /// Enqueues all copies of `messages`. Enqueues nothing if any queue lacks capacity.
+    /// Enqueues the copies of `messages`, and rejects the messages if any queue is full. As in RabbitMQ, the other queues
+    /// keep their copies of a single message. A batch of several messages is atomic.
     fn enqueue_all(
         &mut self,
         messages: &[(Vec<MessageId>, Publish)],
@@ -60,17 +61,20 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         let mut added: BTreeMap<usize, Usage> = BTreeMap::new();
         for (copies, publish) in messages {
             for copy in copies.iter().filter(|copy| !self.is_duplicate(**copy)) {
-                *added.entry(queue_index(*copy)).or_default() += self.usage_of(publish);
+                *added.entry(queue_index(*copy)).or_default() += Usage::of(publish);
             }
         }
-        let mut added = added.into_iter();
-        if !added.all(|(queue, added)| self.plan_evictions(queue, added).is_some()) {
-            return ConfirmStatus::Rejected;
+        added.retain(|queue, added| !self.accepts(*queue, *added));
+        let full_queues: Vec<usize> = added.into_keys().collect();
+        if full_queues.is_empty() || messages.len() == 1 {
+            for (copies, publish) in messages {
+                self.enqueue_copies(copies, &full_queues, publish, fx);
+            }
         }
-        for (copies, publish) in messages {
-            self.enqueue_copies(copies, publish, fx);
+        match full_queues.is_empty() {
+            true => ConfirmStatus::Accepted,
+            false => ConfirmStatus::Rejected,
         }
-        ConfirmStatus::Accepted
     }
 
     /// Returns `true` if deduplication is enabled and the broker has already accepted `copy`.
@@ -78,20 +82,23 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         self.settings.idempotent && self.store.has_accepted(copy)
     }
 
-    /// Enqueues the copies of a message, except duplicates, and evicts older messages if necessary.
+    /// Enqueues the copies of a message, except duplicates and the copies for `full_queues`. Evicts messages if necessary.
     pub(super) fn enqueue_copies(
         &mut self,
         copies: &[MessageId],
+        full_queues: &[usize],
         publish: &Publish,
         fx: &mut impl Effects<Self>,
     ) {
         let is_duplicate_copy = |copy: &MessageId| self.is_duplicate(*copy);
         let (duplicates, new_copies): (Vec<MessageId>, Vec<MessageId>) =
             copies.iter().copied().partition(is_duplicate_copy);
-        let Some(first) = new_copies.first() else {
+        let fits = |copy: &MessageId| !full_queues.contains(&queue_index(*copy));
+        let Some(first) = new_copies.iter().find(|copy| fits(copy)) else {
             return;
         };
-        // Report the routing before the write, so that a crash cannot lose the indication.
+        // Report the routing before the write, so that a crash cannot lose the indication. Include the full queues,
+        // which must receive the message if a retry is accepted.
         if first.producer.queue > 0 {
             let id = first.in_queue(0);
             let mut queues = match duplicates.is_empty() {
@@ -101,12 +108,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             queues.extend(new_copies.iter().map(|copy| copy.producer.queue));
             fx.indicate(MessageEvent::Routed { id, queues });
         }
-        for copy in new_copies {
+        for copy in new_copies.into_iter().filter(fits) {
             let queue = queue_index(copy);
-            let evictions = self.plan_evictions(queue, self.usage_of(publish));
-            for oldest in evictions.into_iter().flatten() {
-                self.discard(oldest, RemovalReason::Dropped, fx);
-            }
             let offset = self.store.next_offset();
             let stored = StoredMessage {
                 id: copy,
@@ -124,6 +127,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             };
             self.write(change, fx);
             self.add_to_queue(offset, fx);
+            self.enforce_limit(queue, fx);
         }
     }
 
@@ -152,8 +156,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             }
             for offset in self.dead_letter_offsets(queue, from) {
                 let stored = &self.store.messages[&offset];
-                if self.has_capacity(queue, self.usage_of(&stored.publish)) {
-                    self.move_to_queues(offset, &[queue], fx);
+                if self.has_capacity(queue, Usage::of(&stored.publish)) {
+                    self.move_to_queues(offset, &[queue], Vec::new(), fx);
                 }
             }
             let mut added = Usage::default();
@@ -161,7 +165,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             let replayed_offsets = replayed_offsets
                 .filter(|offset| queue_index(self.store.dead_letters[offset].id) == queue);
             let replayed_offsets = replayed_offsets.take_while(|offset| {
-                added += self.usage_of(&self.store.dead_letters[offset].publish);
+                added += Usage::of(&self.store.dead_letters[offset].publish);
                 self.has_capacity(queue, added)
             });
             let replayed_offsets = replayed_offsets.collect();
@@ -195,9 +199,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     /// Adds a stored message to its in-memory queue. The message becomes ready after its delivery delay, if it has one.
     pub(super) fn add_to_queue(&mut self, offset: u64, fx: &mut impl Effects<Self>) {
         let stored = &self.store.messages[&offset];
-        let usage = self.usage_of(&stored.publish);
         let queue = &mut self.queues[queue_index(stored.id)];
-        queue.insert(offset, usage.bytes);
+        queue.insert(offset, &stored.publish);
         match self
             .store
             .deliver_at
@@ -223,12 +226,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     /// Returns the offset of the oldest message in `queue` that no consumer holds.
     pub(super) fn oldest_undelivered(&self, queue: usize) -> Option<u64> {
-        self.undelivered(queue).next()
-    }
-
-    /// Returns the offsets of the messages in `queue` that no consumer holds, oldest first.
-    pub(super) fn undelivered(&self, queue: usize) -> impl Iterator<Item = u64> + '_ {
-        let offsets = self.queues[queue].offsets().iter().copied();
-        offsets.filter(|offset| !self.unacked.contains_key(offset))
+        let mut offsets = self.queues[queue].offsets().iter().copied();
+        offsets.find(|offset| !self.unacked.contains_key(offset))
     }
 }

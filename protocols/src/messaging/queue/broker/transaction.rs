@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
+use super::super::queue_state::Usage;
 use super::super::store::QueueChange;
 use super::{Broker, queue_index};
 use crate::coordination::atomic_commit::TransactionOutcome;
@@ -61,10 +62,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         let Some(copies) = copies else {
             return TransactionOutcome::Abort;
         };
-        let usage = self.usage_of(&event);
-        let has_capacity =
-            |copy: &MessageId| self.plan_evictions(queue_index(*copy), usage).is_some();
-        if !copies.iter().all(has_capacity) {
+        let is_accepted = |copy: &MessageId| self.accepts(queue_index(*copy), Usage::of(&event));
+        if !copies.iter().all(is_accepted) {
             return TransactionOutcome::Abort;
         }
         self.write(QueueChange::Prepared { id, copies, event }, fx);
@@ -83,7 +82,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         let prepared = self.store.prepared.remove(&id);
         if let (Some((mut copies, event)), TransactionOutcome::Commit) = (prepared, decision) {
             copies.retain(|copy| !self.store.has_accepted(*copy));
-            self.enqueue_copies(&copies, &event, fx);
+            self.enqueue_copies(&copies, &[], &event, fx);
         }
         self.write(QueueChange::TransactionEnded(id), fx);
         self.report_in_doubt(fx);

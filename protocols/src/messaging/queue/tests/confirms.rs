@@ -192,7 +192,7 @@ fn mirror_takes_over_after_three_missed_pings() {
 fn batch_is_accepted_atomically() {
     let publish_batch = |overflow| {
         let mut harness = broker(BrokerSettings {
-            limit: message_limit(4),
+            limit: message_limit(3),
             overflow,
             queues: one_queue(&[1], None),
             ..settings()

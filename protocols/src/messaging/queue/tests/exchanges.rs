@@ -189,7 +189,11 @@ fn acknowledged_request_enqueues_a_reply() {
     };
     let on_ack = harness.receive(NodeId(1), Either::Right(ack));
     let queues = vec![(3, None)];
-    let move_write = Effect::Persist(QueueChange::Moved { offset, queues });
+    let move_write = Effect::Persist(QueueChange::Moved {
+        offset,
+        queues,
+        deaths: vec![],
+    });
     assert!(on_ack.contains(&move_write));
     let (offset, id) = (1, id(0).in_queue(3));
     let msg = Either::Left(ProducerMessage::Reply { offset, id });

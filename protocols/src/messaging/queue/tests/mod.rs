@@ -13,7 +13,6 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::test_harness::TestHarness;
 use sim_core::kernel::text::Text;
-use sim_core::kernel::wire;
 
 use super::consumer::ConsumerTimer::ProcessingDone;
 use super::*;
@@ -227,7 +226,7 @@ fn replay_requeues_dead_letters_up_to_capacity() {
     let ttl = Some(SimDuration::from_secs(1));
     let mut harness = broker(BrokerSettings {
         max_attempts: Some(1),
-        limit: message_limit(3),
+        limit: message_limit(2),
         queues: one_queue(&[1], ttl),
         ..settings()
     });
@@ -289,7 +288,7 @@ fn messages_with_same_key_are_delivered_in_order() {
 #[test]
 fn full_queue_rejects_or_drops_oldest() {
     let publish_to_full_queue = |overflow| {
-        let limit = message_limit(2);
+        let limit = message_limit(1);
         let mut harness = broker(BrokerSettings {
             limit,
             overflow,
@@ -313,7 +312,7 @@ fn full_queue_rejects_or_drops_oldest() {
     );
 }
 
-/// Two 100-byte messages fill the queue. A message that exceeds the whole limit is rejected and evicts nothing.
+/// Two 100-byte messages fill the queue. A message that exceeds the whole limit evicts all messages, including itself.
 #[test]
 fn large_message_evicts_several_others() {
     let publish_of_size = |bytes| {
@@ -324,7 +323,7 @@ fn large_message_evicts_several_others() {
         };
         publish_with("", properties)
     };
-    let bytes = Some(2 * wire::size(&publish_of_size(100)) as u64);
+    let bytes = Some(200);
     let mut harness = broker(BrokerSettings {
         limit: QueueLimit {
             messages: None,
@@ -342,9 +341,9 @@ fn large_message_evicts_several_others() {
     let accepted = Some(ConfirmStatus::Accepted);
     assert_eq!(dropped(0, 100), (accepted, vec![]));
     assert_eq!(dropped(1, 100), (accepted, vec![]));
-    assert_eq!(dropped(2, 300), (Some(ConfirmStatus::Rejected), vec![]));
-    assert_eq!(dropped(3, 1), (accepted, vec![0]));
-    assert_eq!(dropped(4, 200), (accepted, vec![1, 3]));
+    assert_eq!(dropped(2, 1), (accepted, vec![0]));
+    assert_eq!(dropped(3, 200), (accepted, vec![1, 2]));
+    assert_eq!(dropped(4, 300), (accepted, vec![3, 4]));
 }
 
 #[test]
@@ -420,6 +419,7 @@ fn consumer_settings(ack_mode: AckMode, inbox: bool) -> ConsumerSettings {
         broker: NodeId(0),
         mirror: None,
         receipts: false,
+        reconnects: false,
         ack_mode,
         prefetch: Some(1),
         processing_time: Some(work.expect("the processing time distribution should be valid")),
@@ -568,6 +568,17 @@ fn inbox_deduplicates_after_restart() {
         harness.indication(deliver(0, 1, 7)).effects(),
         [ack_effect(7)]
     );
+}
+
+#[test]
+fn restarted_consumer_reconnects() {
+    let consumer = TestConsumer::new(ConsumerSettings {
+        reconnects: true,
+        ..consumer_settings(AckMode::AfterProcessing, false)
+    });
+    assert_eq!(booted(consumer.clone()).effects(), []);
+    let reconnect = send(NodeId(0), Either::Right(ConsumerMessage::HeartbeatAck(1)));
+    assert_eq!(restarted(consumer, Inbox::default()).effects(), [reconnect]);
 }
 
 /// Delivers a version 2 message and then a version 1 message to a consumer that understands versions up to `release`.
