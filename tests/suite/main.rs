@@ -1,5 +1,6 @@
 //! Stormglass integration tests, with one module per topic.
 
+mod brokers;
 mod byzantine;
 mod byzantine_broadcast;
 mod cases;
