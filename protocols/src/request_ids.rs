@@ -70,6 +70,7 @@ impl<C: Payload> Protocol for RequestIds<C> {
                     LogRequest::Read(read_id) => LogRequest::Read(read_id),
                     LogRequest::Add(node) => LogRequest::Add(node),
                     LogRequest::Remove(node) => LogRequest::Remove(node),
+                    LogRequest::TransferLeadership(node) => LogRequest::TransferLeadership(node),
                 };
                 fx.request(request);
             }

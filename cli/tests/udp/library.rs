@@ -248,6 +248,8 @@ const ONLY_SIMULATED: &[&str] = &[
     "roads",
     // These assert latencies that depend on the speed of the host's disk and processor.
     "full-queue",
+    "leadership-transfer",
+    "learner",
     "random-graph-connectivity",
     // These expect the outcome of one exact schedule.
     "acceptor-amnesia",

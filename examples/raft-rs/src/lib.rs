@@ -82,6 +82,9 @@ impl StateMachine for Node {
             }
             return;
         }
+        if let LogRequest::TransferLeadership(target) = request {
+            return self.raw.transfer_leader(raft_id(target));
+        }
         if self.pending.is_empty() {
             cx.set_timer(SimDuration::from_millis(400), Timer::Retry);
         }

@@ -37,6 +37,7 @@ static OPERATIONS: Vocabulary = Vocabulary {
         Word::named("Compact", "Compact the log into a snapshot"),
         Word::named("Add", "Add a node to the membership"),
         Word::named("Remove", "Remove a node from the membership"),
+        Word::named("TransferLeadership", "Make a node the leader"),
         Word::named("Acquire", "Request the lease"),
         Word::named("Release", "Release the lease before it expires"),
         Word::named("Enter", "Request entry to the critical section"),

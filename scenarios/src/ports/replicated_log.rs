@@ -9,7 +9,8 @@ use crate::format::{Fields, Variation, node, text};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
 impl PortSpec for ReplicatedLog<Text> {
-    const OPERATIONS: &'static [&'static str] = &["Append", "Compact", "Add", "Remove"];
+    const OPERATIONS: &'static [&'static str] =
+        &["Append", "Compact", "Add", "Remove", "TransferLeadership"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[SAMPLE_COMMANDS];
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["log_agreement", "single_leader"];
 
@@ -33,6 +34,11 @@ impl PortSpec for ReplicatedLog<Text> {
                 "node",
                 node(),
                 "Node to remove",
+            ))),
+            "TransferLeadership" => Some(LogRequest::TransferLeadership(operation.field(
+                "node",
+                node(),
+                "Node that becomes the leader",
             ))),
             _ => None,
         }

@@ -104,6 +104,7 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
 /// The Raft settings that scenarios use by default.
 const RAFT: Settings = Settings {
     members: None,
+    learners: false,
     election_timeout_min: SimDuration::from_millis(150),
     election_timeout_max: SimDuration::from_millis(300),
     heartbeat_interval: SimDuration::from_millis(50),

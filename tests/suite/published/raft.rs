@@ -24,6 +24,7 @@ const fn ms(ms: u64) -> SimDuration {
 const fn basic_settings(min: SimDuration, max: SimDuration) -> Settings {
     Settings {
         members: None,
+        learners: false,
         election_timeout_min: min,
         election_timeout_max: max,
         heartbeat_interval: SimDuration::from_nanos(min.as_nanos() / 2),

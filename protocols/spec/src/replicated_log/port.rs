@@ -1,4 +1,4 @@
-//! The replicated log port: appends, compaction, linearizable reads and membership changes.
+//! The replicated log port: appends, compaction, linearizable reads, membership changes and leadership transfer.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -35,6 +35,10 @@ pub enum LogRequest<C> {
     /// Removes the given process from the cluster.
     #[display("Remove {_0}")]
     Remove(NodeId),
+    /// Asks the leader to transfer its leadership to the given process. The request is not retried. If it succeeds,
+    /// [`LogIndication::Leader`] reports the new leader.
+    #[display("TransferLeadership {_0}")]
+    TransferLeadership(NodeId),
 }
 
 /// An indication from a replicated log of commands `C`.

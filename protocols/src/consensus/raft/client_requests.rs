@@ -14,6 +14,13 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         request: ClientRequest<C>,
         fx: &mut impl Effects<Self>,
     ) {
+        // A learner that never starts would keep its `Add` pending forever, and the retries would undo the removal.
+        if self.settings.learners
+            && let ClientRequest::Remove(node) = request
+        {
+            self.pending_requests
+                .retain(|pending| *pending != ClientRequest::Add(node));
+        }
         if self.pending_requests.is_empty() {
             fx.arm(Timer::Submit, self.settings.election_timeout_max);
         }
@@ -49,7 +56,12 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             .retain(|request| !is_same_command(request));
     }
 
-    fn forward_to_leader(&mut self, request: ClientRequest<C>, fx: &mut impl Effects<Self>) {
+    /// Sends a request to the leader once, or executes it if this server is the leader.
+    pub(super) fn forward_to_leader(
+        &mut self,
+        request: ClientRequest<C>,
+        fx: &mut impl Effects<Self>,
+    ) {
         let is_candidate = matches!(
             self.role,
             Role::Candidate {
@@ -65,12 +77,23 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     }
 
     fn propose(&mut self, request: ClientRequest<C>, fx: &mut impl Effects<Self>) {
+        // New entries would keep the target of a transfer from catching up. The requester retries (thesis §3.10).
+        if self.is_transferring() {
+            return;
+        }
+        let (me, members) = (fx.me(), self.persistent.log.members());
         match request {
             ClientRequest::Command(command) => {
                 self.append_entry(EntryPayload::Command(command), fx)
             }
+            ClientRequest::Add(node)
+                if self.settings.learners && node != me && !members.contains(&node) =>
+            {
+                self.add_learner(node, fx)
+            }
             ClientRequest::Add(node) => self.change_membership(node, true, fx),
             ClientRequest::Remove(node) => self.change_membership(node, false, fx),
+            ClientRequest::TransferLeadership(node) => self.start_transfer(node, fx),
         }
     }
 

@@ -15,6 +15,15 @@ use super::persistent_state::DiskWrite;
 use super::progress::FollowerProgress;
 use super::state::{LeaderState, PendingReads, Raft, Role};
 
+/// The reason why a candidate started an election.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ElectionCause {
+    /// Its election timeout elapsed.
+    Timeout,
+    /// It received `TimeoutNow` from the leader.
+    Transfer,
+}
+
 /// Starting and winning elections.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Restarts the election timer. The timeout is randomized each time, which makes split votes rare.
@@ -41,7 +50,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         // Figure 2, rules for candidates, rule 4: if the election timeout elapses, start a new election.
         // With `PreVote`, the server must first win a pre-vote in both cases.
         if !self.settings.pre_vote && self.may_campaign(me) {
-            return self.become_candidate(fx);
+            return self.become_candidate(ElectionCause::Timeout, fx);
         }
         self.reset_election_timer(fx);
         if !self.may_campaign(me) {
@@ -66,7 +75,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     ///
     /// A removed server must still campaign until it knows that its removal is committed, because it may be the only
     /// server with that configuration entry. Its own vote does not count (thesis §4.2.2).
-    fn may_campaign(&self, me: NodeId) -> bool {
+    pub(super) fn may_campaign(&self, me: NodeId) -> bool {
         let log = &self.persistent.log;
         let config_index = log.last_config_index();
         log.members().contains(&me)
@@ -77,13 +86,17 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     ///
     /// Figure 2, rules for candidates, rule 1: on conversion to candidate, increment `current_term`, vote for self,
     /// reset the election timer, and send `RequestVote` to all other servers.
-    fn become_candidate(&mut self, fx: &mut impl Effects<Self>) {
+    pub(super) fn become_candidate(&mut self, cause: ElectionCause, fx: &mut impl Effects<Self>) {
         fx.mark("election");
         let (me, term) = (fx.me(), self.persistent.current_term + 1);
         let last_log = self.persistent.log.last();
+        let request = match cause {
+            ElectionCause::Timeout => Message::RequestVote { term, last_log },
+            ElectionCause::Transfer => Message::RequestTransferVote { term, last_log },
+        };
         // Send first, so that the candidate and the voters write to disk in parallel. The candidate handles no
         // response until its own write completes.
-        self.send_to_peers(&Message::RequestVote { term, last_log }, fx);
+        self.send_to_peers(&request, fx);
         self.set_term_and_vote(term, Some(me), fx);
         self.reset_election_timer(fx);
         self.role = Role::Candidate {
@@ -106,7 +119,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let votes = votes.iter().filter(|vote| members.contains(vote)).count();
         match (2 * votes > members.len(), started_election) {
             (false, _) => (),
-            (true, false) => self.become_candidate(fx),
+            (true, false) => self.become_candidate(ElectionCause::Timeout, fx),
             // Figure 2, rules for candidates, rule 2: if votes are received from a majority, become leader.
             (true, true) => self.become_leader(fx),
         }
@@ -126,6 +139,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             peers,
             round: 0,
             reads: PendingReads::default(),
+            learners: BTreeMap::new(),
+            transfer_target: None,
         });
         fx.disarm(Timer::Election);
         if self.settings.check_quorum {
@@ -145,11 +160,11 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let Role::Leader(leader_state) = &mut self.role else {
             return;
         };
-        let active = leader_state.peers.values_mut();
-        let active =
-            active.filter_map(|peer| core::mem::take(&mut peer.recently_active).then_some(()));
         let members = self.persistent.log.members();
-        // A leader that is removing itself is not part of the quorum.
+        // Neither a learner nor a leader that is removing itself is part of the quorum.
+        let active = leader_state.peers.iter_mut().filter_map(|(node, peer)| {
+            (members.contains(node) && core::mem::take(&mut peer.recently_active)).then_some(())
+        });
         if 2 * (active.count() + usize::from(members.contains(&fx.me()))) > members.len() {
             return fx.arm(Timer::Election, self.settings.election_timeout_min);
         }
@@ -208,11 +223,13 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         from: NodeId,
         term: u64,
         last_log: LogPosition,
+        cause: ElectionCause,
         fx: &mut impl Effects<Self>,
     ) {
         let is_new_term = term > self.persistent.current_term;
         // Ignore disruptive candidates while the current leader is active (thesis §4.2.3).
-        if is_new_term && self.settings.check_quorum && self.has_active_leader(fx) {
+        let is_disruptive = is_new_term && cause == ElectionCause::Timeout;
+        if is_disruptive && self.settings.check_quorum && self.has_active_leader(fx) {
             return;
         }
         let vote = if is_new_term {

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use sim_core::kernel::invariant::Invariant;
 use sim_core::kernel::prelude::*;
 
+use super::election::ElectionCause;
 use super::invariants::invariants;
 use super::message::{ClientRequest, Message, Timer};
 use super::persistent_state::{DiskWrite, PersistentState};
@@ -28,11 +29,15 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Protocol for Raft<C, Q> {
                 LogRequest::Remove(node) => self.on_client_request(ClientRequest::Remove(node), fx),
                 LogRequest::Compact { last_index, state } => self.compact(last_index, state, fx),
                 LogRequest::Read(read_id) => self.on_read(read_id, fx),
+                LogRequest::TransferLeadership(node) => {
+                    self.forward_to_leader(ClientRequest::TransferLeadership(node), fx)
+                }
             },
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
             Event::Timer(Timer::Election) => self.on_election_timeout(fx),
             Event::Timer(Timer::Heartbeat) => self.broadcast_heartbeat(fx),
             Event::Timer(Timer::Submit) => self.resubmit_pending(fx),
+            Event::Timer(Timer::Transfer) => self.abort_transfer(fx),
         }
     }
 
@@ -70,8 +75,12 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
                 self.on_pre_vote_response(from, term, vote_granted, fx)
             }
             Message::RequestVote { term, last_log } => {
-                self.on_request_vote(from, term, last_log, fx)
+                self.on_request_vote(from, term, last_log, ElectionCause::Timeout, fx)
             }
+            Message::RequestTransferVote { term, last_log } => {
+                self.on_request_vote(from, term, last_log, ElectionCause::Transfer, fx)
+            }
+            Message::TimeoutNow { term } => self.on_timeout_now(term, fx),
             Message::RequestVoteResponse { term, vote_granted } => {
                 self.on_request_vote_response(from, term, vote_granted, fx)
             }

@@ -21,17 +21,18 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         is_addition: bool,
         fx: &mut impl Effects<Self>,
     ) {
-        let Role::Leader(leader) = &self.role else {
+        let may_change = self.may_change_membership();
+        let Role::Leader(leader) = &mut self.role else {
             return;
         };
+        // An addition promotes a learner, and a removal cancels its catch-up.
+        leader.learners.remove(&node);
         let mut members = self.persistent.log.members().to_vec();
         let is_redundant = members.contains(&node) == is_addition;
         if is_redundant && self.persistent.log.last_config_index() > self.commit_index {
             return;
         }
-        let is_ready = self.commit_index >= leader.first_index_of_term
-            || self.settings.has_bug(Bug::ChangesMembersTooSoon);
-        if !is_ready || self.persistent.log.last_config_index() > self.commit_index {
+        if !may_change {
             return fx.mark("change_postponed");
         }
         match is_addition {
@@ -49,17 +50,29 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
     }
 
-    /// Updates the leader's set of followers to match the latest configuration. A configuration takes effect as soon as
-    /// it is in the log.
+    /// Returns whether this server is a leader that has committed both its latest configuration and an entry from its
+    /// current term.
+    pub(super) fn may_change_membership(&self) -> bool {
+        let Role::Leader(leader) = &self.role else {
+            return false;
+        };
+        let is_ready = self.commit_index >= leader.first_index_of_term
+            || self.settings.has_bug(Bug::ChangesMembersTooSoon);
+        is_ready && self.persistent.log.last_config_index() <= self.commit_index
+    }
+
+    /// Updates the leader's set of followers to match its learners and the latest configuration. A configuration takes
+    /// effect as soon as it is in the log.
     pub(super) fn update_peers(&mut self, fx: &mut impl Effects<Self>) {
         let (me, log) = (fx.me(), &self.persistent.log);
         if let Role::Leader(leader) = &mut self.role {
             let members = log.members();
-            let peers = &mut leader.peers;
-            peers.retain(|peer, _| members.contains(peer));
-            for member in members.iter().filter(|member| **member != me) {
+            let (peers, learners) = (&mut leader.peers, &leader.learners);
+            peers.retain(|peer, _| members.contains(peer) || learners.contains_key(peer));
+            let voters = members.iter().filter(|member| **member != me);
+            for peer in voters.chain(learners.keys()) {
                 let new_progress = || FollowerProgress::new(log.last().index);
-                peers.entry(*member).or_insert_with(new_progress);
+                peers.entry(*peer).or_insert_with(new_progress);
             }
         }
     }
@@ -72,7 +85,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         fx: &mut impl Effects<Self>,
     ) {
         self.pending_requests.retain(|request| match request {
-            ClientRequest::Command(_) => true,
+            ClientRequest::Command(_) | ClientRequest::TransferLeadership(_) => true,
             ClientRequest::Add(node) => !members.contains(node),
             ClientRequest::Remove(node) => members.contains(node),
         });

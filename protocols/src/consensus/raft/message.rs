@@ -92,6 +92,19 @@ pub enum Message<C> {
         /// The leader's current heartbeat round.
         round: u64,
     },
+    /// Asks the target of a leadership transfer to start an election immediately (thesis §3.10).
+    TimeoutNow {
+        /// The leader's term.
+        term: u64,
+    },
+    /// A `RequestVote` from the target of a leadership transfer. Voters handle it even if they have an active leader
+    /// (the "special flag" of thesis §4.2.3).
+    RequestTransferVote {
+        /// The candidate's term.
+        term: u64,
+        /// The candidate's last log entry: `last_log_index` and `last_log_term`.
+        last_log: LogPosition,
+    },
 }
 
 /// Upper bound for terms, indexes and other counters in a valid message. No real run reaches it.
@@ -105,12 +118,14 @@ impl<C> Message<C> {
         let are_known_nodes = |members: &[NodeId]| members.iter().all(|member| member.0 < nodes);
         let in_range = |numbers: &[u64]| numbers.iter().all(|number| *number <= MAX_COUNTER);
         match self {
-            Message::PreVote { term, last_log } | Message::RequestVote { term, last_log } => {
+            Message::PreVote { term, last_log }
+            | Message::RequestVote { term, last_log }
+            | Message::RequestTransferVote { term, last_log } => {
                 in_range(&[*term, last_log.term, last_log.index])
             }
-            Message::PreVoteResponse { term, .. } | Message::RequestVoteResponse { term, .. } => {
-                in_range(&[*term])
-            }
+            Message::PreVoteResponse { term, .. }
+            | Message::RequestVoteResponse { term, .. }
+            | Message::TimeoutNow { term } => in_range(&[*term]),
             Message::AppendEntries {
                 term,
                 prev_log,
@@ -168,9 +183,11 @@ impl<C> Message<C> {
                     reject_hint,
                 } => in_range(&[*term, *round, *rejected_index, *reject_hint]),
             },
-            Message::Submit(ClientRequest::Add(node) | ClientRequest::Remove(node)) => {
-                are_known_nodes(&[*node])
-            }
+            Message::Submit(
+                ClientRequest::Add(node)
+                | ClientRequest::Remove(node)
+                | ClientRequest::TransferLeadership(node),
+            ) => are_known_nodes(&[*node]),
             Message::Submit(ClientRequest::Command(_)) => true,
         }
     }
@@ -193,7 +210,7 @@ pub enum AppendResult {
     ChunkReceived(u64),
 }
 
-/// A request for the leader to append an entry.
+/// A request that only the leader can execute.
 #[payload]
 pub enum ClientRequest<C> {
     /// Appends a command.
@@ -204,6 +221,9 @@ pub enum ClientRequest<C> {
     /// Removes a server from the configuration (`RemoveServer` in the thesis).
     #[display("remove {_0}")]
     Remove(NodeId),
+    /// Transfers leadership to a server.
+    #[display("transfer leadership to {_0}")]
+    TransferLeadership(NodeId),
 }
 
 impl<C: fmt::Display> fmt::Display for Message<C> {
@@ -275,6 +295,10 @@ impl<C: fmt::Display> fmt::Display for Message<C> {
                 }
             },
             Message::Submit(request) => write!(f, "Submit{{{request}}}"),
+            Message::TimeoutNow { term } => write!(f, "TimeoutNow{{term {term}}}"),
+            Message::RequestTransferVote { term, last_log } => {
+                write!(f, "RequestTransferVote{{term {term}, log {last_log}}}")
+            }
         }
     }
 }
@@ -291,4 +315,7 @@ pub enum Timer {
     /// The retry timeout for client requests that are not committed yet.
     #[display("submit retry")]
     Submit,
+    /// The time limit for a leadership transfer.
+    #[display("transfer timeout")]
+    Transfer,
 }

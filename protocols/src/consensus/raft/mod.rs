@@ -37,6 +37,8 @@
 //! | `commit` | committing and applying entries | paper §5.3, §5.4.2 |
 //! | `snapshot` | log compaction | paper §7 |
 //! | `membership` | single-server membership changes | thesis §4; Ongaro 2015 |
+//! | `learners` | catching up new servers before they vote | thesis §4.2.1 |
+//! | `transfer` | leadership transfer | thesis §3.10 |
 //! | `reads` | linearizable reads with `ReadIndex` or leases | thesis §6.4 |
 //! | `client_requests` | forwarding requests to the leader | – |
 //! | `invariants` | safety properties | paper, Figure 3 |
@@ -48,6 +50,7 @@ mod commit;
 mod election;
 mod invariants;
 mod layer;
+mod learners;
 mod log;
 mod membership;
 mod message;
@@ -61,6 +64,7 @@ mod snapshot;
 mod state;
 #[cfg(test)]
 mod tests;
+mod transfer;
 
 pub use bug::Bug;
 pub use log::{EntryPayload, LogEntry, LogPosition, RaftLog, Snapshot};

@@ -10,12 +10,21 @@ use crate::request_ids::{CommandWithId, RequestIds};
 
 /// The settings of `Raft`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
-#[marks(..Settings::MARKS, membership_changed = "the leader appended a membership change")]
+#[marks(
+    ..Settings::MARKS,
+    membership_changed = "the leader appended a membership change",
+    learner_added = "the leader started to replicate its log to a non-voting learner",
+    transfer_started = "the leader stopped accepting requests to transfer its leadership",
+    transfer_aborted = "a leadership transfer timed out, and the leader resumed accepting requests",
+)]
 pub struct RaftSpec {
     /// Number of initial members, starting at node 0. Default: all nodes.
     #[setting(range = 1..=u32::MAX)]
     #[setting(map = members.filter(|count| reader.has_nodes("members", u64::from(*count))))]
     members: Option<u32>,
+    /// Whether `Add` makes a node a non-voting learner first, and a voter only after it has caught up.
+    #[setting(default = false)]
+    learners: bool,
     #[setting(flatten)]
     settings: Settings,
 }
@@ -58,9 +67,9 @@ impl ProtocolSpec for RaftSpec {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        let members = self.members;
         RequestIds::default().over(Raft::new(Settings {
-            members,
+            members: self.members,
+            learners: self.learners,
             ..self.settings
         }))
     }

@@ -52,6 +52,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             .lease_start
             .map(|start_time| start_time.after(SimDuration::from_nanos(lease)));
         let has_lease = self.settings.read_mode == ReadMode::Lease
+            && !leader.reads.is_lease_revoked
             && lease_end.is_some_and(|lease_end| now < lease_end);
         if self.settings.has_bug(Bug::SkipsReadIndex)
             || (has_lease && self.commit_index >= leader.first_index_of_term)

@@ -122,6 +122,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         // Commit last, so that no follower learns of a commit before the leader has indicated the commit locally.
         self.advance_commit_index(fx);
         self.confirm_reads(fx);
+        self.advance_catch_up(from, fx);
+        self.advance_transfer(from, fx);
     }
 
     /// Sends a follower its missing entries until the window is full.

@@ -23,6 +23,9 @@ pub struct Settings {
     /// Size of the initial configuration, which consists of the nodes with the lowest IDs. `None` means all nodes.
     #[setting(value = None)]
     pub members: Option<u32>,
+    /// Whether a new server catches up as a non-voting learner before it joins the configuration.
+    #[setting(value = false)]
+    pub learners: bool,
     /// Minimum election timeout.
     #[setting(name = "timeout", default = "150ms", positive, vary = ["200ms", "300ms"])]
     pub election_timeout_min: SimDuration,

@@ -23,6 +23,8 @@ use super::settings::Settings;
 /// * `snapshot_installed`: a follower installed a snapshot from the leader.
 /// * `membership_changed`: the leader appended a configuration change.
 /// * `change_postponed`: the leader postponed a configuration change.
+/// * `learner_added`: the leader started to catch up a new server.
+/// * `transfer_started`, `transfer_aborted`: the leader started or aborted a leadership transfer.
 /// * `raft_message_rejected`: the server dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Raft<C, Q> {
@@ -62,11 +64,23 @@ pub(super) enum Role {
 pub(super) struct LeaderState {
     /// Index of the no-op entry that the leader appended at the start of its term.
     pub(super) first_index_of_term: u64,
-    /// `next_index` and `match_index` for each follower.
+    /// `next_index` and `match_index` for each follower, including learners.
     pub(super) peers: BTreeMap<NodeId, FollowerProgress>,
     /// Sequence number of the latest heartbeat round in this term.
     pub(super) round: u64,
     pub(super) reads: PendingReads,
+    /// The current catch-up round of each learner. Learners are not in the configuration.
+    pub(super) learners: BTreeMap<NodeId, CatchUpRound>,
+    /// The target of the leadership transfer in progress, if any.
+    pub(super) transfer_target: Option<NodeId>,
+}
+
+/// One round of replication to a learner (thesis, Figure 4.5).
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct CatchUpRound {
+    /// The leader's last log index at `start_time`. The round ends when the learner has this entry.
+    pub(super) last_index: u64,
+    pub(super) start_time: LocalTime,
 }
 
 /// The reads that are waiting for leadership confirmation, and the state of the leader's lease.
@@ -78,6 +92,8 @@ pub(super) struct PendingReads {
     pub(super) unconfirmed_rounds: VecDeque<(u64, LocalTime)>,
     /// Start time of the last round that a majority acknowledged.
     pub(super) lease_start: Option<LocalTime>,
+    /// Whether the leader has sent `TimeoutNow` in this term.
+    pub(super) is_lease_revoked: bool,
 }
 
 impl<C, Q> Raft<C, Q> {

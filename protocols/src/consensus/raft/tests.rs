@@ -19,6 +19,7 @@ const MS: SimDuration = SimDuration::from_millis(1);
 
 const SETTINGS: Settings = Settings {
     members: None,
+    learners: false,
     election_timeout_min: SimDuration::from_millis(150),
     election_timeout_max: SimDuration::from_millis(150),
     heartbeat_interval: SimDuration::from_millis(50),
@@ -468,4 +469,109 @@ fn drops_invalid_messages() {
         assert_eq!(receive(&mut node, 1, msg), []);
         assert_eq!(node.marks(), ["raft_message_rejected"]);
     }
+}
+
+const fn ack(index: u64, round: u64) -> Message<char> {
+    append_entries_response(1, AppendResult::Success(index), round)
+}
+
+/// Returns the leader of voters 0 and 1 with learner 2, which has not responded yet.
+fn leader_with_learner() -> TestHarness<Server> {
+    let mut leader = leader(Settings {
+        members: Some(2),
+        learners: true,
+        ..SETTINGS
+    });
+    leader.request(LogRequest::Add(NodeId(2))).effects();
+    leader
+}
+
+/// The first round takes an entire election timeout, so a second one is needed (thesis §4.2.1).
+#[test]
+fn learner_is_promoted_after_a_short_round() {
+    let mut leader = leader_with_learner();
+    leader.request(LogRequest::Append('a'));
+    leader.advance(MS.saturating_mul(150));
+    receive(&mut leader, 2, ack(1, 1));
+    assert_eq!(leader.layer.persistent.log.members().len(), 2);
+    leader.request(LogRequest::Append('b'));
+    leader.advance(MS.saturating_mul(149));
+    receive(&mut leader, 2, ack(1, 1));
+    assert_eq!(leader.layer.persistent.log.members().len(), 2);
+    receive(&mut leader, 2, ack(2, 1));
+    assert_eq!(leader.layer.persistent.log.members().len(), 3);
+}
+
+#[test]
+fn learner_counts_toward_no_quorum() {
+    let mut leader = leader_with_learner();
+    leader.request(LogRequest::Append('a'));
+    leader.request(LogRequest::Append('b'));
+    leader.request(LogRequest::Read(5));
+    leader
+        .advance(MS.saturating_mul(150))
+        .timer(Timer::Election);
+    let effects = receive(&mut leader, 2, ack(2, 2));
+    assert!(!effects.contains(&Effect::Indicate(LogIndication::Readable(5))));
+    assert_eq!(leader.layer.commit_index, 1);
+    leader.timer(Timer::Election);
+    assert!(!leader.layer.is_leader());
+}
+
+#[test]
+fn remove_cancels_catch_up() {
+    let mut leader = leader_with_learner();
+    leader.request(LogRequest::Remove(NodeId(2)));
+    receive(&mut leader, 1, ack(2, 1));
+    leader.timer(Timer::Submit);
+    let effects = leader.timer(Timer::Heartbeat).effects();
+    assert_eq!(messages_sent_to(&effects, 2), []);
+}
+
+/// The leader appends nothing during a transfer, and sends `TimeoutNow` once the target has the entire log (thesis
+/// §3.10).
+#[test]
+fn transfer_waits_for_target_and_blocks_commands() {
+    let timeout_now = Message::TimeoutNow { term: 1 };
+    let mut leader = leader(SETTINGS);
+    leader.request(LogRequest::Append('a')).effects();
+    leader.request(LogRequest::TransferLeadership(NodeId(1)));
+    let effects = leader.request(LogRequest::Append('b')).effects();
+    assert_eq!(messages_sent_to(&effects, 1), []);
+    let effects = receive(&mut leader, 1, ack(2, 1));
+    assert_eq!(messages_sent_to(&effects, 1), [timeout_now]);
+    leader.timer(Timer::Transfer);
+    assert_eq!(leader.layer.persistent.log.entry(3), Some(&entry(1, 'b')));
+}
+
+/// A delayed `TimeoutNow` can elect the target at any time, even after the transfer is aborted.
+#[test]
+fn transfer_revokes_lease_for_the_rest_of_the_term() {
+    let readable = Effect::Indicate(LogIndication::Readable(5));
+    let mut leader = leader(Settings {
+        read_mode: ReadMode::Lease,
+        ..SETTINGS
+    });
+    leader.request(LogRequest::TransferLeadership(NodeId(1)));
+    leader.timer(Timer::Transfer).timer(Timer::Heartbeat);
+    receive(&mut leader, 2, ack(1, 2));
+    let effects = leader.request(LogRequest::Read(5)).effects();
+    assert!(!effects.contains(&readable));
+    assert!(receive(&mut leader, 2, ack(1, 3)).contains(&readable));
+}
+
+#[test]
+fn transfer_target_skips_pre_vote_only_in_the_leaders_term() {
+    let mut target = server(Settings {
+        pre_vote: true,
+        ..SETTINGS
+    });
+    receive(&mut target, 1, append_entries(2, position(0, 0), vec![], 0));
+    assert_eq!(receive(&mut target, 2, Message::TimeoutNow { term: 1 }), []);
+    let effects = receive(&mut target, 1, Message::TimeoutNow { term: 2 });
+    let request = Message::RequestTransferVote {
+        term: 3,
+        last_log: position(0, 0),
+    };
+    assert_eq!(messages_sent_to(&effects, 2), [request]);
 }
