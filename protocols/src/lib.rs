@@ -25,6 +25,7 @@ pub mod replication;
 pub mod request_ids;
 pub mod rpc;
 pub mod services;
+pub mod snapshot;
 pub mod standalone_links;
 
 /// The upper bound for counts in a scenario. Larger values are assumed to be errors.

@@ -78,6 +78,9 @@ impl ProtocolVariant {
         let (request, assertions) = match self.entry.properties()[0].number {
             "UC1" => CONSENSUS,
             "ME1" => EXCLUSION,
+            _ if self.entry.info().name == "ChandyLamport" => {
+                ("Snapshot", r#""always conservation""#)
+            }
             _ => MULTICAST,
         };
         let text = format!(

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use protocols::{
     broadcast, clock, consensus, coordination, detectors, gossip, messaging, replication, rpc,
-    services, standalone_links,
+    services, snapshot, standalone_links,
 };
 use scenarios::registry::Registry;
 
@@ -41,6 +41,7 @@ fn registry() -> Registry {
         .with::<standalone_links::AuthenticatedLink>()
         .with::<replication::LastWriterWinsSettings>()
         .with::<replication::QuorumSettings>()
+        .with::<snapshot::ChandyLamportSettings>()
         .with::<coordination::lease::Settings>()
         .with::<coordination::exclusion::CentralServerSettings>()
         .with::<coordination::exclusion::TokenRingSettings>()

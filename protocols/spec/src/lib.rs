@@ -31,5 +31,6 @@ pub mod saga;
 pub mod seen;
 pub mod services;
 pub mod signature;
+pub mod snapshot;
 #[cfg(test)]
 mod test_support;

@@ -15,6 +15,7 @@ mod replicated_log;
 mod rpc;
 mod saga;
 mod services;
+mod snapshot;
 
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::Port;

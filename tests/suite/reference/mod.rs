@@ -24,6 +24,7 @@ mod replicated_log;
 mod rpc;
 mod saga;
 mod services;
+mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -126,6 +127,7 @@ const REFERENCES: &[Reference] = &[
     reference::<Detector<Accurate>>("detector", "strong_completeness", detector::check),
     reference::<Exclusion>("exclusion", "request_order", exclusion::check),
     reference::<Lease>("lease", "eventual_grant", exclusion::check_lease),
+    reference::<spec::snapshot::Snapshot>("snapshot", "consistent_cut", snapshot::check),
     reference::<Register<Text>>("register", "regularity", register::check),
     reference::<ReplicatedLog<Text>>("log", "log_agreement", replicated_log::check),
     reference::<rpc::Port>("rpc", "honest_outcome", rpc::check)

@@ -1,0 +1,9 @@
+//! Consistent global snapshots of a running computation.
+//!
+//! The computation is a bank with one account per process. Transfers conserve money, so a consistent snapshot of the
+//! accounts and the channels always has the same total.
+
+mod port;
+pub mod property;
+
+pub use port::{INITIAL_BALANCE, Snapshot, SnapshotIndication, SnapshotRequest};
