@@ -81,6 +81,9 @@ impl ProtocolVariant {
             _ if self.entry.info().name == "ChandyLamport" => {
                 ("Snapshot", r#""always conservation""#)
             }
+            _ if self.entry.info().name == "Crdt" => {
+                ("Increment(1)", r#""eventually convergence within 4s""#)
+            }
             _ => MULTICAST,
         };
         let text = format!(

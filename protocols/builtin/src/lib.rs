@@ -41,6 +41,7 @@ fn registry() -> Registry {
         .with::<standalone_links::AuthenticatedLink>()
         .with::<replication::LastWriterWinsSettings>()
         .with::<replication::QuorumSettings>()
+        .with::<replication::crdt::CrdtSettings>()
         .with::<snapshot::ChandyLamportSettings>()
         .with::<coordination::lease::Settings>()
         .with::<coordination::exclusion::CentralServerSettings>()

@@ -16,6 +16,7 @@ pub mod atomic_commit;
 pub mod byzantine;
 pub mod clock;
 pub mod consensus;
+pub mod crdt;
 pub mod detector;
 pub mod exclusion;
 pub mod lease;

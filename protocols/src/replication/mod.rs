@@ -1,5 +1,6 @@
-//! Replicated registers: a single value that every process can read and write, implemented without consensus.
+//! Replication without consensus: registers that every process can read and write, and CRDTs.
 
+pub mod crdt;
 mod last_writer_wins;
 mod quorum;
 mod timestamp;

@@ -3,6 +3,7 @@
 mod atomic_commit;
 mod clocked;
 mod consensus;
+mod crdt;
 mod detector;
 mod exclusion;
 mod lease;

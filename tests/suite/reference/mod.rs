@@ -10,6 +10,7 @@
 
 mod clock;
 mod consensus;
+mod crdt;
 mod detector;
 mod exclusion;
 mod history;
@@ -128,6 +129,8 @@ const REFERENCES: &[Reference] = &[
     reference::<Exclusion>("exclusion", "request_order", exclusion::check),
     reference::<Lease>("lease", "eventual_grant", exclusion::check_lease),
     reference::<spec::snapshot::Snapshot>("snapshot", "consistent_cut", snapshot::check),
+    reference::<spec::crdt::Crdt>("crdt", "add_wins", crdt::check)
+        .with_precondition(crdt::is_well_formed),
     reference::<Register<Text>>("register", "regularity", register::check),
     reference::<ReplicatedLog<Text>>("log", "log_agreement", replicated_log::check),
     reference::<rpc::Port>("rpc", "honest_outcome", rpc::check)
