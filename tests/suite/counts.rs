@@ -84,6 +84,9 @@ impl ProtocolVariant {
             _ if self.entry.info().name == "Crdt" => {
                 ("Increment(1)", r#""eventually convergence within 4s""#)
             }
+            _ if self.entry.info().name == "Cristian" => {
+                ("Synchronize", r#""always bounded_error""#)
+            }
             _ => MULTICAST,
         };
         let text = format!(

@@ -240,6 +240,7 @@ const ONLY_SIMULATED: &[&str] = &[
     "million",
     // These assert bounds without slack, but a real timer always fires slightly late.
     "chain",
+    "clock-synchronization",
     "deadline",
     "failure-models",
     "latency",

@@ -43,6 +43,7 @@ fn registry() -> Registry {
         .with::<replication::QuorumSettings>()
         .with::<replication::crdt::CrdtSettings>()
         .with::<snapshot::ChandyLamportSettings>()
+        .with::<clock::CristianSettings>()
         .with::<coordination::lease::Settings>()
         .with::<coordination::exclusion::CentralServerSettings>()
         .with::<coordination::exclusion::TokenRingSettings>()

@@ -15,6 +15,7 @@ extern crate alloc;
 pub mod atomic_commit;
 pub mod byzantine;
 pub mod clock;
+pub mod clock_sync;
 pub mod consensus;
 pub mod crdt;
 pub mod detector;

@@ -1,6 +1,8 @@
-//! Logical clocks, and a layer that timestamps broadcasts and deliveries.
+//! Logical clocks, a layer that timestamps broadcasts and deliveries, and physical clock synchronization.
 
+mod cristian;
 mod timestamping;
 
+pub use cristian::CristianSettings;
 pub use spec::clock::*;
 pub use timestamping::{ClockedSettings, Timestamping};

@@ -1,6 +1,7 @@
 //! Scenario bindings for the built-in ports: their operations, properties and metrics.
 
 mod atomic_commit;
+mod clock_sync;
 mod clocked;
 mod consensus;
 mod crdt;

@@ -9,6 +9,7 @@
 //! is reported as a minimized history, in which `-` and `+` mark the mutation.
 
 mod clock;
+mod clock_sync;
 mod consensus;
 mod crdt;
 mod detector;
@@ -131,6 +132,7 @@ const REFERENCES: &[Reference] = &[
     reference::<spec::snapshot::Snapshot>("snapshot", "consistent_cut", snapshot::check),
     reference::<spec::crdt::Crdt>("crdt", "add_wins", crdt::check)
         .with_precondition(crdt::is_well_formed),
+    reference::<spec::clock_sync::ClockSync>("clock sync", "bounded_error", clock_sync::check),
     reference::<Register<Text>>("register", "regularity", register::check),
     reference::<ReplicatedLog<Text>>("log", "log_agreement", replicated_log::check),
     reference::<rpc::Port>("rpc", "honest_outcome", rpc::check)
