@@ -20,6 +20,7 @@ pub mod consensus;
 pub mod coordination;
 pub mod detectors;
 pub mod gossip;
+pub mod group;
 pub mod messaging;
 pub mod replication;
 pub mod request_ids;

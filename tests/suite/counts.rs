@@ -340,6 +340,47 @@ fn messaging_cost_matches_formula() {
     }
 }
 
+/// Elections cost as many messages as in Coulouris et al. 2011, §15.3, and a coordinator adds two to each send.
+#[test]
+fn group_cost_matches_formula() {
+    for n in 3..=8 {
+        let elect = |nodes| format!("(at: \"1ms\", node: {nodes}, do: Elect)");
+        let send =
+            |mode| format!("(at: \"9s\", node: 0, do: {mode}(payload: \"a\", group: \"g\"))");
+        let bully_then = |mode| format!("{}, {}", elect("0"), send(mode));
+        let crash = format!("Crash(node: {}, at: \"0ms\")", n - 1);
+        let (bully, worst_ring) = (
+            "election: Bully",
+            "election: ChangRoberts(order: Descending)",
+        );
+        let costs = [
+            ("", send("Multicast"), "", 2),
+            ("", send("Anycast"), "", 1),
+            (bully, elect("0"), "", n * n - 1),
+            (bully, elect("0"), &crash, n * n - n - 1),
+            // The coordinator is a member only if n is 3.
+            (
+                bully,
+                bully_then("Multicast"),
+                "",
+                n * n - 1 + 4 - u64::from(n == 3),
+            ),
+            (bully, bully_then("Anycast"), "", n * n - 1 + 3),
+            ("election: ChangRoberts", elect("All"), "", 3 * n - 1),
+            (worst_ring, elect("All"), "", n * (n + 1) / 2 + n),
+        ];
+        for (election, workload, fault, cost) in costs {
+            let fields = format!(
+                "protocol: ProcessGroup(timeout: \"1s\", groups: {{\"g\": [1, 2]}}, {election}), \
+                 links: Assumed(Fifo), workload: [{workload}], faults: [{fault}]"
+            );
+            for (seed, counters) in counters_per_seed(n, 6, &fields) {
+                assert_eq!(counters.messages, cost, "n={n} seed={seed}: {fields}");
+            }
+        }
+    }
+}
+
 /// With Maekawa's algorithm, a node sends requests to its row and column. In a token ring, the token circulates even if
 /// no node needs it.
 #[test]

@@ -50,6 +50,7 @@ fn registry() -> Registry {
         .with::<coordination::exclusion::LamportExclusionSettings>()
         .with::<coordination::exclusion::RicartAgrawalaSettings>()
         .with::<coordination::exclusion::MaekawaSettings>()
+        .with::<protocols::group::ProcessGroupSettings>()
         .with::<rpc::RetryRpcSettings>()
         .with::<services::ServicesSettings>()
         .with::<messaging::queue::QueueSpec>()

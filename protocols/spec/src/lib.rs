@@ -20,6 +20,7 @@ pub mod consensus;
 pub mod crdt;
 pub mod detector;
 pub mod exclusion;
+pub mod group;
 pub mod lease;
 pub mod link;
 pub mod messaging;

@@ -7,6 +7,7 @@ mod consensus;
 mod crdt;
 mod detector;
 mod exclusion;
+mod group;
 mod lease;
 mod link;
 mod messaging;

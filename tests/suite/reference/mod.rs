@@ -14,6 +14,7 @@ mod consensus;
 mod crdt;
 mod detector;
 mod exclusion;
+mod group;
 mod history;
 mod linearizability;
 mod link;
@@ -51,6 +52,7 @@ use spec::clock::{AnyTime, Clocked};
 use spec::consensus::{Bit, Consensus, Randomized, Uniform};
 use spec::detector::{Accurate, Detector};
 use spec::exclusion::Exclusion;
+use spec::group::GroupCommunication;
 use spec::lease::Lease;
 use spec::multicast::{BestEffort, Multicast};
 use spec::register::Register;
@@ -133,6 +135,7 @@ const REFERENCES: &[Reference] = &[
     reference::<spec::crdt::Crdt>("crdt", "add_wins", crdt::check)
         .with_precondition(crdt::is_well_formed),
     reference::<spec::clock_sync::ClockSync>("clock sync", "bounded_error", clock_sync::check),
+    reference::<GroupCommunication>("group", "group_integrity", group::check),
     reference::<Register<Text>>("register", "regularity", register::check),
     reference::<ReplicatedLog<Text>>("log", "log_agreement", replicated_log::check),
     reference::<rpc::Port>("rpc", "honest_outcome", rpc::check)

@@ -1,0 +1,6 @@
+//! Group communication: multicast and anycast to named groups, and the election of a coordinator.
+
+mod port;
+pub mod property;
+
+pub use port::{GroupCommunication, GroupIndication, GroupMessage, GroupRequest, Mode};
