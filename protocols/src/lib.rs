@@ -26,6 +26,7 @@ pub mod replication;
 pub mod request_ids;
 pub mod rpc;
 pub mod services;
+pub mod shared_memory;
 pub mod snapshot;
 pub mod standalone_links;
 

@@ -381,6 +381,28 @@ fn group_cost_matches_formula() {
     }
 }
 
+/// In IVY, a page fault takes four messages, and a write fault two more for each read copy that it invalidates.
+#[test]
+fn page_fault_cost_matches_formula() {
+    for readers in 1..=5 {
+        // Node 0 manages the page, node 1 acquires it from node 0 in three messages, and node 2 writes last.
+        let fields = format!(
+            "protocol: Ivy, links: Assumed(Reliable), workload: [\
+             (at: \"1ms\", node: 1, do: Write(address: 0, value: 1)), \
+             (at: \"1s\", node: 3..={}, do: Read(address: 0)), \
+             (every: \"1s\", from: \"6s\", count: 3, node: 2, do: Write(address: 0, value: 2))]",
+            2 + readers
+        );
+        for (seed, counters) in counters_per_seed(8, 6, &fields) {
+            let expected = 3 + 4 * readers + 4 + 2 * readers;
+            assert_eq!(
+                counters.messages, expected,
+                "{readers} readers, seed={seed}"
+            );
+        }
+    }
+}
+
 /// With Maekawa's algorithm, a node sends requests to its row and column. In a token ring, the token circulates even if
 /// no node needs it.
 #[test]

@@ -47,7 +47,7 @@ fn metric_values(metrics: &Value) -> Vec<Option<u64>> {
 
 /// Returns whether the scenario alone determines the protocol's message counts. Gossip counts depend on peer selection.
 /// Counts for failure detectors, leader-based protocols, anti-entropy and circulating tokens depend on when the run ends.
-/// Counts for consensus, quorums, sagas and the delayed acks between services depend on races.
+/// Counts for consensus, quorums, sagas, page faults and the delayed acks between services depend on races.
 fn has_fixed_message_count(protocol: &str) -> bool {
     let mut entries = builtin_registry().entries().iter();
     let entry = entries.find(|entry| entry.info().name == protocol);
@@ -65,6 +65,7 @@ fn has_fixed_message_count(protocol: &str) -> bool {
         "Crdt",
         "TokenRing",
         "Maekawa",
+        "Ivy",
     ];
     !variable_modules.iter().any(is_variable) && !variable_protocols.contains(&protocol)
 }

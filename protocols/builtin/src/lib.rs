@@ -51,6 +51,7 @@ fn registry() -> Registry {
         .with::<coordination::exclusion::RicartAgrawalaSettings>()
         .with::<coordination::exclusion::MaekawaSettings>()
         .with::<protocols::group::ProcessGroupSettings>()
+        .with::<protocols::shared_memory::IvySettings>()
         .with::<rpc::RetryRpcSettings>()
         .with::<services::ServicesSettings>()
         .with::<messaging::queue::QueueSpec>()

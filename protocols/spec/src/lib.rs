@@ -33,6 +33,7 @@ pub mod rpc;
 pub mod saga;
 pub mod seen;
 pub mod services;
+pub mod shared_memory;
 pub mod signature;
 pub mod snapshot;
 #[cfg(test)]

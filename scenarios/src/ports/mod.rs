@@ -18,6 +18,7 @@ mod replicated_log;
 mod rpc;
 mod saga;
 mod services;
+mod shared_memory;
 mod snapshot;
 
 use sim_core::kernel::overlay::Overlay;

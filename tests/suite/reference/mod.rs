@@ -27,6 +27,7 @@ mod replicated_log;
 mod rpc;
 mod saga;
 mod services;
+mod shared_memory;
 mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +58,7 @@ use spec::lease::Lease;
 use spec::multicast::{BestEffort, Multicast};
 use spec::register::Register;
 use spec::replicated_log::ReplicatedLog;
+use spec::shared_memory::SharedMemory;
 
 use crate::golden::files;
 use history::{History, Verdict};
@@ -136,6 +138,7 @@ const REFERENCES: &[Reference] = &[
         .with_precondition(crdt::is_well_formed),
     reference::<spec::clock_sync::ClockSync>("clock sync", "bounded_error", clock_sync::check),
     reference::<GroupCommunication>("group", "group_integrity", group::check),
+    reference::<SharedMemory>("memory", "access_termination", shared_memory::check),
     reference::<Register<Text>>("register", "regularity", register::check),
     reference::<ReplicatedLog<Text>>("log", "log_agreement", replicated_log::check),
     reference::<rpc::Port>("rpc", "honest_outcome", rpc::check)
