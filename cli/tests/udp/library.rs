@@ -25,6 +25,8 @@ pub struct LibraryScenario {
     pub nodes: u32,
     /// The duration of the simulated run.
     pub duration_ns: u64,
+    /// Whether an assertion has a deadline that one scheduling delay on a busy host can exceed.
+    has_short_deadline: bool,
     /// Paths of the assertions about process state, such as `expect[1]`.
     state_assertions: Vec<String>,
     /// Paths of the safety assertions that assume bounded message delays, which a busy host does not provide.
@@ -45,13 +47,14 @@ impl LibraryScenario {
     }
 }
 
-/// Returns the library scenarios that a small host can run, shortest first.
+/// Returns the library scenarios that a small host can run, shortest first. Scenarios with short deadlines come last.
 pub fn small_scenarios() -> Vec<LibraryScenario> {
     let mut scenarios: Vec<LibraryScenario> = files()
         .iter()
         .filter_map(|path| load_if_small(path))
         .collect();
-    scenarios.sort_by_key(|scenario_info| scenario_info.duration_ns);
+    scenarios
+        .sort_by_key(|scenario_info| (scenario_info.has_short_deadline, scenario_info.duration_ns));
     scenarios
 }
 
@@ -87,6 +90,7 @@ fn load_if_small(path: &Path) -> Option<LibraryScenario> {
     };
     let state_assertions = safety_assertions(&scenario.protocol.invariants());
     let synchrony_assertions = safety_assertions(scenario.protocol.fault_free_only());
+    let has_short_deadline = scenario.expect.iter().any(|assertion| { matches!(assertion.kind, AssertionKind::Eventually { within, .. } if within.as_nanos() < 50_000_000) });
     let run = scenarios::run::run(&scenario, RunOptions::default());
     let duration_ns = run.metrics.virtual_time_ns;
     let relative = path
@@ -100,6 +104,7 @@ fn load_if_small(path: &Path) -> Option<LibraryScenario> {
         protocol: name(&scenario.protocol_text).to_owned(),
         nodes: scenario.nodes,
         duration_ns,
+        has_short_deadline,
         state_assertions,
         synchrony_assertions,
     })
