@@ -22,6 +22,8 @@ struct Effect<'e> {
     key: &'e Text,
     partition: u32,
     offset: u64,
+    /// The attempt number, or `None` for a log record.
+    attempt: Option<u32>,
 }
 
 fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<MessageEvent>> {
@@ -61,12 +63,13 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             id,
             key,
             queue_position,
-            ..
+            attempt,
         } => Some(Effect {
             id: *id,
             key,
             partition: 0,
             offset: *queue_position,
+            attempt: Some(*attempt),
         }),
         Read {
             id,
@@ -77,6 +80,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             key,
             partition: at.partition,
             offset: at.offset,
+            attempt: None,
         }),
         _ => None,
     });
@@ -112,15 +116,19 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                         .iter()
                         .any(|e| (e.node, e.at) == (x.node, x.at) && matches!(e.value, TookOver(_)))
             };
+            let is_repeat = |x: &Event<Effect>| {
+                let attempt = |e: &Event<Effect>| (e.node, e.value.id, e.value.attempt);
+                let mut earlier = events_before(&effects, x.index).iter();
+                may_repeat(x.point)
+                    && (x.value.attempt.is_none() || earlier.any(|y| attempt(y) == attempt(x)))
+            };
             always(
-                effects
-                    .iter()
-                    .filter(|x| !is_first(x) && !may_repeat(x.point)),
+                effects.iter().filter(|x| !is_first(x) && !is_repeat(x)),
                 |x| {
                     let (id, earlier) = (x.value.id, events_before(&events, x.index));
                     let count = events_before(&effects, x.index + 1)
                         .iter()
-                        .filter(|y| y.value.id == id && (is_first(y) || !may_repeat(y.point)))
+                        .filter(|y| y.value.id == id && (is_first(y) || !is_repeat(y)))
                         .count();
                     let published = first_report(Published(id.in_queue(0)));
                     let is_replay = |e: &&Event<MessageEvent>| matches!(e.value, Replayed(replay) if replay.applies_to(id.producer.group()));

@@ -1,9 +1,10 @@
 //! The `no_duplicate_effect` property.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 
+use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
     CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
 };
@@ -16,11 +17,14 @@ use crate::messaging::{MessageId, Replay};
 ///
 /// After a replay, each message published before it may be processed once more. A node may also report an earlier
 /// result again at the moment it recovers or becomes leader, or at any time after another node replaces it as leader.
+/// A queue consumer may repeat only an attempt that it has reported itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoDuplicateEffect {
     repeat_tracker: RepeatTracker,
     /// For each message, the last moment at which it was processed and the number of times that it was processed.
     processed: BTreeMap<MessageId, (Ignored<Moment>, usize)>,
+    /// The message, node and attempt number of each `Processed` event.
+    attempts: BTreeSet<(MessageId, NodeId, u32)>,
     /// The replays that have started.
     replays: Vec<Replay>,
     /// Replays that were requested but not reported as started. The checker treats them as started, because a leader
@@ -65,7 +69,12 @@ impl Property<Messaging> for NoDuplicateEffect {
             }
             MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. } => {
                 let known = self.processed.get(id).copied();
-                if known.is_some() && self.repeat_tracker.may_repeat(node, moment) {
+                let is_new_attempt = matches!(event, MessageEvent::Processed { attempt, .. }
+                    if self.attempts.insert((*id, node, *attempt)));
+                if known.is_some()
+                    && !is_new_attempt
+                    && self.repeat_tracker.may_repeat(node, moment)
+                {
                     return Ok(());
                 }
                 let times = known.map_or(0, |(_, times)| times) + 1;

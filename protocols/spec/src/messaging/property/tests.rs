@@ -193,6 +193,25 @@ fn partitions_are_ordered_independently() {
     assert_eq!(violated(&after_restart), [""; 0]);
 }
 
+/// A consumer that crashes between its inbox write and its report first reports the effect when it recovers.
+#[test]
+fn recovering_consumer_may_repeat_only_its_own_effect() {
+    let history = [published(0), processed(1, 0)];
+    for (node, expected) in [(1, true), (2, false)] {
+        let (node, report) = processed(node, 0);
+        let mut checker = NoDuplicateEffect::default();
+        let mut all = observations(&history);
+        all.extend([
+            Observation::Crashed(node),
+            Observation::Recovered(node),
+            Observation::Indicated(node, &report),
+        ]);
+        let (at, mut events) = (SimTime::ZERO, all.iter().zip(0..));
+        let holds = events.all(|(it, event)| checker.observe(Moment { at, event }, it).is_ok());
+        assert_eq!(holds, expected);
+    }
+}
+
 /// A new leader repeats the last result because it cannot know whether that result was already reported.
 #[test]
 fn result_repeated_at_takeover_is_not_a_duplicate() {
