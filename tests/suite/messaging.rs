@@ -90,6 +90,23 @@ fn request_must_name_existing_destination() {
     );
 }
 
+#[test]
+fn emitted_events_must_not_form_a_cycle() {
+    let diagnostics = |key: &str| {
+        let queues = format!(
+            r#"(name: "a", emits: (key: "b")), (name: "b", emits: (key: "{key}")), (name: "c")"#
+        );
+        request_diagnostics(&format!("Queue(queues: [{queues}])"), "Publish")
+    };
+    assert_eq!(diagnostics("c"), [""; 0]);
+    assert_eq!(
+        diagnostics("a"),
+        [
+            "\"b\": the events of `a` form an endless cycle; declare a separate queue for each kind of event that a service handles"
+        ]
+    );
+}
+
 /// The first broker reports that a message moved to another queue, and crashes before its mirror learns of the move.
 #[test]
 fn mirror_reports_message_locations() {

@@ -1,5 +1,7 @@
 //! The queues, exchanges and bindings of `Queue` in a scenario. The terms follow RabbitMQ's definitions format.
 
+use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
@@ -13,7 +15,7 @@ use super::{
 };
 use crate::MAX_COUNT;
 use crate::messaging::common::fit_consumers;
-use crate::messaging::{HeaderCondition, MAX_QUEUES, MessagingRequest};
+use crate::messaging::{HeaderCondition, MAX_QUEUES, MessageProperties, MessagingRequest, Publish};
 
 /// The maximum number of queues. Message IDs contain a queue number, and the higher numbers are reserved for consumer
 /// groups.
@@ -75,6 +77,30 @@ struct NamedQueue {
     allowed_fields: Option<Vec<Text>>,
     /// Dead-letter queue or exchange for messages that expire, overflow or exceed their attempts.
     dead_letters: Option<SpannedText>,
+    /// Event that a consumer publishes for each message that it processes, as specified by `publishing`. Default: none.
+    emits: Option<EmittedEvent>,
+}
+
+/// The event that the consumers of a queue publish, as declared in the scenario.
+#[derive(Clone, Debug, macros::Settings)]
+struct EmittedEvent {
+    /// Exchange to publish to. Default: the default exchange, which routes to the queue named by the key.
+    exchange: Option<SpannedText>,
+    /// Routing key.
+    key: SpannedText,
+}
+
+impl EmittedEvent {
+    fn to_publish(&self) -> Publish {
+        let properties = self.exchange.as_ref().map(|exchange| MessageProperties {
+            exchange: exchange.text.clone(),
+            ..MessageProperties::default()
+        });
+        Publish {
+            properties: properties.map(Arc::new),
+            ..Publish::with_key(self.key.as_str())
+        }
+    }
 }
 
 /// An exchange as declared in the scenario.
@@ -122,6 +148,8 @@ pub(super) struct Queues {
     pub(super) consumers: u32,
     /// For each named queue, the message fields that its consumers require and the fields that they may see.
     fields: Vec<FieldPolicy>,
+    /// For each named queue, the event that its consumers publish.
+    events: Vec<Option<Publish>>,
 }
 
 impl Queues {
@@ -146,9 +174,14 @@ impl Queues {
                 routes: None,
                 consumers,
                 fields: Vec::new(),
+                events: Vec::new(),
             };
         }
-        let routes = Some(declared.routes());
+        let routes = declared.routes();
+        let events = declared.queues.iter();
+        let events = events.map(|queue| queue.emits.as_ref().map(EmittedEvent::to_publish));
+        let events: Vec<_> = events.collect();
+        declared.check_events(&events, &routes, reader);
         let has_enough_nodes =
             reader.has_nodes_excluding("the broker", "queues", declared.named_consumers());
         let mut last = 0;
@@ -191,10 +224,23 @@ impl Queues {
         }
         Queues {
             queues,
-            routes,
+            routes: Some(routes),
             consumers: last,
             fields,
+            events,
         }
+    }
+
+    /// Returns whether the consumers of any queue publish events.
+    pub(super) fn has_events(&self) -> bool {
+        self.events.iter().any(Option::is_some)
+    }
+
+    /// Returns the event that `consumer` publishes for each message, if any.
+    pub(super) fn event(&self, consumer: NodeId) -> Option<Publish> {
+        let mut queues = self.queues.iter().zip(&self.events);
+        let (_, event) = queues.find(|(queue, _)| queue.consumers.contains(&consumer))?;
+        event.clone()
     }
 
     /// Returns the field policy of the queue that `consumer` reads. Returns the default policy if `consumer` does not
@@ -264,6 +310,41 @@ impl Declarations {
         }
         for target in self.queues.iter().flat_map(|it| &it.dead_letters) {
             check(target, "queue or exchange", &all);
+        }
+        for event in self.queues.iter().flat_map(|it| &it.emits) {
+            match &event.exchange {
+                Some(exchange) => check(exchange, "exchange", exchanges),
+                None => check(&event.key, "queue", &all[..self.queues.len()]),
+            }
+        }
+    }
+
+    /// Reports events that no consumer publishes, and the first event that causes itself. Consumers publish
+    /// unconditionally, so such a cycle would never end.
+    fn check_events(&self, events: &[Option<Publish>], routes: &RoutingTable, reader: &dyn Reader) {
+        let route = |event: &Option<Publish>| routes.route(event.as_ref()?);
+        let targets: Vec<_> = events.iter().map(route).collect();
+        for (index, queue) in self.queues.iter().enumerate().take(QUEUES_MAX) {
+            let Some(EmittedEvent { key, .. }) = &queue.emits else {
+                continue;
+            };
+            let name = queue.name.as_str();
+            if queue.consumers == 0 {
+                let title = format!("`{name}` has no consumers that could publish this event");
+                reader.error(ErrorKind::Conflict, key.span, title, "never published");
+            }
+            let (mut reached, mut unvisited) = (BTreeSet::new(), vec![index]);
+            while let Some(next) = unvisited.pop() {
+                let targets = targets[next].iter().flatten().copied();
+                unvisited.extend(targets.filter(|target| reached.insert(*target)));
+            }
+            if reached.contains(&index) {
+                let title = format!("the events of `{name}` form an endless cycle");
+                let label = format!("this event, or one that it causes, is routed to `{name}`");
+                let error = SettingError::new(ErrorKind::Conflict, key.span, title, label);
+                let help = "declare a separate queue for each kind of event that a service handles";
+                return reader.report_error(error.help(help));
+            }
         }
     }
 

@@ -1,17 +1,19 @@
 //! Messages between a queue broker and its consumers.
 
+use alloc::boxed::Box;
 use core::fmt;
 
 use macros::payload;
 use sim_core::kernel::either::Either;
 
+use super::consumer::InboxEntry;
 use super::mirror::MirrorMessage;
 use crate::messaging::{MessageId, ProducerMessage, Publish};
 
 /// Any message in a queue cluster.
 pub type Message = Either<ProducerMessage, ConsumerMessage>;
 
-/// A message between a broker and a consumer, or between a broker and its mirror.
+/// A message between a broker and a consumer, a broker and its mirror, or a consumer and the idempotency store.
 #[payload]
 pub enum ConsumerMessage {
     /// Broker to consumer: delivers a message.
@@ -54,6 +56,29 @@ pub enum ConsumerMessage {
     Empty,
     /// Broker to consumer: the consumer may not read this queue.
     Forbidden,
+    /// Consumer to store: queries whether a message has been processed.
+    Lookup {
+        /// Message ID.
+        id: MessageId,
+        /// The consumer's incarnation, and the sequence number of the lookup within the incarnation.
+        request: (u32, u32),
+    },
+    /// Store to consumer: the result of a lookup.
+    LookupResponse {
+        /// The `request` of the lookup.
+        request: (u32, u32),
+        /// Whether the store contains the message ID.
+        found: bool,
+    },
+    /// Consumer to store: records a message as processed. A transactional store also applies the message's effect.
+    Record {
+        /// The processed message.
+        entry: InboxEntry,
+        /// Event that a transactional store writes to its outbox in the same transaction.
+        event: Option<Box<Publish>>,
+    },
+    /// Store to consumer: the record of this message is durable.
+    Recorded(MessageId),
 }
 
 /// One delivery of a message to a consumer.
@@ -94,6 +119,12 @@ impl fmt::Display for ConsumerMessage {
             ConsumerMessage::Poll { .. } => f.write_str("Poll"),
             ConsumerMessage::Empty => f.write_str("Empty"),
             ConsumerMessage::Forbidden => f.write_str("Forbidden"),
+            ConsumerMessage::Lookup { id, .. } => write!(f, "Lookup{{{id}}}"),
+            ConsumerMessage::LookupResponse { found, .. } => {
+                write!(f, "LookupResponse{{found: {found}}}")
+            }
+            ConsumerMessage::Record { entry, .. } => write!(f, "Record{{{}}}", entry.id),
+            ConsumerMessage::Recorded(id) => write!(f, "Recorded{{{id}}}"),
         }
     }
 }

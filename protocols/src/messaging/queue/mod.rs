@@ -20,7 +20,8 @@ mod tests;
 pub use crate::messaging::UnknownVersionPolicy;
 pub use broker::{Broker, BrokerTimer};
 pub use consumer::{
-    AckMode, Consumer, ConsumerSettings, ConsumerTimer, Inbox, InboxEntry, PollSettings,
+    AckMode, Consumer, ConsumerSettings, ConsumerStorage, ConsumerTimer, ConsumerWrite, Inbox,
+    InboxEntry, PollSettings, StoreMode, StoreSettings,
 };
 pub use exchange::{Binding, Exchange, ExchangeType, HeaderMatch, RoutingTable};
 pub use fields::FieldPolicy;

@@ -11,7 +11,7 @@ use sim_core::kernel::settings::Variation;
 use super::declarations::{Declarations, Queues, check_names};
 use super::{
     AckMode, Broker, BrokerSettings, ConfirmMode, Consumer, ConsumerSettings, Message,
-    MirrorSettings, Overflow, PollSettings, QueueLimit, QueueOrdering,
+    MirrorSettings, Overflow, PollSettings, QueueLimit, QueueOrdering, StoreMode, StoreSettings,
 };
 use crate::MAX_COUNT;
 use crate::messaging::common::{
@@ -35,7 +35,7 @@ const NEED_PROCESSING: &[&str] = &["no_lost_message", "no_lost_event", "every_re
     processing_failed = "a consumer failed to process a message",
     field_missing = "a message lacked a field that its consumer needs",
     version_unknown = "a consumer received a message with an unsupported version",
-    inbox_duplicate = "a consumer found a message in its inbox and skipped the duplicate",
+    inbox_duplicate = "an inbox or the idempotency store already contained a message, so the duplicate was skipped",
     heartbeat_missed = "a consumer missed its heartbeats, so the broker requeued its messages",
     failover = "the mirror took over from the primary broker",
     reply_unknown = "a producer received a duplicate reply, or one for an unknown request",
@@ -112,6 +112,9 @@ pub struct QueueSpec {
     /// Whether consumers deduplicate messages with an inbox that is written atomically with each effect.
     #[setting(default = false, vary = [true])]
     inbox: bool,
+    /// Inbox that all consumers share, on the node before the producers: a database that commits each message ID with its
+    /// effect, or a store that is read before the effect and written afterward. Default: none.
+    idempotency_store: Option<StoreMode>,
     /// Handling of a message with an unsupported version (`headers: ["version=2"]`): drop it, fail, or stop until a
     /// restart upgrades the consumer. Default: all versions are supported.
     #[setting(name = "on_unknown_version")]
@@ -218,13 +221,15 @@ impl ProtocolSpec for QueueSpec {
 
     /// Returns whether `node` is a producer.
     fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 > self.queues.consumers && Some(node) != self.auxiliary_node()
+        node.0 > self.queues.consumers
+            && ![self.auxiliary_node(), self.store_node()].contains(&Some(node))
     }
 
     fn role(&self, node: NodeId) -> &'static str {
         match Some(node) == self.auxiliary_node() {
             true if self.database().is_some() => "database",
             true => "mirror",
+            false if Some(node) == self.store_node() => "store",
             false => role(node, self.queues.consumers),
         }
     }
@@ -307,6 +312,14 @@ impl QueueSpec {
         self.mirror().or(self.database())
     }
 
+    /// Returns the idempotency store, which is the node after the consumers and the auxiliary node.
+    fn store_node(&self) -> Option<NodeId> {
+        let previous = self
+            .auxiliary_node()
+            .map_or(self.queues.consumers, |node| node.0);
+        self.idempotency_store.map(|_| NodeId(previous + 1))
+    }
+
     fn validate(&self, reader: &dyn Reader) {
         let requesters = self
             .queues
@@ -325,10 +338,17 @@ impl QueueSpec {
             }
         }
         self.report_conflicts(reader);
-        if let Some(NodeId(node)) = self.auxiliary_node() {
-            let (keyword, role) = match self.mirror() {
-                Some(_) => ("durability", "the broker's mirror"),
-                None => ("publishing", "the database"),
+        for (node, keyword, role) in [
+            (self.mirror(), "durability", "the broker's mirror"),
+            (self.database(), "publishing", "the database"),
+            (
+                self.store_node(),
+                "idempotency_store",
+                "the idempotency store",
+            ),
+        ] {
+            let Some(NodeId(node)) = node else {
+                continue;
             };
             reader.has_nodes_excluding("the broker", keyword, node.into());
             if requesters.contains(&NodeId(node)) {
@@ -381,6 +401,24 @@ impl QueueSpec {
             let title = "the broker confirms a batch as soon as it accepts it";
             conflict("batching", title, "remove this or `wait`");
         }
+        if self.inbox && self.idempotency_store.is_some() {
+            let title = "the idempotency store replaces the inboxes of the consumers";
+            conflict("inbox", title, "remove this or `idempotency_store`");
+        }
+        if self.queues.has_events() && self.database().is_some() {
+            let title = "consumers cannot publish with two-phase commit";
+            conflict("publishing", title, "remove this or `emits`");
+        } else if self.queues.has_events()
+            && self.idempotency_store == Some(StoreMode::Transactional)
+            && self.strategy != PublishStrategy::Outbox
+        {
+            let title = "a transactional store publishes events from its outbox";
+            conflict(
+                "publishing",
+                title,
+                "remove this, or use `inbox: true` instead of the store",
+            );
+        }
         if self.database().is_some()
             && (batches || self.transient || confirms_late || self.mirror().is_some())
         {
@@ -425,21 +463,38 @@ impl QueueSpec {
     }
 
     fn consumer(self, node: NodeId) -> ConsumerSettings {
+        let is_store = Some(node) == self.store_node();
+        let emits = self.queues.event(node);
+        let publishes = match self.idempotency_store {
+            Some(StoreMode::Transactional) => is_store && self.queues.has_events(),
+            _ => emits.is_some(),
+        };
+        let store = self.store_node().zip(self.idempotency_store);
         ConsumerSettings {
+            emits,
+            producer: publishes.then(|| self.producer()),
+            store: store.map(|(node, mode)| StoreSettings {
+                node,
+                mode,
+                retry_interval: self.producer.retry_interval,
+            }),
             broker: BROKER,
             mirror: self.mirror(),
-            reconnects: self.heartbeat_interval.is_some(),
+            reconnects: self.heartbeat_interval.is_some() && !is_store,
             receipts: self.confirm_mode == ConfirmMode::UntilDelivered,
-            polling: self.poll_interval.map(|interval| PollSettings {
-                interval,
-                retry_interval: self.poll_wait.saturating_add(self.producer.retry_interval),
-            }),
+            polling: self
+                .poll_interval
+                .filter(|_| !is_store)
+                .map(|interval| PollSettings {
+                    interval,
+                    retry_interval: self.poll_wait.saturating_add(self.producer.retry_interval),
+                }),
             fields: self.queues.field_policy(node),
             ack_mode: self.ack_mode,
             prefetch: self.prefetch,
             processing_time: self.processing_time,
             failure_probability: self.failure_probability,
-            inbox: self.inbox,
+            inbox: self.inbox || is_store,
             unknown_version: self.unknown_version,
             events: self.events,
         }

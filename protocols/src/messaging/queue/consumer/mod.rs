@@ -8,8 +8,14 @@
 //!
 //! Limitations: if the consumer acknowledges on receipt, a crash before processing loses the message. If it
 //! acknowledges after processing, a crash before the acknowledgment causes duplicate processing, unless the consumer
-//! keeps an [`Inbox`]. An inbox does not deduplicate across consumers.
+//! keeps an [`Inbox`]. Deduplication across consumers requires an [idempotency store](StoreMode).
 
+mod blocking;
+mod idempotency_store;
+mod publishing;
+mod storage;
+
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::vec;
@@ -29,10 +35,14 @@ use super::fields::FieldPolicy;
 use super::message::{ConsumerMessage, Delivery, Message};
 use crate::messaging::partitioned_log::EventStyle;
 use crate::messaging::{
-    IndicationOnly, MessageEvent, MessageId, Messaging, ProducerId, ProducerMessage,
-    UnknownVersionPolicy, version,
+    IndicationOnly, MessageEvent, MessageId, Messaging, Producer, ProducerId, ProducerMessage,
+    ProducerSettings, Publish, SendTimer, UnknownVersionPolicy, version,
 };
 use crate::seen::SeenSet;
+use blocking::Step;
+pub use idempotency_store::{StoreMode, StoreSettings};
+use publishing::NestedProducer;
+pub use storage::{ConsumerStorage, ConsumerWrite};
 
 /// The point at which a consumer acknowledges a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -72,6 +82,12 @@ pub struct ConsumerSettings {
     pub events: EventStyle,
     /// Message fields that the consumer requires and is allowed to see.
     pub fields: FieldPolicy,
+    /// Event to publish for each processed message.
+    pub emits: Option<Publish>,
+    /// Settings for publishing events. Required on the node that commits the effect of a message with an event.
+    pub producer: Option<ProducerSettings>,
+    /// Idempotency store that the consumers share.
+    pub store: Option<StoreSettings>,
 }
 
 /// The timing of a polling consumer.
@@ -104,12 +120,25 @@ pub struct InboxEntry {
     pub offset: u64,
 }
 
-impl Disk for Inbox {
-    type Write = InboxEntry;
+impl From<&Delivery> for InboxEntry {
+    fn from(delivery: &Delivery) -> Self {
+        InboxEntry {
+            id: delivery.id,
+            key: delivery.publish.key.clone(),
+            attempt: delivery.attempt,
+            offset: delivery.offset,
+        }
+    }
+}
 
-    fn apply(&mut self, entry: InboxEntry) {
+impl Inbox {
+    fn insert(&mut self, entry: InboxEntry) {
         self.processed.insert_from(entry.id.producer, entry.id.seq);
         self.last_entry = Some(entry);
+    }
+
+    fn contains(&self, id: MessageId) -> bool {
+        self.processed.contains_from(id.producer, id.seq)
     }
 }
 
@@ -127,16 +156,32 @@ pub enum ConsumerTimer {
     /// The consumer polls again or repeats its requests for event details, after an empty or lost response.
     #[display("poll")]
     Poll,
+    /// The idempotency store did not respond in time.
+    #[display("store timeout")]
+    StoreTimeout,
+    /// The send timer of an event that the consumer publishes.
+    #[display("{_0}")]
+    Send(SendTimer),
 }
 
 /// Reserved message ID that encodes `ConsumerTimer::Poll`.
 const POLL_TIMER_ID: MessageId = MessageId::in_first_incarnation(NodeId::ALL, u32::MAX);
 
+/// Reserved message ID that encodes `ConsumerTimer::StoreTimeout`.
+const STORE_TIMER_ID: MessageId = MessageId::in_first_incarnation(NodeId::ALL, u32::MAX - 1);
+
+/// Reserved queue number that encodes `ConsumerTimer::Send`.
+const SEND_TIMER_QUEUE: u8 = u8::MAX;
+
 impl From<MessageId> for ConsumerTimer {
     fn from(id: MessageId) -> Self {
-        match id == POLL_TIMER_ID {
-            true => ConsumerTimer::Poll,
-            false => ProcessingDone(id),
+        match id {
+            POLL_TIMER_ID => ConsumerTimer::Poll,
+            STORE_TIMER_ID => ConsumerTimer::StoreTimeout,
+            _ if id.producer.queue == SEND_TIMER_QUEUE => {
+                ConsumerTimer::Send(SendTimer(id.in_queue(0)))
+            }
+            _ => ProcessingDone(id),
         }
     }
 }
@@ -146,11 +191,14 @@ impl From<ConsumerTimer> for MessageId {
         match timer {
             ProcessingDone(id) => id,
             ConsumerTimer::Poll => POLL_TIMER_ID,
+            ConsumerTimer::StoreTimeout => STORE_TIMER_ID,
+            ConsumerTimer::Send(SendTimer(id)) => id.in_queue(SEND_TIMER_QUEUE),
         }
     }
 }
 
-/// A queue consumer, over links with the guarantee `Q`.
+/// A queue consumer, over links with the guarantee `Q`. The idempotency store is a consumer that receives its inbox
+/// entries from the other consumers.
 ///
 /// Marks `processing_failed`, `field_missing`, `version_unknown`, `inbox_duplicate` (a duplicate was skipped) and
 /// `broker_message_rejected` (an unexpected message arrived). The `buffer` gauge is the number of messages that the
@@ -181,6 +229,13 @@ pub struct Consumer<Q> {
     /// Whether polling is suspended: a poll is in flight, the poll interval has not elapsed, or the consumer lacks read
     /// permission.
     poll_pending: bool,
+    /// Progress of the first buffered message, if the consumer blocks and has started that message.
+    step: Option<Step>,
+    /// Number of lookups in the idempotency store in this incarnation, not counting retransmissions.
+    lookup_count: u32,
+    producer: Option<Box<NestedProducer<Q>>>,
+    /// The message whose state change `producer` has not committed yet.
+    uncommitted: Option<InboxEntry>,
     link: PhantomData<fn() -> Q>,
 }
 
@@ -204,6 +259,7 @@ impl<Q> Consumer<Q> {
     pub fn new(settings: ConsumerSettings) -> Self {
         Consumer {
             broker: settings.broker,
+            producer: settings.producer.map(Producer::new).map(Box::new),
             settings,
             incarnation: 0,
             broker_incarnation: 0,
@@ -216,6 +272,9 @@ impl<Q> Consumer<Q> {
             reported_buffer: None,
             poll_count: 0,
             poll_pending: false,
+            step: None,
+            lookup_count: 0,
+            uncommitted: None,
             link: PhantomData,
         }
     }
@@ -225,7 +284,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
     type Offers = IndicationOnly<Messaging>;
     type Needs = Link<Message, Q>;
     type Timer = ConsumerTimer;
-    type Disk = Inbox;
+    type Disk = ConsumerStorage;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
@@ -243,14 +302,27 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                         );
                     }
                 }
-                self.inbox = boot.disk;
+                self.inbox = boot.disk.inbox;
                 // The consumer may have crashed after it persisted the inbox entry but before it reported the message
-                // as processed.
-                if let Some(last) = self.inbox.last_entry.clone() {
+                // as processed. The entries of a store that is not transactional have no effect to report.
+                if let Some(last) = self.inbox.last_entry.clone()
+                    && !(self.is_store(fx.me())
+                        && self.store_mode() == Some(StoreMode::CheckThenAct))
+                {
                     Self::report_processed(last, fx);
                 }
+                let (disk, incarnation) = (boot.disk.outbox, boot.incarnation);
+                self.run_producer(Event::Boot(Boot { disk, incarnation }), fx);
             }
             Event::Request(never) => match never {},
+            Event::Indication(Arrival {
+                from,
+                msg: Either::Right(msg),
+            }) if self.is_store(fx.me()) => self.on_store_request(from, msg, fx),
+            Event::Indication(Arrival {
+                from,
+                msg: Either::Right(msg),
+            }) if self.is_store(from) => self.on_store_response(&msg, fx),
             Event::Indication(Arrival {
                 from,
                 msg: Either::Right(msg),
@@ -281,7 +353,13 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                     self.start_processing(delivery, fx);
                 }
             }
+            Event::Indication(arrival) if self.producer.is_some() => {
+                self.run_producer(Event::Indication(arrival), fx);
+            }
             Event::Indication(_) => fx.mark("broker_message_rejected"),
+            Event::Timer(ConsumerTimer::Send(timer)) => self.run_producer(Event::Timer(timer), fx),
+            Event::Timer(ConsumerTimer::StoreTimeout) => self.call_store(fx),
+            Event::Timer(ProcessingDone(_)) if self.is_blocking() => self.finish_work(fx),
             Event::Timer(ProcessingDone(id)) => self.on_processing_timer(id, fx),
             Event::Timer(ConsumerTimer::Poll) => {
                 self.poll_pending = false;
@@ -289,6 +367,9 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                     self.request_details(*id, fx);
                 }
             }
+        }
+        if self.is_blocking() {
+            self.start_jobs(fx);
         }
         if let Some(polling) = self.settings.polling
             && !self.has_stopped
@@ -402,9 +483,10 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             core::mem::replace(&mut self.broker_incarnation, incarnation) < incarnation;
         match self.settings.ack_mode {
             AckMode::OnReceipt => self.ack(&delivery, fx),
-            // A restarted broker redelivers all unacknowledged messages, so discard the buffered ones.
+            // A restarted broker redelivers all unacknowledged messages, so discard the buffered ones. A blocking
+            // consumer finishes the message that it has started.
             AckMode::AfterProcessing if broker_restarted => {
-                for job in self.buffer.drain(..) {
+                for job in self.buffer.drain(usize::from(self.step.is_some())..) {
                     fx.disarm(ProcessingDone(job.delivery.id));
                 }
                 self.awaiting_details.clear();
@@ -412,7 +494,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             AckMode::AfterProcessing => (),
         }
         let id = delivery.id;
-        if self.inbox.processed.contains_from(id.producer, id.seq) {
+        if self.settings.inbox && self.inbox.contains(id) {
             fx.mark("inbox_duplicate");
             return self.ack_after_processing(&delivery, fx);
         }
@@ -437,9 +519,17 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
     }
 
     /// Samples a message's processing time and adds the message to the buffer. If `processing_time` is `None`, finishes
-    /// the message immediately.
+    /// the message immediately. A blocking consumer only buffers the message.
     fn start_processing(&mut self, delivery: Delivery, fx: &mut impl Effects<Self>) {
         let id = delivery.id;
+        if self.is_blocking() {
+            let distribution = self.settings.processing_time.as_ref();
+            return self.buffer.push_back(Job {
+                delivery,
+                copies: Vec::new(),
+                processing_time: distribution.map_or(SimDuration::ZERO, |it| fx.draw("work", it)),
+            });
+        }
         let Some(distribution) = &self.settings.processing_time else {
             return self.finish_processing(&delivery, &[], fx);
         };
@@ -496,13 +586,20 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         copies: &[Delivery],
         fx: &mut impl Effects<Self>,
     ) {
-        let all_copies = || copies.iter().chain([delivery]);
-        let Delivery {
-            offset,
-            id,
-            attempt,
-            ..
-        } = *delivery;
+        if self.attempt(delivery, copies, fx) {
+            self.commit(delivery.into(), None, fx);
+            self.ack_all(delivery, copies, fx);
+        }
+    }
+
+    /// Returns whether a processing attempt succeeds. Otherwise, drops or rejects the message and its copies, or stops
+    /// the consumer.
+    fn attempt(
+        &mut self,
+        delivery: &Delivery,
+        copies: &[Delivery],
+        fx: &mut impl Effects<Self>,
+    ) -> bool {
         let release = self.incarnation + 1;
         let version_policy = self.settings.unknown_version;
         let version_policy = version_policy.filter(|_| version(&delivery.publish) > release);
@@ -511,11 +608,12 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         }
         match version_policy {
             Some(UnknownVersionPolicy::Drop) => {
-                return all_copies().for_each(|copy| self.ack_after_processing(copy, fx));
+                self.ack_all(delivery, copies, fx);
+                return false;
             }
             Some(UnknownVersionPolicy::Stop) => {
                 self.has_stopped = true;
-                return;
+                return false;
             }
             Some(UnknownVersionPolicy::Fail) | None => (),
         }
@@ -531,30 +629,29 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             || lacks_field
             || self.sample_failure(fx)
         {
-            fx.mark("processing_failed");
-            if self.settings.ack_mode == AckMode::AfterProcessing {
-                for &Delivery { offset, id, .. } in all_copies() {
-                    fx.send(
-                        self.broker,
-                        Either::Right(ConsumerMessage::Nack { offset, id }),
-                    );
-                }
+            self.fail(delivery, copies, fx);
+            return false;
+        }
+        true
+    }
+
+    /// Rejects a message and its copies, unless they were already acknowledged on receipt.
+    fn fail(&self, delivery: &Delivery, copies: &[Delivery], fx: &mut impl Effects<Self>) {
+        fx.mark("processing_failed");
+        if self.settings.ack_mode == AckMode::AfterProcessing {
+            for &Delivery { offset, id, .. } in copies.iter().chain([delivery]) {
+                fx.send(
+                    self.broker,
+                    Either::Right(ConsumerMessage::Nack { offset, id }),
+                );
             }
-            return;
         }
-        let key = delivery.publish.key.clone();
-        let entry = InboxEntry {
-            id,
-            key,
-            attempt,
-            offset,
-        };
-        if self.settings.inbox {
-            self.inbox.apply(entry.clone());
-            fx.persist(entry.clone());
+    }
+
+    fn ack_all(&self, delivery: &Delivery, copies: &[Delivery], fx: &mut impl Effects<Self>) {
+        for copy in copies.iter().chain([delivery]) {
+            self.ack_after_processing(copy, fx);
         }
-        Self::report_processed(entry, fx);
-        all_copies().for_each(|copy| self.ack_after_processing(copy, fx));
     }
 
     /// Acknowledges a message, unless it was already acknowledged on receipt.

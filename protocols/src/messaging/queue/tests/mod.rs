@@ -429,6 +429,9 @@ fn consumer_settings(ack_mode: AckMode, inbox: bool) -> ConsumerSettings {
         events: EventStyle::Fat,
         polling: None,
         fields: FieldPolicy::default(),
+        emits: None,
+        producer: None,
+        store: None,
     }
 }
 
@@ -560,7 +563,7 @@ fn inbox_deduplicates_after_restart() {
     let Some(Effect::Persist(entry)) = effects.drain(1..2).next() else {
         panic!("expected the inbox write before the indication");
     };
-    let mut disk = Inbox::default();
+    let mut disk = ConsumerStorage::default();
     disk.apply(entry);
     let mut harness = restarted(consumer(AckMode::AfterProcessing, true), disk);
     assert_eq!(harness.effects(), [processed_effect(7)]);
@@ -578,7 +581,10 @@ fn restarted_consumer_reconnects() {
     });
     assert_eq!(booted(consumer.clone()).effects(), []);
     let reconnect = send(NodeId(0), Either::Right(ConsumerMessage::HeartbeatAck(1)));
-    assert_eq!(restarted(consumer, Inbox::default()).effects(), [reconnect]);
+    assert_eq!(
+        restarted(consumer, ConsumerStorage::default()).effects(),
+        [reconnect]
+    );
 }
 
 /// Delivers a version 2 message and then a version 1 message to a consumer that understands versions up to `release`.
@@ -589,7 +595,7 @@ fn process_new_version(policy: UnknownVersionPolicy, release: u32) -> [usize; 2]
         unknown_version: Some(policy),
         ..consumer_settings(AckMode::AfterProcessing, false)
     }));
-    let (disk, incarnation) = (Inbox::default(), release - 1);
+    let (disk, incarnation) = (ConsumerStorage::default(), release - 1);
     harness.boot_with(Boot { disk, incarnation });
     let mut version_2 = deliver(0, 0, 7);
     if let Either::Right(ConsumerMessage::Deliver(delivery)) = &mut version_2.msg {
