@@ -8,6 +8,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod confidentiality;
 pub mod engine_builder;
 pub mod format;
 pub mod history;

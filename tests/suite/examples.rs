@@ -112,6 +112,7 @@ fn keywords_by_field(scenario: &Scenario) -> [(&'static str, BTreeSet<String>); 
     let links = match scenario.links {
         LinkSpec::Simulated(layer) => vec![layer.name()],
         LinkSpec::Weaker(layer) => vec!["Weaker", layer.name()],
+        LinkSpec::Encrypted(layer) => vec!["Encrypted", layer.name()],
         LinkSpec::Assumed(_) => vec!["Assumed"],
     };
     let links = links.into_iter().map(str::to_owned).collect();

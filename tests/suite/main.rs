@@ -6,6 +6,7 @@ mod byzantine_broadcast;
 mod cases;
 mod chaos;
 mod clocks;
+mod confidentiality;
 mod conformance;
 mod counts;
 mod detectors;

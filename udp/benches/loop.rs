@@ -177,6 +177,7 @@ impl Listener for BenchListener {
 fn transport_config(local_nodes: &[NodeId], addresses: &[SocketAddr]) -> TransportConfig {
     TransportConfig {
         keys: None,
+        encryption: None,
         cluster: "bench".to_owned(),
         addresses: addresses.to_vec(),
         group: None,

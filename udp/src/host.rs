@@ -49,7 +49,7 @@ use sim_core::trace::MODEL_VERSION;
 use spec::link::Keyring;
 
 use crate::event_loop::{BoundSockets, TransportConfig};
-use crate::keys::SecretKey;
+use crate::keys::{SecretKey, StaticKeys};
 use crate::peers::Peers;
 use crate::recording::{self, Header, RecordingWriter, ReplayResult};
 use crate::store::{Identity, OpenMode, Store, StoreError};
@@ -122,6 +122,7 @@ pub struct Host<'a> {
     me: NodeId,
     peers: &'a Peers,
     key: Option<SecretKey>,
+    is_encrypted: bool,
     state: Option<(PathBuf, OpenMode)>,
     name: Option<String>,
     recording: Option<PathBuf>,
@@ -137,6 +138,7 @@ impl<'a> Host<'a> {
             me,
             peers,
             key: None,
+            is_encrypted: false,
             state: None,
             name: None,
             recording: None,
@@ -152,6 +154,14 @@ impl<'a> Host<'a> {
     pub fn key(mut self, secret: SecretKey) -> Self {
         self.key = Some(secret);
         self
+    }
+
+    /// Like [`Host::key`], but also [encrypts](crate::encryption) every datagram. All nodes of a cluster must use the
+    /// same mode. The state file and the recording are not encrypted.
+    #[must_use]
+    pub fn encrypted(mut self, secret: SecretKey) -> Self {
+        self.is_encrypted = true;
+        self.key(secret)
     }
 
     /// Persists the node's incarnation number and disk writes in the file at `path`. A node without a state file must
@@ -275,8 +285,11 @@ impl<'a> Host<'a> {
 
     /// Returns the node's transport configuration.
     fn transport_config(&self, context: &NodeContext) -> TransportConfig {
+        let secret = self.key.as_ref().filter(|_| self.is_encrypted);
+        let public = self.peers.keys().unwrap_or_default();
         TransportConfig {
             keys: context.keys.clone(),
+            encryption: secret.map(|secret| StaticKeys::new(self.me, secret, &public)),
             cluster: self.peers.cluster().to_owned(),
             addresses: self.peers.addresses(),
             group: self.peers.multicast(),

@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 pub mod clock;
+pub mod encryption;
 pub mod event_loop;
 pub mod host;
 pub mod keys;

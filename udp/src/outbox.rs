@@ -4,10 +4,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::SocketAddr;
+use std::time::Instant;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::Packet;
 
+use crate::encryption::{self, Sessions};
 use crate::sockets::{SendOutcome, Sockets};
 use crate::stats::MessageStats;
 use crate::wire::{Cluster, DATAGRAM_MAX, Encoder, Message, Recipients, WireLimits};
@@ -18,8 +20,8 @@ pub const MAX_SEND_QUEUE_BYTES: usize = 4 << 20;
 /// The destination of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Destination {
-    /// A single address.
-    Unicast(SocketAddr),
+    /// A single node and its address.
+    Unicast(SocketAddr, NodeId),
     /// The multicast group.
     Multicast,
 }
@@ -44,8 +46,14 @@ pub(crate) struct Outbox {
     /// The current incarnation of each local node.
     incarnations: BTreeMap<NodeId, u32>,
     messages: Vec<(NodeId, Destination, Message)>,
-    backlog: VecDeque<QueuedDatagram>,
-    backlog_bytes: usize,
+    backlog: SendQueue,
+}
+
+/// The datagrams that are waiting for space in a send buffer.
+#[derive(Default)]
+struct SendQueue {
+    datagrams: VecDeque<QueuedDatagram>,
+    bytes: usize,
 }
 
 impl Outbox {
@@ -55,16 +63,20 @@ impl Outbox {
         addresses: Vec<SocketAddr>,
         has_group: bool,
         local_nodes: Vec<NodeId>,
+        is_encrypted: bool,
     ) -> Outbox {
+        let mut encoder = Encoder::new(cluster, limits);
+        if is_encrypted {
+            encoder.reserve(encryption::OVERHEAD);
+        }
         Outbox {
-            encoder: Encoder::new(cluster, limits),
+            encoder,
             addresses,
             has_group,
             local_nodes,
             incarnations: BTreeMap::new(),
             messages: Vec::new(),
-            backlog: VecDeque::new(),
-            backlog_bytes: 0,
+            backlog: SendQueue::default(),
         }
     }
 
@@ -75,7 +87,7 @@ impl Outbox {
 
     /// Returns whether any datagram is waiting for space in a send buffer.
     pub(crate) fn has_backlog(&self) -> bool {
-        !self.backlog.is_empty()
+        !self.backlog.datagrams.is_empty()
     }
 
     /// Sets the incarnation number that this node's messages carry from now on.
@@ -118,7 +130,7 @@ impl Outbox {
             body,
         };
         self.messages
-            .push((socket, Destination::Unicast(*address), message));
+            .push((socket, Destination::Unicast(*address, to), message));
     }
 
     /// Merges `packet` into the previous message if both are consecutive copies of the same group send. Returns whether
@@ -158,47 +170,58 @@ impl Outbox {
         true
     }
 
-    /// Sends the backlog, then the newly added messages grouped by destination.
+    /// Sends the backlog, then the newly added messages grouped by destination. With `sessions`, encrypts the datagrams
+    /// and also sends the handshake messages that are due.
     pub(crate) fn send(
         &mut self,
         sockets: &mut Sockets,
+        sessions: Option<&mut Sessions>,
         stats: &mut MessageStats,
     ) -> io::Result<()> {
-        self.send_backlog(sockets)?;
-        if self.messages.is_empty() {
-            return Ok(());
+        self.backlog.flush(sockets)?;
+        let Some(sessions) = sessions else {
+            return self.encode(stats, |backlog, stats, from, destination, bytes| {
+                backlog.send(sockets, from, destination, bytes, stats)
+            });
+        };
+        let now = Instant::now();
+        self.encode(stats, |_, _, from, destination, bytes| match destination {
+            Destination::Unicast(_, to) => sessions.send(from, to, bytes, now),
+            Destination::Multicast => {
+                unreachable!("an encrypted transport should not use multicast")
+            }
+        })?;
+        // Handshake messages go to the configured address of a node, never to the source address of a datagram.
+        for (from, to, bytes) in sessions.poll(now) {
+            if let Some(address) = self.addresses.get(to.index()) {
+                let destination = Destination::Unicast(*address, to);
+                self.backlog
+                    .send(sockets, from, destination, &bytes, stats)?;
+            }
         }
-        let mut messages = std::mem::take(&mut self.messages);
-        messages.sort_by_key(|(from, destination, _)| (*from, *destination));
+        Ok(())
+    }
+
+    /// Encodes the newly added messages and passes each datagram to `emit`, until `emit` fails.
+    fn encode(
+        &mut self,
+        stats: &mut MessageStats,
+        mut emit: impl FnMut(
+            &mut SendQueue,
+            &mut MessageStats,
+            NodeId,
+            Destination,
+            &[u8],
+        ) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.messages
+            .sort_by_key(|(from, destination, _)| (*from, *destination));
         let mut result = Ok(());
-        for batch in messages.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
+        for batch in self.messages.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
             let (from, destination, _) = batch[0];
-            let (backlog, backlog_bytes) = (&mut self.backlog, &mut self.backlog_bytes);
             let mut sink = |bytes: &[u8]| {
-                if result.is_err() {
-                    return;
-                }
-                let sent = if backlog.is_empty() {
-                    send_datagram(sockets, from, destination, bytes)
-                } else {
-                    Ok(SendOutcome::Busy)
-                };
-                match sent {
-                    Ok(SendOutcome::Busy)
-                        if *backlog_bytes + bytes.len() <= MAX_SEND_QUEUE_BYTES =>
-                    {
-                        *backlog_bytes += bytes.len();
-                        stats.queue_bytes_max = stats.queue_bytes_max.max(*backlog_bytes as u64);
-                        let bytes = bytes.to_vec();
-                        backlog.push_back(QueuedDatagram {
-                            from,
-                            destination,
-                            bytes,
-                        });
-                    }
-                    Ok(SendOutcome::Busy) => stats.queue_full += 1,
-                    Ok(_) => (),
-                    Err(error) => result = Err(error),
+                if result.is_ok() {
+                    result = emit(&mut self.backlog, stats, from, destination, bytes);
                 }
             };
             let mut too_large = 0;
@@ -213,24 +236,53 @@ impl Outbox {
             self.encoder.flush(&mut sink);
             stats.too_large += too_large;
         }
-        messages.clear();
-        self.messages = messages;
+        self.messages.clear();
         result
     }
+}
 
-    fn send_backlog(&mut self, sockets: &mut Sockets) -> io::Result<()> {
-        while let Some(datagram) = self.backlog.front() {
-            if send_datagram(
-                sockets,
-                datagram.from,
-                datagram.destination,
-                &datagram.bytes,
-            )? == SendOutcome::Busy
-            {
+impl SendQueue {
+    /// Sends a datagram, or queues it if the send buffer is full or other datagrams are waiting.
+    fn send(
+        &mut self,
+        sockets: &mut Sockets,
+        from: NodeId,
+        destination: Destination,
+        bytes: &[u8],
+        stats: &mut MessageStats,
+    ) -> io::Result<()> {
+        if self.datagrams.is_empty()
+            && send_datagram(sockets, from, destination, bytes)? != SendOutcome::Busy
+        {
+            return Ok(());
+        }
+        if self.bytes + bytes.len() > MAX_SEND_QUEUE_BYTES {
+            stats.queue_full += 1;
+            return Ok(());
+        }
+        self.bytes += bytes.len();
+        stats.queue_bytes_max = stats.queue_bytes_max.max(self.bytes as u64);
+        self.datagrams.push_back(QueuedDatagram {
+            from,
+            destination,
+            bytes: bytes.to_vec(),
+        });
+        Ok(())
+    }
+
+    /// Sends queued datagrams until a send buffer is full.
+    fn flush(&mut self, sockets: &mut Sockets) -> io::Result<()> {
+        while let Some(QueuedDatagram {
+            from,
+            destination,
+            bytes,
+        }) = self.datagrams.front()
+        {
+            if send_datagram(sockets, *from, *destination, bytes)? == SendOutcome::Busy {
                 break;
             }
-            self.backlog_bytes -= datagram.bytes.len();
-            self.backlog.pop_front();
+            self.bytes -= bytes.len();
+            self.datagrams.pop_front();
         }
         Ok(())
     }
@@ -247,7 +299,7 @@ fn send_datagram(
         "the encoder should not exceed the maximum datagram size"
     );
     match destination {
-        Destination::Unicast(to) => sockets.send(from, to, bytes),
+        Destination::Unicast(to, _) => sockets.send(from, to, bytes),
         Destination::Multicast => sockets.send_group(from, bytes),
     }
 }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use sim_core::sim::InputError;
 
+use crate::encryption::EncryptionStats;
 use crate::{sockets, wire};
 
 /// Counters for the inbound and outbound traffic of an event loop. All values increase monotonically, except those
@@ -11,6 +12,8 @@ use crate::{sockets, wire};
 pub struct LoopStats {
     /// Socket counters.
     pub sockets: sockets::SocketStats,
+    /// Encryption counters. All are zero unless datagrams are encrypted.
+    pub encryption: EncryptionStats,
     /// Counters for accepted and rejected datagrams and their contents.
     pub datagrams: wire::DecoderStats,
     /// Message counters.
@@ -101,8 +104,13 @@ impl LoopStats {
         if let Some(rule) = datagrams.violated_invariant() {
             return Some(rule);
         }
-        if sockets.received != datagrams.datagrams + sockets.truncated {
-            return Some("datagrams received = datagrams decoded + truncated");
+        let encryption = &self.encryption;
+        let not_decrypted = encryption.handshake + encryption.rejected();
+        if encryption.datagrams != encryption.decrypted + not_decrypted {
+            return Some("encrypted datagrams = decrypted + handshake + rejected");
+        }
+        if sockets.received != datagrams.datagrams + not_decrypted + sockets.truncated {
+            return Some("datagrams received = datagrams decoded + not decrypted + truncated");
         }
         if received
             != accepted + not_local + unknown_sender + delay_too_long + malformed + inbox_full

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use scenarios::confidentiality;
 use scenarios::format::RegistryEntry;
 use scenarios::registry::Registry;
 use sim_core::kernel::property::{PropertyInfo, PropertyKind};
@@ -66,7 +67,14 @@ impl PropertyListing {
 pub fn property_listings(registry: &Registry) -> Vec<PropertyListing> {
     let mut listings: BTreeMap<(&str, &str), PropertyListing> = BTreeMap::new();
     for entry in registry.entries() {
-        for info in entry.properties() {
+        let mut properties = entry.properties();
+        if properties
+            .iter()
+            .all(|info| info.name != confidentiality::INFO.name)
+        {
+            properties.push(confidentiality::INFO);
+        }
+        for info in properties {
             let property = listings
                 .entry((info.name, info.description))
                 .or_insert_with(|| PropertyListing {

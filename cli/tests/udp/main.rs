@@ -5,6 +5,7 @@
 mod common;
 mod connections;
 mod cost;
+mod encryption;
 mod library;
 mod metrics;
 mod pause;

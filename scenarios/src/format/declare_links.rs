@@ -62,6 +62,11 @@ options! {
         let doc = "Guarantee that is assumed to hold without extra messages";
         LinkSpec::Assumed(f.field("guarantee", GUARANTEES.choice(), doc))
     },
+    /// Any link type on top of authenticated encryption: senders cannot be forged, and eavesdroppers cannot read messages
+    "Encrypted(Reliable)" => |f| {
+        f.positional();
+        LinkSpec::Encrypted(f.field("layer", LAYERS.form().or("Reliable"), "Link type whose messages are encrypted"))
+    },
     /// Links that are deliberately weaker than the protocol requires, to show which properties fail
     "Weaker(FairLoss)" => |f| {
         f.positional();
@@ -158,7 +163,7 @@ fn report_weak_links(
     links: LinkSpec,
 ) {
     let reason = match links.guarantee() {
-        LinkGuarantee::FairLoss if matches!(links, LinkSpec::Simulated(LinkLayerSpec::Tcp(_))) => {
+        LinkGuarantee::FairLoss if links.is_tcp() => {
             "Tcp links with a timeout or a connection limit may lose messages"
         }
         LinkGuarantee::FairLoss => "FairLoss links may lose messages",
@@ -180,7 +185,9 @@ fn report_weak_links(
         LinkSpec::Simulated(layer) => layer.to_string(),
         _ => links.guarantee().name().to_owned(),
     };
-    let help = if can_be_assumed {
+    let help = if links.is_encrypted() {
+        format!("use `Encrypted({required_name})`")
+    } else if can_be_assumed {
         format!(
             "use `{required_name}` to simulate such links, `Assumed({required_name})` to assume them, or `Weaker({weaker})` to allow weaker links"
         )

@@ -196,6 +196,14 @@ declare_keywords! {
         /// The list has 1 to 64 entries.
         behavior: Vec<BehaviorSpec> = list(BEHAVIORS.form_with(BehaviorSpec::parse)).required(),
     }
+    /// A passive attacker captures messages, and can read them unless the links are encrypted
+    /// The attacker has no keys. The fault fires once per captured message.
+    Eavesdrop("Eavesdrop(from: 0, to: [1, 2], at: \"1ms\", for: \"1s\")", ONGOING) {
+        /// Senders whose messages are captured
+        from: NodeSet = fault_targets().or(NodeSet::All),
+        /// Receivers whose messages from these senders are captured
+        to: NodeSet = nodes().or(NodeSet::All),
+    }
     /// Every disk write takes time
     SlowDisk("SlowDisk(node: All, latency: Uniform(\"1ms\", \"20ms\"))", ONGOING) {
         /// Nodes with slow disks
@@ -321,6 +329,7 @@ impl FaultKind {
             | FaultKind::Churn { .. }
             | FaultKind::FullDisk { .. }
             | FaultKind::FailingDisk { .. }
+            | FaultKind::Eavesdrop { .. }
             | FaultKind::Skew { .. } => traits.stays_in_schedule = true,
             FaultKind::Partition { .. }
             | FaultKind::OneWay { .. }

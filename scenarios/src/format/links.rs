@@ -21,6 +21,10 @@ pub enum LinkSpec {
     /// A simulated link layer that is deliberately weaker than the protocol requires.
     #[display("Weaker({_0})")]
     Weaker(LinkLayerSpec),
+    /// A simulated link layer on top of authenticated encryption. The encryption is symbolic and has no cost: the
+    /// network drops forged and corrupted messages, and an eavesdropper cannot read any.
+    #[display("Encrypted({_0})")]
+    Encrypted(LinkLayerSpec),
 }
 
 /// A link layer implementation.
@@ -76,7 +80,10 @@ impl LinkSpec {
     #[must_use]
     pub const fn guarantee(&self) -> LinkGuarantee {
         match self {
-            LinkSpec::Simulated(layer) | LinkSpec::Weaker(layer) => layer.guarantee(),
+            LinkSpec::Encrypted(LinkLayerSpec::Reliable(_)) => LinkGuarantee::Authenticated,
+            LinkSpec::Simulated(layer) | LinkSpec::Weaker(layer) | LinkSpec::Encrypted(layer) => {
+                layer.guarantee()
+            }
             LinkSpec::Assumed(AssumedGuarantee::Reliable) => LinkGuarantee::Reliable,
             LinkSpec::Assumed(AssumedGuarantee::Fifo) => LinkGuarantee::Fifo,
             LinkSpec::Assumed(AssumedGuarantee::Authenticated) => LinkGuarantee::Authenticated,
@@ -86,10 +93,24 @@ impl LinkSpec {
     /// Returns whether the links are TCP connections.
     #[must_use]
     pub const fn is_tcp(&self) -> bool {
-        matches!(
-            self,
-            LinkSpec::Simulated(LinkLayerSpec::Tcp(_)) | LinkSpec::Weaker(LinkLayerSpec::Tcp(_))
-        )
+        matches!(self.layer(), Some(LinkLayerSpec::Tcp(_)))
+    }
+
+    /// Returns the link layer, or `None` for assumed links.
+    #[must_use]
+    pub const fn layer(&self) -> Option<LinkLayerSpec> {
+        match self {
+            LinkSpec::Simulated(layer) | LinkSpec::Weaker(layer) | LinkSpec::Encrypted(layer) => {
+                Some(*layer)
+            }
+            LinkSpec::Assumed(_) => None,
+        }
+    }
+
+    /// Returns whether messages are encrypted.
+    #[must_use]
+    pub const fn is_encrypted(&self) -> bool {
+        matches!(self, LinkSpec::Encrypted(_))
     }
 
     /// Returns whether the guarantee is assumed rather than implemented by a link layer.

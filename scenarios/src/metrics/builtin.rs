@@ -121,7 +121,7 @@ pub(super) const BUILTIN_METRICS: &[BuiltinMetric] = &[
     builtin_metric(
         "forgeries_rejected",
         |run| Some(run.counters.forgeries_rejected.into()),
-        "forged messages rejected by an assumed authenticated link",
+        "forged messages rejected by an encrypted or assumed authenticated link",
     ),
     builtin_metric(
         "no_channel",

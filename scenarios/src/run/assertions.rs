@@ -9,6 +9,7 @@ use super::cluster::property_assertions;
 use super::plan::FaultWording;
 use super::time_series::TimeSeries;
 use super::{Verdict, format_instant};
+use crate::confidentiality;
 use crate::format::{
     Assertion, AssertionKind, Comparison, MetricExpr, Scenario, SourceSpan, Statistic, StopWhen,
     Threshold, Timing,
@@ -145,6 +146,12 @@ pub(super) fn evaluate(
                 .position(|property_indices| *property_indices == index)
                 .and_then(|at| outcome.verdicts.get(at));
             match &assertion.kind {
+                AssertionKind::Always { property }
+                | AssertionKind::Sometimes { goal: property }
+                    if confidentiality::is_named(scenario, property) =>
+                {
+                    check_confidentiality(scenario, assertion, outcome)
+                }
                 AssertionKind::Always { property } => {
                     check_property(scenario, assertion, "always", property, outcome, verdict)
                 }
@@ -454,6 +461,23 @@ fn check_property(
         }
     };
     result
+}
+
+/// Checks `always confidentiality` or `sometimes confidentiality`, which have no checker in the engine.
+fn check_confidentiality(
+    scenario: &Scenario,
+    assertion: &Assertion,
+    outcome: &SimOutcome,
+) -> AssertionResult {
+    let info = confidentiality::INFO;
+    let verdict = Some(&confidentiality::check(scenario, &outcome.faults));
+    if matches!(assertion.kind, AssertionKind::Sometimes { .. }) {
+        return check_sometimes(scenario, assertion, info.name, outcome, verdict);
+    }
+    AssertionResult {
+        definition: info.description,
+        ..check_property(scenario, assertion, "always", info.name, outcome, verdict)
+    }
 }
 
 fn check_sometimes(

@@ -14,9 +14,10 @@ use spec::link::{
 
 use super::plan::{self, LatencyMode, PlannedFaults};
 
+use crate::confidentiality;
 use crate::engine_builder::{Experiment, Keys, Links, MonitorConfig, RequestedProperty};
 use crate::format::{
-    self, AssertionKind, LinkLayerSpec, Probability, RetransmitSettings, Routing, Scenario,
+    AssertionKind, LinkLayerSpec, Probability, RetransmitSettings, Routing, Scenario,
 };
 use crate::metrics::MEMORY;
 
@@ -69,8 +70,7 @@ fn may_duplicate(scenario: &Scenario) -> bool {
         .chain([network.duplicate])
         .any(|p| p != Probability::NEVER)
         || deliveries.any(|delivery| !seen_messages.insert(&delivery.message));
-    let (format::LinkSpec::Simulated(layer) | format::LinkSpec::Weaker(layer)) = scenario.links
-    else {
+    let Some(layer) = scenario.links.layer() else {
         return network_duplicates;
     };
     match layer {
@@ -143,6 +143,7 @@ pub(super) fn property_assertions(
         .enumerate()
         .filter(|(_, assertion)| assertion.is_enabled());
     requested.filter_map(move |(index, assertion)| match &assertion.kind {
+        AssertionKind::Always { property } if confidentiality::is_named(scenario, property) => None,
         AssertionKind::Always { property } => Some((index, property.as_str(), SimDuration::ZERO)),
         AssertionKind::Eventually { property, within } => Some((index, property.as_str(), *within)),
         // A `sometimes` goal is either a mark or a property that must be exercised.
@@ -157,10 +158,8 @@ pub(super) fn property_assertions(
 
 /// Returns the link and routing layers between the protocol and the network.
 fn links(scenario: &Scenario) -> Links {
-    let link = match scenario.links {
-        format::LinkSpec::Assumed(_) => LinkConfig::PassThrough,
-        format::LinkSpec::Simulated(layer) | format::LinkSpec::Weaker(layer) => link_config(layer),
-    };
+    let layer = scenario.links.layer();
+    let link = layer.map_or(LinkConfig::PassThrough, link_config);
     let flooding = match scenario.routing {
         Routing::Direct => None,
         Routing::Flooding { ttl } => Some(ttl.map_or(Ttl::Unlimited, Ttl::Hops)),

@@ -101,6 +101,7 @@ impl Chaos {
             scenario.links,
             LinkSpec::Assumed(AssumedGuarantee::Authenticated)
                 | LinkSpec::Simulated(LinkLayerSpec::Authenticated(_))
+                | LinkSpec::Encrypted(_)
         );
         // A protocol guarantees nothing under message loss if its links are weaker than it requires.
         let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));

@@ -139,6 +139,7 @@ impl AnyEngine<'_> {
         hash_fault_numbers(&state.slowdowns, hash);
         hash_fault_numbers(&state.brownouts, hash);
         hash_fault_numbers(&state.omissions, hash);
+        hash_fault_numbers(&state.taps, hash);
         hash_fault_numbers(&state.send_delays, hash);
         hash_fault_numbers(&state.forged_senders, hash);
         hash_fault_numbers(&clock.drifts, hash);

@@ -144,7 +144,7 @@ pub enum DropReason {
     NotReceived(u32),
     /// The receiver was down.
     Down(u32),
-    /// The link is assumed to be authenticated, so it rejected a message with a forged sender.
+    /// The link is encrypted or assumed to be authenticated, so it rejected a message with a forged sender.
     ForgeryRejected(u32),
     /// The receiver is not a neighbor of the sender.
     NoChannel,

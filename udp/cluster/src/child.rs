@@ -53,6 +53,7 @@ pub fn run_child(
         group: config.group,
         keys: keys_from_seed(scenario.seed),
         key_fingerprints: Vec::new(),
+        static_keys: config.static_keys,
         state_path: directory.join(format!("{id}.redb")),
         open_mode: if config.is_fresh {
             OpenMode::Fresh

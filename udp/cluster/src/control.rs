@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
+use udp::keys::StaticKeys;
 use udp::stats::LoopStats;
 
 /// The first message that a child process receives.
@@ -19,6 +20,8 @@ pub(crate) struct ChildConfig {
     pub(crate) is_fresh: bool,
     /// The cluster name. Datagrams from other clusters are dropped.
     pub(crate) cluster: String,
+    /// The node's keys, if the links are encrypted.
+    pub(crate) static_keys: Option<StaticKeys>,
     /// The address that each node binds. Port 0 lets the operating system choose.
     pub(crate) addresses: Vec<SocketAddr>,
     /// The multicast group, if any.

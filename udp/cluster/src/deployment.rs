@@ -14,6 +14,7 @@ use sim_core::trace::MODEL_VERSION;
 use udp::clock::Clock;
 use udp::event_loop::{BoundSockets, Listener, LoopError, LoopOutcome, TransportConfig};
 use udp::host::first_event_number;
+use udp::keys::StaticKeys;
 use udp::recording::{Header, RecordingWriter, finish};
 use udp::store::{Identity, OpenMode, Store};
 use udp::wire::WireLimits;
@@ -38,6 +39,8 @@ pub struct Deployment<'a> {
     pub keys: Keys,
     /// Fingerprints of the keys that were loaded from files.
     pub key_fingerprints: Vec<(NodeId, String)>,
+    /// The keys that encrypt datagrams. They are required if the scenario has encrypted links, and otherwise ignored.
+    pub static_keys: Option<StaticKeys>,
     /// Path of the database.
     pub state_path: PathBuf,
     /// Whether to create the database or open an existing one.
@@ -119,6 +122,9 @@ impl Deployment<'_> {
             cluster: self.cluster.clone(),
             program: self.scenario.protocol_text.clone(),
         };
+        let missing_keys = || std::io::Error::other("encrypted links require keys");
+        let is_encrypted = self.scenario.links.is_encrypted();
+        let encryption = is_encrypted.then(|| self.static_keys.ok_or_else(missing_keys));
         let bound = BoundSockets::new(TransportConfig {
             cluster: self.cluster,
             // Authenticate datagrams only with keys from files, because keys derived from the seed are not secret.
@@ -126,6 +132,7 @@ impl Deployment<'_> {
                 .key_fingerprints
                 .first()
                 .map(|(node, _)| (self.keys)(*node)),
+            encryption: encryption.transpose()?,
             addresses: self.addresses,
             group: self.group,
             local_nodes: self.local_nodes.clone(),

@@ -9,7 +9,7 @@ use scenarios::format::Scenario;
 use scenarios::run::{Keys, keys_from_seed};
 use sim_core::kernel::id::NodeId;
 use spec::link::Keyring;
-use udp::keys::{PublicKey, SecretKey};
+use udp::keys::{PublicKey, SecretKey, StaticKeys};
 use udp::peers::Peers;
 use udp::recording::Header;
 
@@ -19,6 +19,8 @@ pub struct NodeKeys {
     pub keys: Keys,
     /// The owner and fingerprint of each secret key loaded from a file.
     pub fingerprints: Vec<(NodeId, String)>,
+    /// The keys for encrypted links, from the first key file. They are never derived from the seed.
+    pub static_keys: Option<StaticKeys>,
 }
 
 /// An error from selecting the keys of a run.
@@ -55,6 +57,7 @@ pub fn keys_from_files(
             Ok(NodeKeys {
                 keys: seed,
                 fingerprints: Vec::new(),
+                static_keys: None,
             })
         } else {
             Err(KeysError::NoSecretKey)
@@ -63,6 +66,7 @@ pub fn keys_from_files(
     let cluster = peers.map_or("", Peers::cluster);
     let mut keyrings: BTreeMap<NodeId, Keyring> = BTreeMap::new();
     let mut fingerprints = Vec::new();
+    let mut static_keys = None;
     for file in files {
         let secret = SecretKey::read(file).map_err(invalid_file)?;
         let entry = public.iter().find(|(_, key)| *key == secret.public_key());
@@ -76,12 +80,17 @@ pub fn keys_from_files(
         let keyring = secret.derive_keyring(cluster, *owner, &public);
         keyrings.insert(*owner, keyring.map_err(invalid_file)?);
         fingerprints.push((*owner, secret.fingerprint()));
+        static_keys.get_or_insert_with(|| StaticKeys::new(*owner, &secret, &public));
     }
     // Only local nodes have key files. The lookup falls back to seed-derived keys for remote nodes, which load their
     // real keys themselves.
     let keys: Keys =
         Rc::new(move |node| keyrings.get(&node).cloned().unwrap_or_else(|| seed(node)));
-    Ok(NodeKeys { keys, fingerprints })
+    Ok(NodeKeys {
+        keys,
+        fingerprints,
+        static_keys,
+    })
 }
 
 /// Loads the keys for replaying a recording. `files` must contain every key that the header lists.
@@ -100,7 +109,9 @@ pub fn keys_for_recording(
     let peers = peers.map(Peers::read).transpose().map_err(invalid_file)?;
     // Ignore the peers if there are no key files, so that the error names the missing key.
     let peers = peers.as_ref().filter(|_| !files.is_empty());
-    let NodeKeys { keys, fingerprints } = keys_from_files(scenario, files, peers)?;
+    let NodeKeys {
+        keys, fingerprints, ..
+    } = keys_from_files(scenario, files, peers)?;
     match header
         .keys
         .iter()

@@ -19,6 +19,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use udp::clock::Clock;
 use udp::event_loop::LoopError;
+use udp::keys::StaticKeys;
 use udp::stats::LoopStats;
 
 use crate::control::{ChildConfig, FromNode, ToNode, read_message, write_message};
@@ -90,6 +91,7 @@ impl RealRun<'_> {
             command,
             // A random cluster name makes the nodes drop datagrams from concurrent runs.
             name: format!("run-{:016x}", udp::entropy()?),
+            static_keys: self.generate_static_keys()?,
             addresses: self.addresses.clone(),
             version: 0,
             is_draining: false,
@@ -129,6 +131,7 @@ struct Coordinator<'a> {
     config: &'a RealRun<'a>,
     command: &'a dyn Fn() -> io::Result<Command>,
     name: String,
+    static_keys: Option<StaticKeys>,
     /// The address that each node last reported, and the version of this table.
     addresses: Vec<SocketAddr>,
     version: u64,
@@ -226,6 +229,7 @@ impl Coordinator<'_> {
             id,
             is_fresh: incarnation == 0,
             cluster: self.name.clone(),
+            static_keys: self.static_keys.as_ref().map(|keys| keys.for_node(id)),
             addresses: self.config.addresses.clone(),
             group: self.config.group,
             own_network: self.config.own_network,

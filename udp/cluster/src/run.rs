@@ -13,6 +13,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::SimOutcome;
 use udp::event_loop::LoopError;
+use udp::keys::StaticKeys;
 use udp::stats::LoopStats;
 use udp::store::OpenMode;
 
@@ -51,6 +52,17 @@ pub struct RealOutcome {
 }
 
 impl RealRun<'_> {
+    /// Generates keys for this run if its links are encrypted. The keys are never stored, because a replay does not
+    /// need them.
+    pub(crate) fn generate_static_keys(&self) -> io::Result<Option<StaticKeys>> {
+        let generate = || StaticKeys::generate(self.scenario.nodes).map_err(io::Error::other);
+        self.scenario
+            .links
+            .is_encrypted()
+            .then(generate)
+            .transpose()
+    }
+
     /// Runs all nodes in one event loop.
     ///
     /// # Errors
@@ -66,6 +78,7 @@ impl RealRun<'_> {
             group: self.group,
             keys: keys_from_seed(self.scenario.seed),
             key_fingerprints: Vec::new(),
+            static_keys: self.generate_static_keys()?,
             state_path: self.directory.join("state.redb"),
             open_mode: OpenMode::Fresh,
             directory: self.directory.to_owned(),

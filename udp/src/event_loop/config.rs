@@ -10,6 +10,7 @@ use spec::link::Keyring;
 
 use super::EventLoop;
 use crate::clock::Clock;
+use crate::keys::StaticKeys;
 use crate::sockets::{Sockets, Waker};
 use crate::wire::WireLimits;
 
@@ -21,6 +22,9 @@ pub struct TransportConfig {
     /// The keys that authenticate all datagrams. If keys are set, there must be exactly one local node, and group sends
     /// use unicast.
     pub keys: Option<Keyring>,
+    /// The keys that [encrypt](crate::encryption) and authenticate all datagrams. If they are set, `keys` is ignored,
+    /// and group sends use unicast.
+    pub encryption: Option<StaticKeys>,
     /// The address of each node, indexed by node id.
     pub addresses: Vec<SocketAddr>,
     /// The IP multicast address for group sends, or `None` to use unicast.
@@ -43,7 +47,7 @@ impl BoundSockets {
     /// # Errors
     /// Fails if a socket cannot be bound. The error names the socket and the cause.
     pub fn new(mut config: TransportConfig) -> io::Result<BoundSockets> {
-        if config.keys.is_some() {
+        if config.keys.is_some() || config.encryption.is_some() {
             // An authentication tag is valid for only one receiver, so multicast cannot be used.
             config.group = None;
         }

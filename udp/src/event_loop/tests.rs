@@ -139,6 +139,7 @@ impl DetectorCluster {
         };
         let config = TransportConfig {
             keys: None,
+            encryption: None,
             cluster: "detectors".to_owned(),
             addresses: self.addresses.clone(),
             group: None,
@@ -270,6 +271,7 @@ fn compaction_does_not_duplicate_writes() {
     };
     let config = TransportConfig {
         keys: None,
+        encryption: None,
         cluster: "counter".to_owned(),
         addresses: vec!["127.0.0.1:0".parse().unwrap()],
         group: None,

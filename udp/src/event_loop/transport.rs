@@ -4,13 +4,14 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{InputError, Packet};
 
 use super::TransportConfig;
+use crate::encryption::Sessions;
 use crate::outbox::Outbox;
 use crate::sockets::{ReceivedDatagram, Sockets};
 use crate::stats::{LoopStats, MessageStats, ReceiveOutcome};
@@ -21,6 +22,8 @@ pub(super) struct Transport {
     sockets: Sockets,
     decoder: Decoder,
     outbox: Outbox,
+    /// The encrypted sessions, if datagrams are encrypted.
+    sessions: Option<Sessions>,
     local_nodes: BTreeSet<NodeId>,
     messages: MessageStats,
     /// Buffer for decoded packets. It is empty between calls and is kept only to reuse the allocation.
@@ -30,7 +33,10 @@ pub(super) struct Transport {
 impl Transport {
     pub(super) fn new(config: TransportConfig, sockets: Sockets) -> Transport {
         let mut cluster = Cluster::new(&config.cluster);
-        if let Some(keys) = config.keys {
+        let sessions = config
+            .encryption
+            .map(|keys| Sessions::new(config.cluster, keys));
+        if let Some(keys) = config.keys.filter(|_| sessions.is_none()) {
             cluster = cluster.with_keys(keys);
         }
         let senders = config.local_nodes.iter().copied().collect();
@@ -44,7 +50,9 @@ impl Transport {
                 config.addresses,
                 has_group,
                 senders,
+                sessions.is_some(),
             ),
+            sessions,
             local_nodes: config.local_nodes,
             messages: MessageStats::default(),
             inbound: Vec::new(),
@@ -67,21 +75,38 @@ impl Transport {
         let Transport {
             sockets,
             decoder,
+            sessions,
             local_nodes,
             messages,
             inbound,
             ..
         } = self;
+        let mut decode = |endpoints, datagram: &[u8]| {
+            // The decoder counts invalid datagrams itself.
+            let _ = decoder.decode_between(endpoints, datagram, now, |message| {
+                if !demultiplex(message, local_nodes, inbound) {
+                    messages.count(ReceiveOutcome::Rejected(InputError::NotLocal));
+                }
+            });
+        };
+        let mut result = Ok(());
         let datagram_count = sockets.receive(|received: ReceivedDatagram<'_>| {
-            if !received.truncated {
-                // The decoder counts invalid datagrams itself.
-                let _ = decoder.decode(received.bytes, now, |message| {
-                    if !demultiplex(message, local_nodes, inbound) {
-                        messages.count(ReceiveOutcome::Rejected(InputError::NotLocal));
-                    }
-                });
+            if received.truncated {
+                return;
+            }
+            let Some(sessions) = sessions else {
+                return decode(None, received.bytes);
+            };
+            let local = received
+                .node
+                .expect("an encrypted transport should have no multicast socket");
+            match sessions.receive(local, received.bytes, Instant::now()) {
+                Ok(Some((peer, plaintext))) => decode(Some((peer, local)), &plaintext),
+                Ok(None) => (),
+                Err(error) => result = Err(error),
             }
         })?;
+        result?;
         decoder.expire(now);
         for packet in inbound.drain(..) {
             messages.count(accept(packet)?);
@@ -96,7 +121,11 @@ impl Transport {
 
     /// Sends the queued packets until the send buffers are full.
     pub(super) fn send(&mut self) -> io::Result<()> {
-        self.outbox.send(&mut self.sockets, &mut self.messages)
+        self.outbox.send(
+            &mut self.sockets,
+            self.sessions.as_mut(),
+            &mut self.messages,
+        )
     }
 
     /// Sets the incarnation number that this node's messages carry from now on.
@@ -109,9 +138,13 @@ impl Transport {
         self.outbox.set_addresses(addresses);
     }
 
-    /// Returns whether any datagram is waiting for space in a send buffer.
+    /// Returns whether any datagram is waiting for space in a send buffer or for a handshake.
     pub(super) fn has_backlog(&self) -> bool {
         self.outbox.has_backlog()
+            || self
+                .sessions
+                .as_ref()
+                .is_some_and(Sessions::has_queued_datagrams)
     }
 
     /// Returns the number of messages that local nodes have sent and received.
@@ -124,6 +157,9 @@ impl Transport {
     /// Copies the transport's counters into `stats`.
     pub(super) fn fill_stats(&self, stats: &mut LoopStats) {
         stats.sockets = *self.sockets.stats();
+        if let Some(sessions) = &self.sessions {
+            stats.encryption = *sessions.stats();
+        }
         stats.datagrams = *self.decoder.stats();
         stats.messages = self.messages;
         stats.kernel_drops = self.sockets.kernel_drops();

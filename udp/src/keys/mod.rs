@@ -4,9 +4,12 @@
 //! derive one key per direction without exchanging messages. They compute a Diffie–Hellman shared secret (RFC 7748) and
 //! pass it to HKDF-SHA-256 (RFC 5869). The salt is the cluster name, and the info consists of a label, the sender and
 //! the receiver. A secret key allows its holder to authenticate as that process only.
+//!
+//! The same X25519 keys are the static keys of [encrypted sessions](crate::encryption).
 
 mod error;
 mod file;
+mod static_keys;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -24,6 +27,7 @@ use x25519_dalek::StaticSecret;
 use zeroize::Zeroizing;
 
 pub use error::KeyError;
+pub use static_keys::StaticKeys;
 
 /// The secret key of one process. It is zeroized when dropped.
 pub struct SecretKey(StaticSecret);

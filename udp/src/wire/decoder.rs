@@ -1,12 +1,13 @@
 //! Decoding of datagrams into messages.
 
+use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
 
 use super::frame::Frame;
 use super::reassembly::{Fragment, ReassemblyTable};
 use super::{
-    Cluster, DATAGRAM_MAX, DATAGRAM_MIN, DecoderStats, FRAMES_MAX, HEADER, Message, TAG_LEN,
-    WireLimits,
+    Cluster, DATAGRAM_MAX, DATAGRAM_MIN, DecoderStats, FRAMES_MAX, HEADER, Message, Recipients,
+    TAG_LEN, WireLimits,
 };
 
 /// Typical size in bytes of a frame with a short message. Used to estimate the number of frames in a datagram.
@@ -49,6 +50,9 @@ pub enum RejectReason {
     /// The tag is valid, but there are more than [`FRAMES_MAX`] frames.
     #[error("too many frames")]
     TooManyFrames,
+    /// A frame names a sender or a receiver other than those of the encrypted session.
+    #[error("wrong sender or receiver for this session")]
+    WrongEndpoints,
 }
 
 /// A decoded frame: the message metadata, and either the whole body or one fragment.
@@ -87,10 +91,35 @@ impl Decoder {
         &mut self,
         datagram: &[u8],
         now: SimTime,
+        deliver: impl FnMut(&Message),
+    ) -> Result<(), RejectReason> {
+        self.decode_between(None, datagram, now, deliver)
+    }
+
+    /// Like [`Decoder::decode`], but if the authenticated sender and receiver are given, every frame must name them.
+    /// This check precedes reassembly, so that one peer cannot insert a fragment into the message of another.
+    pub(crate) fn decode_between(
+        &mut self,
+        endpoints: Option<(NodeId, NodeId)>,
+        datagram: &[u8],
+        now: SimTime,
         mut deliver: impl FnMut(&Message),
     ) -> Result<(), RejectReason> {
         self.stats.datagrams += 1;
-        let frames = match self.check(datagram).and_then(decode_frames) {
+        let is_authentic = |DecodedFrame { message, .. }: &DecodedFrame<'_>| {
+            endpoints
+                .is_none_or(|(from, to)| message.from == from && message.to == Recipients::One(to))
+        };
+        let frames = self
+            .check(datagram)
+            .and_then(decode_frames)
+            .and_then(|frames| {
+                let are_authentic = frames.iter().all(is_authentic);
+                are_authentic
+                    .then_some(frames)
+                    .ok_or(RejectReason::WrongEndpoints)
+            });
+        let frames = match frames {
             Ok(frames) => frames,
             Err(reason) => {
                 self.stats.record_rejection(reason);

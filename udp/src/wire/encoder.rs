@@ -8,9 +8,6 @@ use super::{
     WireLimits,
 };
 
-/// Offset of the tag in a datagram of maximum size.
-const FRAMES_END: usize = DATAGRAM_MAX - TAG_LEN;
-
 /// A datagram encoder for one destination. It batches small messages into one datagram and fragments large ones.
 ///
 /// Call [`Encoder::flush`] before switching to another destination. The only allocation is the receiver list, which
@@ -22,6 +19,8 @@ pub struct Encoder {
     buffer: [u8; DATAGRAM_MAX],
     /// Number of bytes used in the buffer, including the header.
     end: usize,
+    /// Offset of the tag in a datagram of maximum size.
+    frames_end: usize,
     frames: usize,
     receivers: Vec<u8>,
     /// The node whose key tags the current datagram, if datagrams are authenticated.
@@ -56,10 +55,16 @@ impl Encoder {
             message_bytes_max: limits.message_bytes_max as usize,
             buffer,
             end: HEADER.len(),
+            frames_end: DATAGRAM_MAX - TAG_LEN,
             frames: 0,
             receivers: Vec::new(),
             destination: NodeId::ALL,
         }
+    }
+
+    /// Reduces the maximum datagram size by `bytes`, to leave room for encryption.
+    pub(crate) const fn reserve(&mut self, bytes: usize) {
+        self.frames_end -= bytes;
     }
 
     /// Adds a message and passes any full datagrams to `sink`. The last datagram stays buffered until it fills up or
@@ -133,7 +138,7 @@ impl Encoder {
                 bytes,
             };
             // Reserve a second byte for the fragment's varint length prefix.
-            let available = FRAMES_END - self.end - fragment(&[]).size() - 1;
+            let available = self.frames_end - self.end - fragment(&[]).size() - 1;
             assert!(
                 available >= FRAGMENT_MIN,
                 "the frame header should leave room for a fragment of minimum size"
@@ -150,7 +155,7 @@ impl Encoder {
         if self.frames == FRAMES_MAX {
             return false;
         }
-        let Some(length) = frame.write(&mut self.buffer[self.end..FRAMES_END]) else {
+        let Some(length) = frame.write(&mut self.buffer[self.end..self.frames_end]) else {
             return false;
         };
         self.end += length;

@@ -27,6 +27,8 @@ pub struct DecoderStats {
     pub malformed: u64,
     /// Rejected: valid tag, but too many frames.
     pub too_many_frames: u64,
+    /// Rejected: a frame names a sender or a receiver other than those of the encrypted session.
+    pub wrong_endpoints: u64,
 
     /// Frames in accepted datagrams.
     pub frames: u64,
@@ -82,6 +84,7 @@ impl DecoderStats {
             self.bad_tag,
             self.malformed,
             self.too_many_frames,
+            self.wrong_endpoints,
         ];
         let dropped = [
             self.fragments_duplicate,
@@ -126,6 +129,7 @@ impl DecoderStats {
             RejectReason::BadTag => &mut self.bad_tag,
             RejectReason::Malformed => &mut self.malformed,
             RejectReason::TooManyFrames => &mut self.too_many_frames,
+            RejectReason::WrongEndpoints => &mut self.wrong_endpoints,
         } += 1;
     }
 }

@@ -87,6 +87,11 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, 
         )));
     }
     let keys = keys_from_files(scenario, args.key.as_slice(), Some(&peers)).map_err(key_error)?;
+    if scenario.links.is_encrypted() && keys.static_keys.is_none() {
+        return Err(Error::usage(
+            "this scenario uses encrypted links, but the peers have no keys; generate them with `stormglass keygen`",
+        ));
+    }
     let is_authenticated = scenario.links.guarantee() == LinkGuarantee::Authenticated;
     if is_authenticated && keys.fingerprints.is_empty() {
         return Err(Error::usage(
@@ -116,6 +121,7 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, 
         group: peers.multicast(),
         keys: keys.keys,
         key_fingerprints: keys.fingerprints,
+        static_keys: keys.static_keys,
         state_path: state.unwrap_or_else(|| args.output_dir.join(format!("{id}.redb"))),
         open_mode: match (args.fresh, args.lost) {
             (true, _) => OpenMode::Fresh,

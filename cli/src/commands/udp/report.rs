@@ -188,7 +188,8 @@ impl FinishedRun<'_> {
             return text;
         }
         let sum = |counter: fn(&LoopStats) -> u64| self.loop_stats.iter().map(counter).sum::<u64>();
-        let rejected = sum(|counts| counts.datagrams.datagrams - counts.datagrams.accepted);
+        let rejected = sum(|counts| counts.datagrams.datagrams - counts.datagrams.accepted)
+            + sum(|counts| counts.encryption.rejected());
         let lost = sum(|counts| counts.kernel_drops + counts.sockets.send_losses.total());
         let _ = writeln!(
             text,
@@ -204,6 +205,10 @@ impl FinishedRun<'_> {
             (
                 sum(|counts| counts.messages.queue_full),
                 "datagrams were dropped because the send buffer was full",
+            ),
+            (
+                sum(|counts| counts.encryption.no_session),
+                "datagrams were dropped while they waited for an encrypted session",
             ),
             (
                 sum(|counts| counts.kernel_drops),

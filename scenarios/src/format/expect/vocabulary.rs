@@ -1,5 +1,6 @@
 //! Resolves the names in assertions, and builds the diagnostics for unknown names.
 
+use crate::confidentiality;
 use crate::format::entry::{ConfiguredProtocol, MetricInfo};
 use crate::metrics;
 use crate::syntax::context::Context;
@@ -15,7 +16,7 @@ pub(in crate::format) struct AssertionVocabulary<'p> {
     properties: Vec<PropertyInfo>,
     pub(super) metrics: Vec<MetricInfo>,
     pub(super) marks: Vec<&'static str>,
-    /// The properties that are invariants over process states.
+    /// The properties that do not observe the port: invariants over process states, and `confidentiality`.
     pub(super) invariants: Vec<&'static str>,
     /// The properties whose violations cannot be attributed to a single process.
     pub(super) cross_node_properties: &'static [&'static str],
@@ -35,6 +36,14 @@ impl<'p> AssertionVocabulary<'p> {
         {
             properties.push(Quiescence::INFO);
         }
+        let mut invariants = configured.invariants();
+        if properties
+            .iter()
+            .all(|it| it.name != confidentiality::INFO.name)
+        {
+            properties.push(confidentiality::INFO);
+            invariants.push(confidentiality::INFO.name);
+        }
         let is_measurable =
             |metric: &MetricInfo| metric.name != metrics::MEMORY.name || !configured.is_opaque();
         let metrics = metrics::available_metrics(configured.metrics());
@@ -44,7 +53,7 @@ impl<'p> AssertionVocabulary<'p> {
             properties,
             metrics: metrics.filter(is_measurable).collect(),
             marks: configured.marks(),
-            invariants: configured.invariants(),
+            invariants,
             cross_node_properties: configured.cross_node_properties(),
             message_kinds: configured.message_kinds(),
         }

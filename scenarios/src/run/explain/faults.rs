@@ -12,6 +12,7 @@ use super::super::format_instant;
 use super::super::plan::FaultWording;
 use super::undelivered::UndeliveredMessage;
 use super::{CausalHistory, LISTED_MAX, remote_receiver};
+use crate::confidentiality::first_capture;
 use crate::format::{BehaviorSpec, FaultKind};
 use crate::marks::UNSYNCED_WRITES_LOST;
 
@@ -400,6 +401,22 @@ impl<'a> CausalHistory<'a> {
             }
         }
         steps
+    }
+
+    /// Describes how an eavesdropper read the message whose send ends this history.
+    pub(super) fn describe_capture(&self) -> Option<ExplanationStep> {
+        let (index, send) = (self.index, self.chain.last()?);
+        let TraceEventKind::Send { msg, to, text } = send.kind else {
+            return None;
+        };
+        let (_, fault) = first_capture(index.scenario, index.counts)?;
+        let description = format!(
+            "an eavesdropper between node {} and node {} read #{msg}: {}",
+            send.node.0,
+            to.0,
+            index.trace.string(text)
+        );
+        Some(index.fault_step(send, fault, description))
     }
 
     /// Describes the clock faults of the involved nodes.

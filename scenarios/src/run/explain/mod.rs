@@ -34,6 +34,7 @@ use sim_core::trace::{Trace, TraceEvent, TraceEventKind, causes};
 
 use super::assertions::{AssertionResult, ExplanationStep};
 use super::{format_instant, plan};
+use crate::confidentiality;
 use crate::format::{BehaviorSpec, FaultKind, Scenario, SourceSpan};
 
 /// Maximum number of reported steps of a causal chain. The middle of a longer chain is omitted.
@@ -78,6 +79,11 @@ pub(super) fn explain(
                 .origin
                 .map(|origin| causes::causal_chain(trace, origin.event));
             let history = CausalHistory::new(&index, chain, affected, end);
+            if confidentiality::is_named(scenario, &result.subject) {
+                result.explanation = history.describe_chain();
+                result.explanation.extend(history.describe_capture());
+                continue;
+            }
             let mut words = violation.message.split_whitespace();
             let name = words.find(|word| word.starts_with('#'));
             let name = name.map(|name| name.trim_end_matches(|c: char| !c.is_alphanumeric()));

@@ -139,6 +139,13 @@ impl<'a> FaultPlanner<'a> {
                     }
                 }
             }
+            FaultKind::Eavesdrop { from, to } => {
+                let to = bit_set(to, 1);
+                self.add_to_nodes(from, list, |node| Action::Eavesdrop {
+                    node,
+                    to: to.clone(),
+                });
+            }
             FaultKind::SlowDisk { node, latency } => {
                 self.add_to_disks(node, list, &DiskFault::Slow(sampler(latency)));
             }
@@ -472,6 +479,7 @@ impl FaultWording {
                 let names: Vec<&str> = behavior.iter().map(BehaviorSpec::name).collect();
                 action += &format!(" ({})", names.join(", "));
             }
+            FaultKind::Eavesdrop { .. } => action = "eavesdropper".to_owned(),
             FaultKind::SlowDisk { .. } => repair = Some("the disk returned to normal speed"),
             FaultKind::LostWrites { .. } => repair = Some("the disk fault ended"),
             FaultKind::FullDisk { .. } => {

@@ -33,7 +33,7 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
     let mut network = sim::NetworkModel::new(scenario.nodes);
     network.overlay = scenario.overlay.clone();
     network.shared_medium = scenario.topology == TopologySpec::Bus;
-    network.checksum = scenario.network.checksum;
+    network.checksum = scenario.network.checksum || scenario.links.is_encrypted();
     if let Timing::PartiallySynchronous { gst, bound } = scenario.timing
         && latency == LatencyMode::Configured
     {
@@ -51,7 +51,8 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
         delayed_messages(scenario).filter(|_| latency == LatencyMode::Configured);
     // An assumed link has no link layer, so the simulated network must provide its guarantees.
     network.buffer_during_partition = scenario.links.is_assumed();
-    network.authenticated = scenario.links == LinkSpec::Assumed(AssumedGuarantee::Authenticated);
+    network.authenticated = scenario.links == LinkSpec::Assumed(AssumedGuarantee::Authenticated)
+        || scenario.links.is_encrypted();
     let in_order = scenario.links == LinkSpec::Assumed(AssumedGuarantee::Fifo);
     let model = |channel: &ChannelSpec, first_fault_number: u32| {
         let model = channel_model(channel, latency, first_fault_number);

@@ -111,6 +111,8 @@ impl AnyEngine<'_> {
         let until = match (&action, fault_duration) {
             // A fault that recurs forever does not suspend deadlines, because no deadline would ever expire if it did.
             (Action::Leave(_), _) | (_, FaultDuration::Recurring(_)) => None,
+            // An eavesdropper cannot delay progress.
+            (Action::Eavesdrop { .. }, _) => None,
             (Action::Join(_), _) => Some(self.scheduler.now()),
             _ => end,
         };
@@ -214,6 +216,10 @@ impl AnyEngine<'_> {
                     .forged_senders
                     .add(sender, number);
                 self.record_fault_start(node, NodeFlags::BYZANTINE_SENDS, number, cause);
+            }
+            Action::Eavesdrop { node, to } => {
+                self.processes.fault_state(node).taps.add(to, number);
+                self.record_fault_start(node, NodeFlags::TAPPED, number, cause);
             }
             Action::Disk { node, kind } => {
                 let disk = &mut self.processes.fault_state(node).disk;
@@ -330,6 +336,14 @@ impl AnyEngine<'_> {
                     .forged_senders
                     .remove(number);
                 self.record_fault_end(node, None, number);
+            }
+            Action::Eavesdrop { node, .. } => {
+                let taps = &mut self.processes.fault_state(node).taps;
+                taps.remove(number);
+                let is_tapped = !taps.is_empty();
+                self.processes.set_flag(node, NodeFlags::TAPPED, is_tapped);
+                // This is not a repair, which would extend the deadlines.
+                self.register_fault_event(EventKind::FaultEnd, node, number, 0);
             }
             Action::Disk { node, kind } => {
                 let disk = &mut self.processes.fault_state(node).disk;

@@ -137,6 +137,14 @@ pub enum Action {
         /// The node that the target impersonates.
         sender: NodeId,
     },
+    /// Captures the messages that the node sends to some receivers. The fault fires once per captured copy. It is
+    /// passive, so it affects no message and no deadline.
+    Eavesdrop {
+        /// The sender.
+        node: NodeId,
+        /// The receivers.
+        to: NodeBitSet,
+    },
     /// Injects a disk fault.
     Disk {
         /// The target node.
@@ -207,6 +215,7 @@ impl Action {
             | Action::Byzantine { node, .. }
             | Action::DelaySends { node, .. }
             | Action::ForgeSender { node, .. }
+            | Action::Eavesdrop { node, .. }
             | Action::Disk { node, .. }
             | Action::ClockSkew { node, .. }
             | Action::ClockDrift { node, .. }
@@ -238,6 +247,7 @@ impl Action {
             | Action::Byzantine { node, .. }
             | Action::DelaySends { node, .. }
             | Action::ForgeSender { node, .. }
+            | Action::Eavesdrop { node, .. }
             | Action::Disk { node, .. }
             | Action::ClockSkew { node, .. }
             | Action::ClockDrift { node, .. }
@@ -259,6 +269,7 @@ impl Action {
             | Action::Byzantine { .. }
             | Action::DelaySends { .. }
             | Action::ForgeSender { .. }
+            | Action::Eavesdrop { .. }
             | Action::Disk { .. }
             | Action::ClockSkew { .. }
             | Action::ClockDrift { .. }

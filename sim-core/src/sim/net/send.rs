@@ -44,10 +44,11 @@ impl AnyEngine<'_> {
     /// network's only effect on the message.
     #[inline]
     fn can_use_fast_path(&self, from: NodeId, to: NodeId) -> bool {
+        const OBSERVES_SENDING: NodeFlags = NodeFlags::SEND_TRIGGER.with(NodeFlags::TAPPED);
         self.net.compact_unicasts
             && !self
                 .processes
-                .has_any_flag(from, AFFECTS_SENDING.with(NodeFlags::SEND_TRIGGER))
+                .has_any_flag(from, AFFECTS_SENDING.with(OBSERVES_SENDING))
             && self.faults.has_no_partitions()
             && !self.event_log.is_recording()
             && to != from
@@ -147,6 +148,9 @@ impl AnyEngine<'_> {
             event_log.counters_mut().frames += 1;
         }
         self.record_send(from, body, receivers, cause, first);
+        if self.processes.has_any_flag(from, NodeFlags::TAPPED) {
+            self.capture(from, receivers, ordinal, first.0);
+        }
         let mut message = self.build_envelope(from, transmission, cause, first.into());
         message.first_receiver_index = indices.start;
         let is_affected = self.processes.has_any_flag(from, AFFECTS_SENDING);
@@ -179,6 +183,28 @@ impl AnyEngine<'_> {
         };
         self.set_expected_copies(slot, arrivals);
         self.update_pending_max();
+    }
+
+    /// Fires the eavesdroppers that capture copies of a message. A copy is captured when it leaves the sender, even if
+    /// the network then drops it.
+    #[cold]
+    fn capture(&mut self, from: NodeId, receivers: &Receivers, ordinal: u32, first_event: u64) {
+        let taps = self.processes.fault_state(from).taps.clone();
+        for (event, to) in (first_event..).zip(receivers.iter()) {
+            let has_channel =
+                to != from && self.net.model.overlay.neighbor_index(from, to).is_some();
+            if !has_channel
+                || self
+                    .processes
+                    .send_omission(from, to, ordinal.into())
+                    .is_some()
+            {
+                continue;
+            }
+            for (_, fault) in taps.iter().filter(|(tapped, _)| tapped.contains(to)) {
+                self.record_fault_effect(fault, event);
+            }
+        }
     }
 
     /// Sets the number of copies of a message that will arrive, and frees the payload if there are none.

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use crate::kernel::id::NodeId;
 use crate::kernel::random::{Probability, Sampler};
 use crate::kernel::time::SimDuration;
+use crate::sim::faults::fault::NodeBitSet;
 
 use super::busy::{PendingInput, Work};
 use super::clock::NodeClock;
@@ -36,6 +37,8 @@ impl NodeFlags {
     pub(crate) const DOWN: NodeFlags = NodeFlags(1 << 8);
     /// A brownout scales the durations that the node samples.
     pub(crate) const BROWNOUT: NodeFlags = NodeFlags(1 << 9);
+    /// An eavesdropper captures messages that the node sends.
+    pub(crate) const TAPPED: NodeFlags = NodeFlags(1 << 10);
 
     #[inline]
     pub(crate) const fn intersects(self, other: NodeFlags) -> bool {
@@ -78,6 +81,8 @@ pub(crate) struct FaultState {
     pub(crate) send_delays: ActiveFaults<SimDuration>,
     /// Nodes that this node impersonates.
     pub(crate) forged_senders: ActiveFaults<NodeId>,
+    /// For each eavesdropper, the receivers whose messages from this node it captures.
+    pub(crate) taps: ActiveFaults<NodeBitSet>,
     pub(crate) clock: NodeClock,
     pub(crate) disk: DiskFaults,
 }
