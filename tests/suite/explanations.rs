@@ -468,7 +468,7 @@ fn explains_backlog_by_consumer_crash() {
 #[test]
 fn explains_reordering_by_leader_crash() {
     let explanation = explain(
-        r#"nodes: 6, protocol: InSyncReplicas(brokers: 3, session: "200ms", lag_max: "400ms", retry: "100ms"),
+        r#"nodes: 6, protocol: InSyncReplicas(brokers: 3, partitions: 1, session: "200ms", lag_max: "400ms", retry: "100ms"),
         network: (latency: Uniform("1ms", "5ms")),
         faults: [Crash(node: 1, at: "400ms")],
         workload: [(every: "20ms", from: "100ms", count: 60, node: 5, do: Publish(key: "ann"))],

@@ -75,7 +75,7 @@ pub struct Producer<M, Q> {
     pub(super) settings: ProducerSettings,
     pub(super) incarnation: u32,
     /// Sequence number of the next request.
-    next_sequence: u32,
+    pub(super) next_sequence: u32,
     /// Batches in flight, keyed by the ID of their first message.
     pub(super) unconfirmed: BTreeMap<MessageId, Vec<(MessageId, MessagingRequest)>>,
     /// Requests that have not been sent yet.

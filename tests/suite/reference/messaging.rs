@@ -109,17 +109,17 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 Left(MessagingRequest::Replay(replay)) => Some(*replay),
                 _ => None,
             });
-            let may_repeat = |x: Point| {
+            let may_repeat = |effect: &Event<Effect>| {
+                let (x, partition) = (effect.point, partition_of(&events, effect.value.id));
                 h.is_recovering(x)
-                    || is_replaced(&events, x)
-                    || events_before(&events, x.index)
-                        .iter()
-                        .any(|e| (e.node, e.at) == (x.node, x.at) && matches!(e.value, TookOver(_)))
+                    || is_replaced(&events, x, partition)
+                    || takeovers(&events, x.index, partition)
+                        .any(|e| (e.node, e.at) == (x.node, x.at))
             };
             let is_repeat = |x: &Event<Effect>| {
                 let attempt = |e: &Event<Effect>| (e.node, e.value.id, e.value.attempt);
                 let mut earlier = events_before(&effects, x.index).iter();
-                may_repeat(x.point)
+                may_repeat(x)
                     && (x.value.attempt.is_none() || earlier.any(|y| attempt(y) == attempt(x)))
             };
             always(
@@ -131,7 +131,14 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                         .filter(|y| y.value.id == id && (is_first(y) || !is_repeat(y)))
                         .count();
                     let published = first_report(Published(id.in_queue(0)));
-                    let is_replay = |e: &&Event<MessageEvent>| matches!(e.value, Replayed(replay) if replay.applies_to(id.producer.group()));
+                    let partition = partition_of(&events, id);
+                    let is_replay = |e: &&Event<MessageEvent>| match e.value {
+                        Replayed {
+                            replay,
+                            partition: scope,
+                        } => scope == partition && replay.applies_to(id.producer.group()),
+                        _ => false,
+                    };
                     let started = earlier
                         .iter()
                         .filter(is_replay)
@@ -145,7 +152,13 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                             && matching_response(
                                 r.point,
                                 &identical,
-                                &points(earlier, |e| e.value == Replayed(r.value)),
+                                &points(earlier, |e| {
+                                    e.value
+                                        == Replayed {
+                                            replay: r.value,
+                                            partition,
+                                        }
+                                }),
                             )
                             .is_none()
                     });
@@ -224,7 +237,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             )
         }),
         "every_record_replayed" => all(&events, |e| match e.value {
-            Replayed(replay) if replay.start_offset == 0 => {
+            Replayed { replay, partition } if replay.start_offset == 0 => {
                 let Some(groups) = groups(&events) else {
                     return Excluded;
                 };
@@ -232,6 +245,9 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                     let Accepted(record) = accepted.value else {
                         return Holds;
                     };
+                    if partition_of(&events, record) != partition {
+                        return Holds;
+                    }
                     all(
                         groups.iter().filter(|group| replay.applies_to(**group)),
                         |group| {
@@ -314,28 +330,52 @@ fn groups(events: &Events) -> Option<Vec<u8>> {
     is_fixed.then(|| route.value.iter().map(|queue| queue - MAX_QUEUES).collect())
 }
 
-/// Returns the `TookOver` event that has the highest number among those before `index`.
-fn latest_takeover(events: &Events, index: usize) -> Option<&Event<MessageEvent>> {
-    events_before(events, index)
-        .iter()
-        .filter(|e| matches!(e.value, TookOver(_)))
-        .max_by_key(|e| &e.value)
+/// Returns the partition that the producer chose for a message, if any.
+fn partition_of(events: &Events, message: MessageId) -> Option<u32> {
+    events.iter().find_map(|e| match e.value {
+        Partitioned { id, partition } if id == message.in_queue(0) => Some(partition),
+        _ => None,
+    })
 }
 
-/// Returns whether another broker has taken over from the node of `point`.
-fn is_replaced(events: &Events, point: Point) -> bool {
-    events_before(events, point.index)
+/// Returns the `TookOver` events of a partition before `index`.
+fn takeovers(
+    events: &Events,
+    index: usize,
+    scope: Option<u32>,
+) -> impl Iterator<Item = &Event<MessageEvent>> {
+    events_before(events, index)
         .iter()
-        .any(|e| e.node == point.node && matches!(e.value, TookOver(_)))
-        && latest_takeover(events, point.index).is_some_and(|takeover| takeover.node != point.node)
+        .filter(move |e| matches!(e.value, TookOver { partition, .. } if partition == scope))
+}
+
+/// Returns the `TookOver` event of a partition that has the highest epoch among those before `index`.
+fn latest_takeover(
+    events: &Events,
+    index: usize,
+    partition: Option<u32>,
+) -> Option<&Event<MessageEvent>> {
+    takeovers(events, index, partition).max_by_key(|e| &e.value)
+}
+
+/// Returns whether another broker has taken over a partition from the node of `point`.
+fn is_replaced(events: &Events, point: Point, partition: Option<u32>) -> bool {
+    takeovers(events, point.index, partition).any(|e| e.node == point.node)
+        && latest_takeover(events, point.index, partition)
+            .is_some_and(|takeover| takeover.node != point.node)
 }
 
 fn check_exact_counts(h: &History, events: &Events) -> Verdict {
     let mut counts = select(events, |event| match event {
-        Counted { key, count, group } => Some((key, *group, *count)),
+        Counted {
+            key,
+            count,
+            group,
+            partition,
+        } => Some((key, *group, *count, *partition)),
         _ => None,
     });
-    counts.retain(|c| !is_replaced(events, c.point));
+    counts.retain(|c| !is_replaced(events, c.point, c.value.3));
     if counts.is_empty() {
         return Holds;
     }
@@ -381,11 +421,14 @@ fn check_exact_counts(h: &History, events: &Events) -> Verdict {
         all(&keys, |key| {
             let records = || records.iter().filter(|record| record.0 == *key);
             let is_exact_after = |e: &Event<MessageEvent>| {
-                let since = latest_takeover(events, e.index + 1).map(|takeover| takeover.point);
-                let current = events_before(&counts, e.index + 1)
-                    .iter()
-                    .filter(|c| (c.value.0, c.value.1) == (*key, group) && Some(c.point) > since);
-                let by_node: BTreeMap<_, _> = current.map(|c| (c.node, c.value.2)).collect();
+                let since = |partition| {
+                    latest_takeover(events, e.index + 1, partition).map(|takeover| takeover.point)
+                };
+                let current = events_before(&counts, e.index + 1).iter().filter(|c| {
+                    (c.value.0, c.value.1) == (*key, group) && Some(c.point) > since(c.value.3)
+                });
+                let by_node: BTreeMap<_, _> =
+                    current.map(|c| ((c.node, c.value.3), c.value.2)).collect();
                 let accepted =
                     records().filter(|record| record.2.is_some_and(|accepted| accepted <= e.point));
                 let published = records().filter(|record| record.1 <= e.point);

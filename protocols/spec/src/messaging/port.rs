@@ -154,8 +154,13 @@ pub enum MessageEvent {
         /// The number of failed attempts.
         failures: u32,
     },
-    /// The broker started this replay.
-    Replayed(Replay),
+    /// The broker started a replay.
+    Replayed {
+        /// The messages to redeliver.
+        replay: Replay,
+        /// The partition in which the replay started, or `None` if the broker stores all messages.
+        partition: Option<u32>,
+    },
     /// A producer is about to change its state. The message with this ID will announce the change.
     Announced(MessageId),
     /// A producer committed the state change that this message announces. After a restart, the producer repeats its
@@ -187,6 +192,8 @@ pub enum MessageEvent {
         count: u64,
         /// The consumer group, or 0 if there is only one group.
         group: u8,
+        /// The partition whose leader stores the count, or `None` if the count covers several partitions.
+        partition: Option<u32>,
     },
     /// A log record was processed. This event represents the side effect of processing.
     Read {
@@ -198,17 +205,30 @@ pub enum MessageEvent {
         position: PartitionOffset,
     },
     /// The broker that indicates this event is now responsible for the processing results that are stored in a log.
-    /// Holds the broker's epoch, which is higher than the epoch of every predecessor.
     ///
+
     /// At the instant of the takeover, the broker may repeat events of a predecessor or of its own earlier incarnation.
-    /// Its `Counted` events replace all earlier counts.
-    TookOver(u32),
+    /// Its `Counted` events replace all earlier counts of the same partition.
+    TookOver {
+        /// The broker's epoch, which is higher than the epoch of every predecessor.
+        epoch: u32,
+        /// The partition that the broker leads, or `None` if it stores all partitions.
+        partition: Option<u32>,
+    },
     /// A consumer with restricted access received a message and can read its fields.
     Disclosed {
         /// The message ID.
         id: MessageId,
         /// The first field in the message that this consumer is not authorized to read, if any.
         forbidden_field: Option<Text>,
+    },
+    /// A producer chose the partition for a record that it is about to publish. Only logs with one leader per
+    /// partition indicate this event.
+    Partitioned {
+        /// The message ID.
+        id: MessageId,
+        /// The index of the partition.
+        partition: u32,
     },
 }
 
@@ -229,6 +249,9 @@ pub enum RemovalReason {
 
 impl fmt::Display for MessageEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let write_partition = |f: &mut fmt::Formatter<'_>, partition: Option<u32>| {
+            partition.map_or(Ok(()), |partition| write!(f, " in p{partition}"))
+        };
         match self {
             MessageEvent::Published(id) => write!(f, "{id} published"),
             MessageEvent::Accepted(id) => write!(f, "{id} accepted"),
@@ -259,13 +282,22 @@ impl fmt::Display for MessageEvent {
                     write!(f, "{id} dead-lettered, {failures} failures")
                 }
             },
-            MessageEvent::Replayed(replay) => write!(f, "replayed {replay}"),
+            MessageEvent::Replayed { replay, partition } => {
+                write!(f, "replayed {replay}")?;
+                write_partition(f, *partition)
+            }
             MessageEvent::Announced(id) => write!(f, "{id} announces a change"),
             MessageEvent::Committed(id) => write!(f, "change {id} committed"),
             MessageEvent::Requested(id) => write!(f, "{id} awaits a reply"),
             MessageEvent::Replied(id) => write!(f, "{id} reply received"),
-            MessageEvent::Counted { key, count, group } => {
+            MessageEvent::Counted {
+                key,
+                count,
+                group,
+                partition,
+            } => {
                 write!(f, "counted {count} of {key}")?;
+                write_partition(f, *partition)?;
                 match group {
                     0 => Ok(()),
                     group => write!(f, " for group {group}"),
@@ -278,7 +310,13 @@ impl fmt::Display for MessageEvent {
                 }
                 write!(f, " processed, {position}")
             }
-            MessageEvent::TookOver(_) => f.write_str("took over the results"),
+            MessageEvent::TookOver { partition, .. } => {
+                f.write_str("took over the results")?;
+                write_partition(f, *partition)
+            }
+            MessageEvent::Partitioned { id, partition } => {
+                write!(f, "{id} assigned to p{partition}")
+            }
             MessageEvent::Disclosed {
                 id,
                 forbidden_field,

@@ -54,13 +54,17 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             // another one during the lease.
             self.last_leader_contact = Some(fx.monotonic());
         }
+        let campaigns = self.campaigns_at_start && !boot.is_recovery();
         self.persistent = boot.disk;
         let members = self.settings.members.unwrap_or(fx.nodes());
         self.persistent
             .log
             .set_initial_members((0..members).map(NodeId).collect());
         self.restore_snapshot(fx);
-        self.reset_election_timer(fx);
+        match campaigns {
+            true => self.on_election_timeout(fx),
+            false => self.reset_election_timer(fx),
+        }
     }
 
     /// Dispatches a message to its handler.

@@ -44,6 +44,8 @@ pub struct Raft<C, Q> {
     pub(super) partial_snapshot: Option<(u64, Snapshot)>,
     /// Local requests that are not committed yet.
     pub(super) pending_requests: Vec<ClientRequest<C>>,
+    /// Whether this server starts an election when it first boots.
+    pub(super) campaigns_at_start: bool,
     link: PhantomData<fn() -> Q>,
 }
 
@@ -97,11 +99,20 @@ pub(super) struct PendingReads {
 }
 
 impl<C, Q> Raft<C, Q> {
+    /// Sets whether this server starts an election when it first boots, without waiting for its election timeout. If
+    /// only one server does so, it normally becomes the first leader.
+    #[must_use]
+    pub const fn campaign_at_start(mut self, campaigns: bool) -> Self {
+        self.campaigns_at_start = campaigns;
+        self
+    }
+
     /// Creates a server. It does not have to be in the initial configuration.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Raft {
             settings,
+            campaigns_at_start: false,
             persistent: PersistentState::default(),
             role: Role::Follower,
             leader_id: None,

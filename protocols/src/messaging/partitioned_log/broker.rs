@@ -17,14 +17,16 @@ use core::marker::PhantomData;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::text::Text;
+
 use sim_core::kernel::wire;
 
 use super::counts::{KeyCount, KeyCounts};
+use super::fencing::Claims;
 use super::group::{ConsumerGroups, Generation, GroupState, RebalanceProtocol};
 use super::message::{CommitMode, GroupMessage, Message};
 use super::offsets::OffsetReset;
 use super::partition::{LogRecord, Partition};
+use super::partitioner::Partitioner;
 use super::retention::Retention;
 use super::store::{LogChange, LogStore};
 use crate::messaging::{
@@ -32,27 +34,19 @@ use crate::messaging::{
     ProducerMessage, Publish, Replay, version,
 };
 
-/// A strategy for assigning records to partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-pub enum Partitioner {
-    /// By the hash of the record's key.
-    ByKey,
-    /// In round-robin order.
-    RoundRobin,
-}
-
 /// The settings of a log broker.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BrokerSettings {
-    /// Number of partitions, at least 1.
-    pub partitions: u32,
+    /// The only partition that this broker leads, or `None` if it stores all partitions. The leader of partition 0
+    /// coordinates the consumer groups. In a pipeline, a broker leads the corresponding partition of every topic.
+    pub partition: Option<u32>,
     /// Strategy for assigning records to partitions.
     pub partitioner: Partitioner,
     /// Whether to deduplicate records that a producer retransmits.
     pub idempotent: bool,
     /// Durability of a confirmed record.
     pub durability: Durability,
-    /// Consumer groups that read the log.
+    /// Topics, and the consumer groups that read them.
     pub groups: ConsumerGroups,
     /// Starting position for a group without a valid committed offset (`auto.offset.reset`).
     pub offset_reset: OffsetReset,
@@ -73,7 +67,7 @@ pub struct BrokerSettings {
     pub session_timeout: SimDuration,
 }
 
-/// The capacity limits of a log. The broker rejects records that would exceed them.
+/// The capacity limits of a log. The broker rejects records from producers that would exceed them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct LogLimits {
     /// Maximum size of the whole log, in bytes. `None` means unlimited.
@@ -103,6 +97,8 @@ pub struct Broker<Q> {
     /// Contents of the log. If the log is durable, the disk holds the same state.
     store: LogStore,
     groups: BTreeMap<u8, GroupState>,
+    /// Owners of the partition, if this broker leads only one.
+    claims: Claims,
     /// Offsets of the fetches that are waiting for new records, by group and partition.
     pending_fetches: BTreeMap<(u8, u32), u64>,
     /// Last reported value of the `lag` gauge.
@@ -120,6 +116,7 @@ impl<Q> Broker<Q> {
             settings,
             store: LogStore::default(),
             groups: BTreeMap::new(),
+            claims: Claims::default(),
             pending_fetches: BTreeMap::new(),
             reported_lag: None,
             reported_bytes: None,
@@ -142,14 +139,18 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                 self.groups = groups
                     .map(|group_number| (group_number, new_group()))
                     .collect();
+                self.claims = Claims::new(boot.incarnation);
                 self.store = boot.disk;
                 if self.settings.commit_mode == CommitMode::WithResult && boot.incarnation > 0 {
                     // The broker may have crashed after it persisted a result but before it reported the result. Only
                     // the last commit in each partition can be affected, because a consumer waits for each commit to
                     // be confirmed. Report those results again.
-                    fx.indicate(MessageEvent::TookOver(boot.incarnation));
+                    fx.indicate(MessageEvent::TookOver {
+                        epoch: boot.incarnation,
+                        partition: self.settings.partition,
+                    });
                     Self::report_results(self.store.last_results(), fx);
-                    Self::report_counts(self.store.counts(), fx);
+                    self.report_counts(self.store.counts(), fx);
                 }
             }
             Event::Request(never) => match never {},
@@ -173,7 +174,20 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                     incarnation,
                     generation,
                     fetch_positions: positions,
-                }) => self.on_poll(from, incarnation, generation, &positions, fx),
+                }) => match (self.settings.partition, &positions[..]) {
+                    (Some(_), [position]) => self.on_fetch(from, generation, *position, fx),
+                    _ => self.on_poll(from, incarnation, generation, &positions, fx),
+                },
+                Either::Right(GroupMessage::OffsetFetch {
+                    generation,
+                    partition,
+                    previous_token,
+                }) => self.on_offset_fetch(from, generation, partition, previous_token, fx),
+                Either::Right(GroupMessage::Produce {
+                    id,
+                    partition,
+                    records,
+                }) if id.producer.node == from => self.on_produce(id, partition, records, fx),
                 Either::Right(GroupMessage::Leave { generation }) => {
                     let group_number = self.settings.groups.group_of(from);
                     if generation == self.group(group_number).generation() {
@@ -214,6 +228,15 @@ impl<Q> Broker<Q> {
     fn group(&mut self, group_number: u8) -> &mut GroupState {
         self.groups.entry(group_number).or_default()
     }
+
+    /// Returns the member that may fetch and commit in a partition, and the generation that its requests must carry.
+    fn owner(&self, group_number: u8, partition: u32) -> Option<(NodeId, Generation)> {
+        if self.settings.partition.is_some() {
+            return self.claims.owner(group_number);
+        }
+        let group = self.groups.get(&group_number)?;
+        Some((group.owner(partition)?, group.generation()))
+    }
 }
 
 /// Handlers for producer requests.
@@ -229,12 +252,17 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if self.settings.idempotent {
             messages.retain(|(id, _)| !self.store.has_accepted(*id));
         }
-        let appended = self.store.appended_count();
+        let (partitioner, partitions) =
+            (self.settings.partitioner, self.settings.groups.partitions);
+        let appended = self.store.appended_count(partitions);
         let records = (appended..).zip(messages).map(|(sequence, (id, publish))| {
             let version = version(&publish);
             let body = publish.body();
             let key = publish.key;
-            let partition = self.partition_for(&key, sequence);
+            let partition = self
+                .settings
+                .partition
+                .unwrap_or_else(|| partitioner.partition(&key, sequence, partitions));
             let record = LogRecord {
                 id,
                 key,
@@ -255,13 +283,41 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 fx.indicate(MessageEvent::Routed { id, queues });
             }
         }
+        self.append(records, Vec::new(), fx);
+        Self::confirm(id, ConfirmStatus::Accepted, fx);
+    }
+
+    /// Appends the output of a pipeline stage. If `idempotent` is set, a retransmission is only confirmed.
+    fn on_produce(
+        &mut self,
+        id: MessageId,
+        partition: u32,
+        records: Vec<LogRecord>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        if !(self.settings.idempotent && self.store.has_accepted(id)) {
+            let records = records.into_iter().map(|record| (partition, record));
+            self.append(records.collect(), vec![LogChange::Produced(id)], fx);
+        }
+        fx.send(id.producer.node, Either::Right(GroupMessage::Produced(id)));
+    }
+
+    /// Writes `changes` and appends `records` atomically, then serves the fetches that were waiting for the records.
+    fn append(
+        &mut self,
+        records: Vec<(u32, LogRecord)>,
+        mut changes: Vec<LogChange>,
+        fx: &mut impl Effects<Self>,
+    ) {
         let mut partitions: Vec<u32> = records.iter().map(|(partition, _)| *partition).collect();
-        let timestamp = self.settings.retention.max_age.is_some();
-        let timestamp = timestamp.then(|| LogChange::Timestamp(fx.now()));
+        if self.settings.retention.max_age.is_some() && !records.is_empty() {
+            changes.push(LogChange::Timestamp(fx.now()));
+        }
         let appended = records
             .into_iter()
             .map(|(partition, record)| LogChange::Appended(partition, record));
-        self.write(timestamp.into_iter().chain(appended).collect(), fx);
+        changes.extend(appended);
+        self.write(changes, fx);
         partitions.sort();
         partitions.dedup();
         for partition in partitions {
@@ -271,17 +327,6 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 }
             }
         }
-        Self::confirm(id, ConfirmStatus::Accepted, fx);
-    }
-
-    /// Returns the partition for a record. `sequence` is the number of records appended before it, across all
-    /// partitions.
-    fn partition_for(&self, key: &Text, sequence: u64) -> u32 {
-        let partition = match self.settings.partitioner {
-            Partitioner::ByKey => hash(key.as_str()),
-            Partitioner::RoundRobin => sequence,
-        } % u64::from(self.settings.partitions.max(1));
-        u32::try_from(partition).unwrap_or(0)
     }
 
     fn has_capacity(&self, records: &[(u32, LogRecord)]) -> bool {
@@ -306,7 +351,10 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     fn on_replay(&mut self, id: MessageId, replay: Replay, fx: &mut impl Effects<Self>) {
         if !self.store.has_accepted(id) {
-            fx.indicate(MessageEvent::Replayed(replay));
+            fx.indicate(MessageEvent::Replayed {
+                replay,
+                partition: self.settings.partition,
+            });
             let mut changes = vec![LogChange::Replayed { id, replay }];
             if replay.start_offset == 0 {
                 // A replay from offset 0 resets the counts of the affected groups.
@@ -317,11 +365,13 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 );
             }
             self.write(changes, fx);
-            Self::report_counts(self.store.counts(), fx);
+            self.report_counts(self.store.counts(), fx);
             let groups = self.settings.groups.numbers();
             for group in groups.filter(|group| replay.applies_to(*group)) {
-                self.group(group).rewind();
-                self.rebalance(group, fx);
+                if self.settings.partition.is_none() {
+                    self.group(group).rewind();
+                }
+                self.invalidate_positions(group, fx);
             }
         }
         Self::confirm(id, ConfirmStatus::Accepted, fx);
@@ -382,6 +432,60 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
+    /// Handles a claim to the partition that this broker leads, and responds with the group's offset.
+    fn on_offset_fetch(
+        &mut self,
+        member: NodeId,
+        generation: Generation,
+        partition: u32,
+        previous_token: Generation,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let group = self.settings.groups.group_of(member);
+        let previous_owner = self.claims.owner(group);
+        let Some(token) = self.claims.claim(group, member, generation, previous_token) else {
+            return;
+        };
+        if previous_owner != Some((member, token)) {
+            self.pending_fetches.remove(&(group, partition));
+        }
+        let offset = self.store.resume_offset(group, partition);
+        let msg = match offset.or_else(|| self.reset_offset(group, partition, fx)) {
+            Some(offset) => GroupMessage::OffsetFetchResponse {
+                generation,
+                token,
+                position: PartitionOffset { partition, offset },
+            },
+            None => GroupMessage::NoOffset {
+                generation,
+                partition,
+            },
+        };
+        fx.send(member, Either::Right(msg));
+    }
+
+    /// Handles a fetch from the partition that this broker leads.
+    fn on_fetch(
+        &mut self,
+        member: NodeId,
+        token: Generation,
+        from: PartitionOffset,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let group = self.settings.groups.group_of(member);
+        match self.claims.owner(group) == Some((member, token)) {
+            true => self.serve_fetch(group, from, fx),
+            false => Self::fence(member, token, from.partition, fx),
+        }
+    }
+
+    fn fence(member: NodeId, token: Generation, partition: u32, fx: &mut impl Effects<Self>) {
+        fx.send(
+            member,
+            Either::Right(GroupMessage::Fenced { token, partition }),
+        );
+    }
+
     /// Removes a member and rebalances its group. Called when the member's session times out or the member exceeds the
     /// maximum poll interval.
     fn on_leave(&mut self, member: NodeId, fx: &mut impl Effects<Self>) {
@@ -399,7 +503,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             Some(partition) if from.offset < partition.start_offset() => {
                 match self.reset_offset(group, from.partition, fx) {
                     Some(offset) => offset,
-                    None => return self.rebalance(group, fx),
+                    None => return self.invalidate_positions(group, fx),
                 }
             }
             _ => from.offset,
@@ -410,8 +514,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if records.is_empty() {
             self.pending_fetches
                 .insert((group, from.partition), fetch_offset);
-        } else if let Some(owner) = self.group(group).owner(from.partition) {
-            let generation = self.group(group).generation();
+        } else if let Some((owner, generation)) = self.owner(group, from.partition) {
             let msg = GroupMessage::Records {
                 generation,
                 from: PartitionOffset { offset, ..from },
@@ -432,9 +535,12 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         let group_number = self.settings.groups.group_of(member);
-        let group = self.group(group_number);
-        if generation != group.generation() || group.owner(from.partition) != Some(member) {
-            return fx.mark("commit_rejected");
+        if self.owner(group_number, from.partition) != Some((member, generation)) {
+            fx.mark("commit_rejected");
+            if self.settings.partition.is_some() {
+                Self::fence(member, generation, from.partition, fx);
+            }
+            return;
         }
         let committed = self.store.committed_offset(group_number, from.partition);
         let committed_position = PartitionOffset {
@@ -469,13 +575,18 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 let new_counts = self.store.counts().incremented(group_number, new_counts);
                 let mut changes = vec![LogChange::Committed(group_number, from, end_offset)];
                 changes.extend(new_counts.iter().map(LogChange::CountUpdated));
-                self.write(changes, fx);
+                let output_partition = self.settings.groups.output_partition(from.partition);
+                let outputs = self
+                    .store
+                    .read(from, end_offset)
+                    .filter_map(|(_, record)| Some((output_partition?, record.clone())));
+                self.append(outputs.collect(), changes, fx);
                 let records = self.store.read(from, end_offset);
                 Self::report_results(
                     records.map(|(position, record)| (group_number, position, record)),
                     fx,
                 );
-                Self::report_counts(&new_counts, fx);
+                self.report_counts(&new_counts, fx);
             } else {
                 self.write(
                     vec![LogChange::Committed(group_number, from, end_offset)],
@@ -509,24 +620,38 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     }
 
     /// Reports per-key counts that have been written.
-    fn report_counts(counts: &KeyCounts, fx: &mut impl Effects<Self>) {
+    fn report_counts(&self, counts: &KeyCounts, fx: &mut impl Effects<Self>) {
         for count in counts.iter() {
-            fx.indicate(count.into());
+            fx.indicate(count.into_event(self.settings.partition));
         }
     }
 
     /// Reassigns a group's partitions after the group's membership or offsets have changed.
     fn rebalance(&mut self, group_number: u8, fx: &mut impl Effects<Self>) {
         fx.mark("rebalanced");
-        let partitions = self.settings.partitions;
+        let partitions = self.settings.groups.input_partitions(group_number);
         self.group(group_number).assign_partitions(partitions);
         self.send_assignments(group_number, fx);
     }
 
-    /// Cancels a group's pending fetches and sends each member its assignment.
+    /// Makes the members of a group discard their positions and request the group's offsets again.
+    fn invalidate_positions(&mut self, group: u8, fx: &mut impl Effects<Self>) {
+        let Some(partition) = self.settings.partition else {
+            return self.rebalance(group, fx);
+        };
+        let partition = self.settings.groups.input_partitions(group).start + partition;
+        self.pending_fetches.remove(&(group, partition));
+        if let Some((owner, token)) = self.claims.revoke(group) {
+            Self::fence(owner, token, partition, fx);
+        }
+    }
+
+    /// Sends each member its assignment, and cancels the pending fetches that belong to the previous generation.
     fn send_assignments(&mut self, group_number: u8, fx: &mut impl Effects<Self>) {
-        self.pending_fetches
-            .retain(|(group, _), _| *group != group_number);
+        if self.settings.partition.is_none() {
+            self.pending_fetches
+                .retain(|(group, _), _| *group != group_number);
+        }
         let members: Vec<NodeId> = self.group(group_number).members().collect();
         for member in members {
             self.send_assignment(group_number, member, fx);
@@ -534,10 +659,20 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     }
 
     /// Sends a member its assigned partitions and their starting offsets. Sends `NoOffset` instead if any of those
-    /// partitions has no valid offset.
+    /// partitions has no valid offset. A broker that leads only one partition sends no offsets.
     fn send_assignment(&self, group_number: u8, member: NodeId, fx: &mut impl Effects<Self>) {
         let group = &self.groups[&group_number];
         let generation = group.generation();
+        if self.settings.partition.is_some() {
+            let partitions = group.assignment(member).collect();
+            return fx.send(
+                member,
+                Either::Right(GroupMessage::SyncGroup {
+                    generation,
+                    partitions,
+                }),
+            );
+        }
         let mut positions = Vec::new();
         for partition in group.assignment(member) {
             let offset = self.store.resume_offset(group_number, partition);
@@ -575,11 +710,4 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             (OffsetReset::None, None) => None,
         }
     }
-}
-
-/// Hashes a key with FNV-1a, so that the key maps to the same partition in every build.
-fn hash(key: &str) -> u64 {
-    key.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    })
 }

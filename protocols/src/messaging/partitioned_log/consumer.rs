@@ -27,8 +27,8 @@ use super::group::{ConsumerGroups, Generation, RebalanceProtocol};
 use super::message::{CommitMode, GroupMessage, Message};
 use super::partition::LogRecord;
 use crate::messaging::{
-    IndicationOnly, MessageEvent, MessageId, Messaging, PartitionOffset, ProducerMessage,
-    UnknownVersionPolicy,
+    IndicationOnly, MessageEvent, MessageId, Messaging, PartitionOffset, ProducerId,
+    ProducerMessage, UnknownVersionPolicy,
 };
 
 /// The amount of data that an event carries.
@@ -48,6 +48,8 @@ pub enum EventStyle {
 pub struct LogConsumerSettings {
     /// Broker that hosts the log.
     pub broker: NodeId,
+    /// Whether each partition has its own leader. A poll then concerns either one partition or the group coordinator.
+    pub has_partition_leaders: bool,
     /// Assignment of consumers to groups.
     pub groups: ConsumerGroups,
     /// When the consumer commits offsets: before processing, after processing, or atomically with the results.
@@ -107,6 +109,8 @@ pub struct LogConsumer<Q> {
     details_received: Option<MessageId>,
     /// Number of processed records per key.
     counts: KeyCounts,
+    /// Sequence number of the next `Produce` request.
+    next_sequence: u32,
     /// Whether the consumer has left its group because the current batch exceeded the maximum poll interval.
     has_left: bool,
     /// Whether the consumer has stopped because of an unknown record version or a missing offset.
@@ -114,9 +118,14 @@ pub struct LogConsumer<Q> {
     link: PhantomData<fn() -> Q>,
 }
 
+/// The partitions of a consumer, each with its starting offset if the coordinator stores that offset.
+type Assignment = Vec<(u32, Option<u64>)>;
+
 /// The consumer's current batch in one partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Batch {
+    /// Generation that fetches and commits carry: the group's generation, or the partition leader's fencing token.
+    generation: Generation,
     /// Offset of the first record.
     offset: u64,
     records: Vec<LogRecord>,
@@ -127,8 +136,12 @@ struct Batch {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum BatchState {
+    /// Waiting for the partition leader to send the starting offset and a fencing token.
+    FetchingOffset,
     /// Waiting for records.
     Polling,
+    /// Waiting for the response to the `Produce` request with this ID.
+    Producing(MessageId),
     /// Waiting for the response to an offset commit.
     Committing,
     /// Processing the records, or queued for processing.
@@ -136,8 +149,24 @@ enum BatchState {
 }
 
 impl Batch {
-    const fn starting_at(offset: u64) -> Self {
+    /// Creates an empty batch whose offset is unknown. `previous_token` is no longer valid.
+    const fn without_offset(previous_token: Generation) -> Self {
+        let mut batch = Batch::starting_at(0, previous_token);
+        batch.state = BatchState::FetchingOffset;
+        batch
+    }
+
+    /// Creates the first batch of an assigned partition.
+    fn assigned(offset: Option<u64>, generation: Generation) -> Self {
+        match offset {
+            Some(offset) => Batch::starting_at(offset, generation),
+            None => Batch::without_offset(Generation::default()),
+        }
+    }
+
+    const fn starting_at(offset: u64, generation: Generation) -> Self {
         Batch {
+            generation,
             offset,
             records: Vec::new(),
             processed: 0,
@@ -162,6 +191,7 @@ impl<Q> LogConsumer<Q> {
             work_queue: VecDeque::new(),
             details_received: None,
             counts: KeyCounts::default(),
+            next_sequence: 0,
             has_left: false,
             has_stopped: false,
             link: PhantomData,
@@ -183,40 +213,15 @@ impl<Q: AtLeast<FairLoss>> Protocol for LogConsumer<Q> {
                 self.counts = boot.disk;
                 // The consumer may have crashed after it persisted a count but before it reported the count.
                 for count in self.counts.iter() {
-                    fx.indicate(count.into());
+                    fx.indicate(count.into_event(None));
                 }
                 self.on_heartbeat(fx);
             }
             Event::Request(never) => match never {},
-            Event::Indication(Arrival { from, msg }) if from == self.settings.broker => match msg {
-                Either::Right(GroupMessage::Assign {
-                    generation,
-                    positions,
-                }) => self.on_assignment(generation, &positions, fx),
-                Either::Right(GroupMessage::Records {
-                    generation,
-                    from,
-                    records,
-                }) if generation == self.generation => self.on_records(from, records, fx),
-                Either::Right(GroupMessage::Committed { generation, end })
-                    if generation == self.generation =>
-                {
-                    self.on_committed(end, fx);
-                }
-                Either::Right(GroupMessage::NoOffset { generation, .. })
-                    if generation >= self.generation =>
-                {
-                    fx.mark("offset_missing");
-                    self.has_stopped = true;
-                }
-                // Ignore responses from another generation.
-                Either::Right(
-                    GroupMessage::Records { .. }
-                    | GroupMessage::Committed { .. }
-                    | GroupMessage::NoOffset { .. },
-                ) => (),
-                _ => fx.mark("broker_message_rejected"),
-            },
+            Event::Indication(Arrival {
+                from,
+                msg: Either::Right(msg),
+            }) if from == self.settings.broker => self.on_response(msg, fx),
             Event::Indication(Arrival {
                 from,
                 msg: Either::Left(ProducerMessage::DetailsResponse(id, _)),
@@ -279,37 +284,122 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         );
     }
 
+    fn on_response(&mut self, msg: GroupMessage, fx: &mut impl Effects<Self>) {
+        let is_current = |partition, generation| {
+            self.partitions
+                .get(&partition)
+                .is_some_and(|batch| batch.generation == generation)
+        };
+        match msg {
+            GroupMessage::Assign {
+                generation,
+                positions,
+            } => {
+                let assignment = positions.iter().map(|it| (it.partition, Some(it.offset)));
+                self.on_assignment(generation, assignment.collect(), fx);
+            }
+            GroupMessage::SyncGroup {
+                generation,
+                partitions,
+            } => {
+                let assignment = partitions.iter().map(|partition| (*partition, None));
+                self.on_assignment(generation, assignment.collect(), fx);
+            }
+            GroupMessage::OffsetFetchResponse {
+                generation,
+                token,
+                position,
+            } if generation == self.generation => self.on_offset(token, position, fx),
+            GroupMessage::Records {
+                generation,
+                from,
+                records,
+            } if is_current(from.partition, generation) && !self.has_left => {
+                self.on_records(from, records, fx)
+            }
+            GroupMessage::Committed { generation, end }
+                if is_current(end.partition, generation) =>
+            {
+                self.on_committed(end, fx)
+            }
+            GroupMessage::Fenced { token, partition }
+                if is_current(partition, token) && !self.has_left =>
+            {
+                self.on_fenced(token, partition, fx)
+            }
+            GroupMessage::Produced(id) => self.on_produced(id, fx),
+            GroupMessage::NoOffset { generation, .. } if generation >= self.generation => {
+                fx.mark("offset_missing");
+                self.has_stopped = true;
+            }
+            // Ignore stale responses.
+            GroupMessage::OffsetFetchResponse { .. }
+            | GroupMessage::Records { .. }
+            | GroupMessage::Committed { .. }
+            | GroupMessage::Fenced { .. }
+            | GroupMessage::NoOffset { .. } => (),
+            _ => fx.mark("broker_message_rejected"),
+        }
+    }
+
     /// Sends a poll, which also serves as a heartbeat, and retries all pending requests.
     fn send_heartbeat_and_retry(&mut self, fx: &mut impl Effects<Self>) {
-        let partitions_in_state = |stage| {
-            let partitions = self.partitions.iter();
-            let matching = partitions.filter(move |(_, batch)| batch.state == stage);
-            matching
-                .map(|(partition, _)| *partition)
-                .collect::<Vec<u32>>()
+        let is_polling = |batch: &Batch| {
+            matches!(
+                batch.state,
+                BatchState::FetchingOffset | BatchState::Polling
+            )
         };
-        let (polling, committing) = (
-            partitions_in_state(BatchState::Polling),
-            partitions_in_state(BatchState::Committing),
-        );
+        let polling = self
+            .partitions
+            .iter()
+            .filter_map(|(partition, batch)| is_polling(batch).then_some(*partition));
+        let polling: Vec<u32> = polling.collect();
+        if self.settings.has_partition_leaders && !polling.is_empty() {
+            self.poll(&[], fx);
+        }
         self.poll(&polling, fx);
-        for partition in committing {
-            self.commit(partition, fx);
+        for (partition, batch) in &self.partitions {
+            match batch.state {
+                BatchState::Committing => {
+                    self.send_commit(*partition, batch, batch.end_offset(), fx)
+                }
+                BatchState::Producing(id) => self.send_output(id, *partition, fx),
+                _ => (),
+            }
         }
         self.request_details(fx);
     }
 
+    /// Fetches from `partitions`. A poll without partitions is only a heartbeat.
     fn poll(&self, partitions: &[u32], fx: &mut impl Effects<Self>) {
         let position = |partition: &u32| PartitionOffset {
             partition: *partition,
             offset: self.partitions[partition].offset,
         };
-        let msg = GroupMessage::Poll {
+        let poll = |generation, partitions: &[u32]| GroupMessage::Poll {
             incarnation: self.incarnation,
-            generation: self.generation,
+            generation,
             fetch_positions: partitions.iter().map(position).collect(),
         };
-        fx.send(self.settings.broker, Either::Right(msg));
+        if !self.settings.has_partition_leaders || partitions.is_empty() {
+            return fx.send(
+                self.settings.broker,
+                Either::Right(poll(self.generation, partitions)),
+            );
+        }
+        for &partition in partitions {
+            let batch = &self.partitions[&partition];
+            let msg = match batch.state {
+                BatchState::FetchingOffset => GroupMessage::OffsetFetch {
+                    generation: self.generation,
+                    partition,
+                    previous_token: batch.generation,
+                },
+                _ => poll(batch.generation, &[partition]),
+            };
+            fx.send(self.settings.broker, Either::Right(msg));
+        }
     }
 
     /// Applies a cooperative rebalance. The consumer continues its batches in the partitions that it keeps, and commits
@@ -317,37 +407,42 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     fn on_cooperative_assignment(
         &mut self,
         generation: Generation,
-        positions: &[PartitionOffset],
+        assignment: Assignment,
         fx: &mut impl Effects<Self>,
     ) {
         self.generation = generation;
         let mut old_batches = mem::take(&mut self.partitions);
-        let keep_batch = |position: &PartitionOffset| {
-            let batch = old_batches.remove(&position.partition);
-            // Discard the batch unless the group's offset matches the start or the end of the batch.
-            let batch =
-                batch.filter(|batch| [batch.offset, batch.end_offset()].contains(&position.offset));
-            let batch = batch.unwrap_or_else(|| Batch::starting_at(position.offset));
-            (position.partition, batch)
+        let keep_batch = |(partition, offset): (u32, Option<u64>)| {
+            let batch = match (old_batches.remove(&partition), offset) {
+                // If another consumer has claimed the partition in the meantime, its leader fences this one.
+                (Some(batch), None) => batch,
+                // Discard the batch unless the group's offset matches the start or the end of the batch.
+                (Some(batch), Some(offset))
+                    if [batch.offset, batch.end_offset()].contains(&offset) =>
+                {
+                    Batch {
+                        generation,
+                        ..batch
+                    }
+                }
+                _ => Batch::assigned(offset, generation),
+            };
+            (partition, batch)
         };
-        self.partitions = positions.iter().map(keep_batch).collect();
-        let current_partition = self.work_queue.front().copied();
-        let partitions = &self.partitions;
-        let is_processing = |batch: &Batch| batch.state == BatchState::Processing;
-        self.work_queue
-            .retain(|partition| partitions.get(partition).is_some_and(is_processing));
-        for (partition, batch) in old_batches {
-            let processed_offset = batch.offset + batch.processed as u64;
-            if batch.processed > 0 && self.settings.commit_mode != CommitMode::BeforeProcessing {
-                self.send_commit(partition, batch.offset, processed_offset, fx);
+        self.partitions = assignment.into_iter().map(keep_batch).collect();
+        for (partition, mut batch) in old_batches {
+            if !self.settings.has_partition_leaders {
+                batch.generation = generation;
+            }
+            if batch.processed > 0 && self.commits_without_output(partition) {
+                self.send_commit(partition, &batch, batch.offset + batch.processed as u64, fx);
             }
         }
+        let was_interrupted = self.prune_work_queue();
         // A poll in the new generation also acknowledges the revocation.
         self.send_heartbeat_and_retry(fx);
-        if current_partition != self.work_queue.front().copied() {
-            self.reset_poll_timer(fx);
-            fx.disarm(LogConsumerTimer::ProcessingDone);
-            self.process(fx);
+        if was_interrupted {
+            self.restart_processing(fx);
         }
     }
 
@@ -356,7 +451,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     fn on_assignment(
         &mut self,
         generation: Generation,
-        positions: &[PartitionOffset],
+        assignment: Assignment,
         fx: &mut impl Effects<Self>,
     ) {
         if generation <= self.generation {
@@ -364,22 +459,47 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         }
         self.has_left = false;
         // A broker restart or a replay can move the group's offsets back. Committing a batch that was fetched earlier
-        // could then skip records.
-        let keeps_offsets = generation.incarnation == self.generation.incarnation
-            && generation.rewinds == self.generation.rewinds;
+        // could then skip records. A partition leader fences the consumer in these cases.
+        let keeps_offsets = self.settings.has_partition_leaders
+            || generation.incarnation == self.generation.incarnation
+                && generation.rewinds == self.generation.rewinds;
         if self.settings.rebalance == RebalanceProtocol::Cooperative && keeps_offsets {
-            return self.on_cooperative_assignment(generation, positions, fx);
+            return self.on_cooperative_assignment(generation, assignment, fx);
         }
         self.generation = generation;
-        let batch =
-            |position: &PartitionOffset| (position.partition, Batch::starting_at(position.offset));
-        self.partitions = positions.iter().map(batch).collect();
+        let batch = |(partition, offset)| (partition, Batch::assigned(offset, generation));
+        self.partitions = assignment.into_iter().map(batch).collect();
         self.work_queue.clear();
-        self.reset_poll_timer(fx);
-        fx.disarm(LogConsumerTimer::ProcessingDone);
+        self.restart_processing(fx);
         let assigned_partitions: Vec<u32> = self.partitions.keys().copied().collect();
         if !assigned_partitions.is_empty() {
             self.poll(&assigned_partitions, fx);
+        }
+    }
+
+    /// Starts fetching from a partition whose leader has granted the consumer's claim.
+    fn on_offset(
+        &mut self,
+        token: Generation,
+        position: PartitionOffset,
+        fx: &mut impl Effects<Self>,
+    ) {
+        if let Some(batch) = self.partitions.get_mut(&position.partition)
+            && batch.state == BatchState::FetchingOffset
+            && token > batch.generation
+        {
+            *batch = Batch::starting_at(position.offset, token);
+            self.poll(&[position.partition], fx);
+        }
+    }
+
+    /// Discards the batch of a partition and claims the partition again.
+    fn on_fenced(&mut self, token: Generation, partition: u32, fx: &mut impl Effects<Self>) {
+        self.partitions
+            .insert(partition, Batch::without_offset(token));
+        self.poll(&[partition], fx);
+        if self.prune_work_queue() {
+            self.restart_processing(fx);
         }
     }
 
@@ -411,18 +531,77 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
             return;
         };
         batch.state = BatchState::Committing;
-        let (offset, end) = (batch.offset, batch.end_offset());
-        self.send_commit(partition, offset, end, fx);
+        let batch = &self.partitions[&partition];
+        self.send_commit(partition, batch, batch.end_offset(), fx);
     }
 
-    /// Sends an offset commit for the range `offset..end` of a partition.
-    fn send_commit(&self, partition: u32, offset: u64, end: u64, fx: &mut impl Effects<Self>) {
+    /// Sends an offset commit for the records of `batch` before the offset `end`.
+    fn send_commit(&self, partition: u32, batch: &Batch, end: u64, fx: &mut impl Effects<Self>) {
+        let offset = batch.offset;
         let msg = GroupMessage::Commit {
-            generation: self.generation,
+            generation: batch.generation,
             from: PartitionOffset { partition, offset },
             end,
         };
         fx.send(self.settings.broker, Either::Right(msg));
+    }
+
+    /// Returns whether the consumer must write the output of `partition` to the next topic in a separate request. With
+    /// `CommitMode::WithResult`, the broker writes the output atomically with the offset.
+    fn produces_output(&self, partition: u32) -> bool {
+        self.settings.commit_mode != CommitMode::WithResult
+            && self.settings.groups.output_partition(partition).is_some()
+    }
+
+    /// Returns whether a commit is the next step after processing records of `partition`.
+    fn commits_without_output(&self, partition: u32) -> bool {
+        self.settings.commit_mode != CommitMode::BeforeProcessing
+            && !self.produces_output(partition)
+    }
+
+    /// Starts writing the processed batch of `partition` to the next topic.
+    fn produce(&mut self, partition: u32, fx: &mut impl Effects<Self>) {
+        let producer = ProducerId {
+            node: fx.me(),
+            incarnation: self.incarnation,
+            queue: 0,
+        };
+        let id = MessageId {
+            producer,
+            seq: self.next_sequence,
+        };
+        self.next_sequence += 1;
+        if let Some(batch) = self.partitions.get_mut(&partition) {
+            batch.state = BatchState::Producing(id);
+            self.send_output(id, partition, fx);
+        }
+    }
+
+    fn send_output(&self, id: MessageId, input_partition: u32, fx: &mut impl Effects<Self>) {
+        if let Some(partition) = self.settings.groups.output_partition(input_partition) {
+            let records = self.partitions[&input_partition].records.iter();
+            let records = records
+                .filter(|record| self.version_policy(record.version).is_none())
+                .cloned()
+                .collect();
+            fx.send(
+                self.settings.broker,
+                Either::Right(GroupMessage::Produce {
+                    id,
+                    partition,
+                    records,
+                }),
+            );
+        }
+    }
+
+    fn on_produced(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
+        let mut batches = self.partitions.iter();
+        if let Some((&partition, _)) =
+            batches.find(|(_, batch)| batch.state == BatchState::Producing(id))
+        {
+            self.finish_batch(partition, fx);
+        }
     }
 
     fn on_committed(&mut self, end: PartitionOffset, fx: &mut impl Effects<Self>) {
@@ -456,6 +635,22 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         }
     }
 
+    /// Removes the discarded batches from the work queue. Returns `true` if that includes the batch being processed.
+    fn prune_work_queue(&mut self) -> bool {
+        let current_partition = self.work_queue.front().copied();
+        let is_processing = |batch: &Batch| batch.state == BatchState::Processing;
+        self.work_queue
+            .retain(|partition| self.partitions.get(partition).is_some_and(is_processing));
+        current_partition != self.work_queue.front().copied()
+    }
+
+    /// Abandons the record being processed and continues with the first batch in the work queue.
+    fn restart_processing(&mut self, fx: &mut impl Effects<Self>) {
+        self.reset_poll_timer(fx);
+        fx.disarm(LogConsumerTimer::ProcessingDone);
+        self.process(fx);
+    }
+
     /// Restarts the maximum poll interval for the first batch in the work queue, or cancels the timer if the queue is
     /// empty.
     fn reset_poll_timer(&self, fx: &mut impl Effects<Self>) {
@@ -480,8 +675,15 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     /// Rejoins the group after finishing a batch that exceeded the maximum poll interval. The consumer's partitions
     /// have already been reassigned, so the broker rejects the batch's commit.
     fn rejoin(&mut self, partition: u32, fx: &mut impl Effects<Self>) {
-        if self.settings.commit_mode != CommitMode::BeforeProcessing {
-            self.commit(partition, fx);
+        if self.produces_output(partition) {
+            self.produce(partition, fx);
+        }
+        if self.commits_without_output(partition) {
+            match self.settings.has_partition_leaders {
+                // The partition leader has not received the `Leave` message, so the consumer rejects its own commit.
+                true => fx.mark("commit_rejected"),
+                false => self.commit(partition, fx),
+            }
         }
         self.has_left = false;
         self.partitions.clear();
@@ -503,11 +705,9 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
                     return self.rejoin(partition, fx);
                 }
                 self.reset_poll_timer(fx);
-                match self.settings.commit_mode {
-                    CommitMode::BeforeProcessing => self.poll_next_batch(partition, fx),
-                    CommitMode::AfterProcessing | CommitMode::WithResult => {
-                        self.commit(partition, fx)
-                    }
+                match self.produces_output(partition) {
+                    true => self.produce(partition, fx),
+                    false => self.finish_batch(partition, fx),
                 }
             } else if self.event_awaiting_details().is_some() {
                 return self.request_details(fx);
@@ -544,7 +744,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         let Some(partition) = self.work_queue.front().copied() else {
             return;
         };
-        let Some(batch) = self.partitions.get_mut(&partition) else {
+        let Some(batch) = self.partitions.get(&partition) else {
             return;
         };
         let offset = batch.offset + batch.processed as u64;
@@ -554,9 +754,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         else {
             return;
         };
-        // Each restart upgrades the consumer to the next release.
-        let release = self.incarnation + 1;
-        let version_policy = self.settings.unknown_version.filter(|_| version > release);
+        let version_policy = self.version_policy(version);
         if version_policy.is_some() {
             fx.mark("version_unknown");
         }
@@ -564,7 +762,9 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
             self.has_stopped = true;
             return;
         }
-        batch.processed += 1;
+        self.partitions
+            .entry(partition)
+            .and_modify(|batch| batch.processed += 1);
         if version_policy.is_none() && self.settings.commit_mode != CommitMode::WithResult {
             let group = self.settings.groups.group_of(fx.me());
             let new_counts = self
@@ -573,7 +773,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
             for count in new_counts.iter() {
                 self.counts.apply(count.clone());
                 fx.persist(count.clone());
-                fx.indicate(count.into());
+                fx.indicate(count.into_event(None));
             }
             let id = id.for_group(group);
             let position = PartitionOffset { partition, offset };
@@ -581,10 +781,25 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         }
     }
 
+    /// Returns the policy for a record with this version, or `None` if the consumer supports the version.
+    fn version_policy(&self, version: u32) -> Option<UnknownVersionPolicy> {
+        // Each restart upgrades the consumer to the next release.
+        let release = self.incarnation + 1;
+        self.settings.unknown_version.filter(|_| version > release)
+    }
+
+    /// Commits a batch whose results are written, unless it was committed before processing.
+    fn finish_batch(&mut self, partition: u32, fx: &mut impl Effects<Self>) {
+        match self.settings.commit_mode {
+            CommitMode::BeforeProcessing => self.poll_next_batch(partition, fx),
+            CommitMode::AfterProcessing | CommitMode::WithResult => self.commit(partition, fx),
+        }
+    }
+
     /// Advances past the finished batch and polls for the next one.
     fn poll_next_batch(&mut self, partition: u32, fx: &mut impl Effects<Self>) {
         if let Some(batch) = self.partitions.get_mut(&partition) {
-            *batch = Batch::starting_at(batch.end_offset());
+            *batch = Batch::starting_at(batch.end_offset(), batch.generation);
             self.poll(&[partition], fx);
         }
     }

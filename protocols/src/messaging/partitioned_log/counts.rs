@@ -38,9 +38,16 @@ impl fmt::Display for KeyCount {
     }
 }
 
-impl From<KeyCount> for MessageEvent {
-    fn from(KeyCount { key, count, group }: KeyCount) -> MessageEvent {
-        MessageEvent::Counted { key, count, group }
+impl KeyCount {
+    /// Returns the event that reports this count. `partition` is the partition whose leader stores the count, if any.
+    pub(super) fn into_event(self, partition: Option<u32>) -> MessageEvent {
+        let KeyCount { key, count, group } = self;
+        MessageEvent::Counted {
+            key,
+            count,
+            group,
+            partition,
+        }
     }
 }
 

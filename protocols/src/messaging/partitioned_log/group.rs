@@ -6,6 +6,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::fmt;
+use core::ops::Range;
 
 use macros::payload;
 use sim_core::kernel::id::NodeId;
@@ -32,13 +33,19 @@ impl fmt::Display for Generation {
     }
 }
 
-/// The consumer groups of a log. Each group reads the whole log at an independent pace.
+/// The consumer groups of a log. Each group reads a whole topic at an independent pace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ConsumerGroups {
     /// Number of groups, at least 1.
     pub count: u8,
     /// The first consumer. Consumers are assigned to groups in round-robin order, starting with this node.
     pub first_consumer: NodeId,
+    /// Number of partitions per topic, at least 1.
+    pub partitions: u32,
+    /// Whether each group reads its own topic, which the previous group writes. Otherwise, there is only one topic.
+    ///
+    /// Partitions are numbered consecutively across the topics.
+    pub is_pipeline: bool,
 }
 
 impl ConsumerGroups {
@@ -48,6 +55,29 @@ impl ConsumerGroups {
             0 | 1 => 0..=0,
             count => 1..=count,
         }
+    }
+
+    /// Returns the partitions of the topic that `group` reads.
+    pub(super) fn input_partitions(self, group: u8) -> Range<u32> {
+        let topic = if self.is_pipeline {
+            group.saturating_sub(1)
+        } else {
+            0
+        };
+        let first = u32::from(topic) * self.partitions;
+        first..first + self.partitions
+    }
+
+    /// Returns the groups that read `partition`.
+    pub(super) fn readers(self, partition: u32) -> impl Iterator<Item = u8> {
+        self.numbers()
+            .filter(move |group| self.input_partitions(*group).contains(&partition))
+    }
+
+    /// Returns the partition to which the reader of `partition` writes its output, or `None` if there is no next topic.
+    pub(super) fn output_partition(self, partition: u32) -> Option<u32> {
+        let output = partition.checked_add(self.partitions)?;
+        self.readers(output).next().map(|_| output)
     }
 
     /// Returns the ID of the consumer group that `member` belongs to.
@@ -145,11 +175,11 @@ impl GroupState {
         self.bump_generation();
     }
 
-    /// Assigns partitions `0..partitions` to the members, according to the rebalance protocol.
-    pub(super) fn assign_partitions(&mut self, partitions: u32) {
+    /// Assigns `partitions` to the members, according to the rebalance protocol.
+    pub(super) fn assign_partitions(&mut self, partitions: Range<u32>) {
         if self.rebalance == RebalanceProtocol::Eager {
             let members: Vec<NodeId> = self.members().collect();
-            let round_robin = (0..partitions).zip(members.into_iter().cycle());
+            let round_robin = partitions.zip(members.into_iter().cycle());
             let owner = |(partition, node)| {
                 (
                     partition,
@@ -165,7 +195,7 @@ impl GroupState {
         let members = &self.members;
         self.owners
             .retain(|_, owner| members.contains_key(&owner.node));
-        let mut remaining_quotas = self.quotas(partitions);
+        let mut remaining_quotas = self.quotas(partitions.end - partitions.start);
         let mut take_quota = |node: &NodeId| match remaining_quotas.get_mut(node) {
             Some(quota) if *quota > 0 => {
                 *quota -= 1;
@@ -175,7 +205,7 @@ impl GroupState {
         };
         // Sticky assignment: each owner keeps its partitions up to its quota.
         let mut unassigned = Vec::new();
-        for partition in 0..partitions {
+        for partition in partitions {
             match self.owners.get_mut(&partition) {
                 Some(owner) if take_quota(&owner.node) => owner.next_owner = None,
                 _ => unassigned.push(partition),

@@ -1,26 +1,32 @@
 //! The scenario parameters that all partitioned logs share.
 
 use alloc::format;
+use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Sampler;
 use sim_core::kernel::text::Text;
 
+use super::in_sync::Message as ClusterMessage;
 use super::{
-    BrokerSettings, CommitMode, ConsumerGroups, EventStyle, LogConsumerSettings, LogLimits,
-    OffsetReset, Partitioner, RebalanceProtocol, Retention,
+    BrokerSettings, CommitMode, ConsumerGroups, ConsumerLink, EventStyle, LeaderRouter,
+    LogConsumer, LogConsumerSettings, LogLimits, OffsetReset, Partitioned, PartitionedProducer,
+    Partitioner, RebalanceProtocol, Retention,
 };
 use crate::MAX_COUNT;
 use crate::messaging::common::{
     BROKER, NEED_IDEMPOTENCE, ProducerParameters, check_group, response_body,
 };
 use crate::messaging::{
-    Durability, MAX_QUEUES, MessageBody, Messaging, MessagingCluster, MessagingRequest,
-    ProducerSettings, PublishStrategy, UnknownVersionPolicy,
+    Durability, IndicationOnly, MAX_QUEUES, MessageBody, Messaging, MessagingCluster,
+    MessagingRequest, ProducerSettings, PublishStrategy, UnknownVersionPolicy,
 };
 
 /// The maximum number of consumer groups.
 const GROUPS_MAX: u8 = u8::MAX - MAX_QUEUES;
+
+/// The link of a replicated log. `N` is the type of the messages of its consensus protocol, if any.
+type ClusterLink<N> = Link<Partitioned<Either<N, ClusterMessage>>, FairLoss>;
 
 /// The settings shared by replicated and unreplicated logs.
 #[derive(Clone, Debug, macros::Settings)]
@@ -38,9 +44,13 @@ pub(super) struct LogSettings {
     /// Number of consumer groups; consumers are assigned round-robin, and each group reads all records.
     #[setting(default = 1, range = 1..=GROUPS_MAX)]
     groups: u8,
-    /// Number of partitions; each is assigned to one consumer per group.
+    /// Whether the `groups` are the stages of a stream pipeline: each group writes its records to another topic, which
+    /// the next group reads.
+    #[setting(name = "pipeline", default = false)]
+    is_pipeline: bool,
+    /// Number of partitions per topic; each is assigned to one consumer per group.
     #[setting(default = 4, range = 1..=10_000, vary = [1, 2, 8])]
-    partitions: u32,
+    pub(super) partitions: u32,
     /// Partitioner: by the hash of the key, or round-robin.
     #[setting(default = ByKey, vary = [RoundRobin], forfeits = &["key_order", "exact_counts"])]
     partitioner: Partitioner,
@@ -96,7 +106,8 @@ pub(super) struct LogSettings {
     #[setting(vary = [(time: "100ms", keep_unread: true), (compact: true)])]
     #[setting(forfeits = &["every_record_replayed"])]
     retention: Option<Retention>,
-    /// Maximum size of the log; the broker rejects records that do not fit. Default: unlimited.
+    /// Maximum size of the log, or of each partition if the log is replicated; the broker rejects records that do not
+    /// fit. Default: unlimited.
     #[setting(name = "disk", size)]
     max_bytes: Option<u64>,
     /// Maximum number of unconsumed records per partition; the broker rejects further records. Default: unlimited.
@@ -117,6 +128,15 @@ impl LogSettings {
             let label = format!("`consumers` is {consumers}");
             reader.error(ErrorKind::OutOfRange, "groups", title, label);
         }
+        if self.is_pipeline && self.groups < 2 {
+            let title = "a pipeline needs at least two stages";
+            reader.error(
+                ErrorKind::OutOfRange,
+                "pipeline",
+                title,
+                "set `groups` to the number of stages",
+            );
+        }
         if self.commit_mode == CommitMode::WithResult
             && self.unknown_version == Some(UnknownVersionPolicy::Drop)
         {
@@ -126,24 +146,30 @@ impl LogSettings {
         }
     }
 
-    /// Returns the settings of a broker. The consumers start at `first_consumer`.
-    pub(super) fn broker(self, first_consumer: NodeId) -> BrokerSettings {
-        BrokerSettings {
+    const fn groups(&self, first_consumer: NodeId) -> ConsumerGroups {
+        ConsumerGroups {
+            count: self.groups,
+            first_consumer,
             partitions: self.partitions,
+            is_pipeline: self.is_pipeline,
+        }
+    }
+
+    /// Returns the settings of a broker that leads `partition`, or all partitions. The consumers start at `first_consumer`.
+    pub(super) fn broker(&self, partition: Option<u32>, first_consumer: NodeId) -> BrokerSettings {
+        BrokerSettings {
+            partition,
             partitioner: self.partitioner,
             idempotent: self.idempotent,
             durability: self.durability,
-            groups: ConsumerGroups {
-                count: self.groups,
-                first_consumer,
-            },
+            groups: self.groups(first_consumer),
             offset_reset: self.offset_reset,
             commit_mode: self.commit_mode,
             count_by_key: self.count_by_key,
             max_poll_records: self.max_poll_records,
             session_timeout: self.session_timeout,
             rebalance: self.rebalance,
-            retention: self.retention.unwrap_or_default(),
+            retention: self.retention.clone().unwrap_or_default(),
             limits: LogLimits {
                 max_bytes: self.max_bytes,
                 max_lag: self.max_lag,
@@ -156,10 +182,8 @@ impl LogSettings {
         let heartbeat_nanos = (self.session_timeout.as_nanos() / 3).max(1);
         LogConsumerSettings {
             broker: BROKER,
-            groups: ConsumerGroups {
-                count: self.groups,
-                first_consumer,
-            },
+            has_partition_leaders: false,
+            groups: self.groups(first_consumer),
             commit_mode: self.commit_mode,
             count_by_key: self.count_by_key,
             events: self.events,
@@ -175,6 +199,36 @@ impl LogSettings {
     /// Returns the settings of a producer.
     pub(super) fn producer(&self) -> ProducerSettings {
         self.producer.settings(self.strategy, self.details_size)
+    }
+
+    /// Returns the layers of a producer of a replicated log. The nodes `0..controllers` announce the partition leaders.
+    pub(super) fn routed_producer<N: Payload>(
+        &self,
+        await_confirms: bool,
+        controllers: u32,
+    ) -> impl Protocol<Offers = Messaging, Needs = ClusterLink<N>> + use<N> {
+        let settings = ProducerSettings {
+            await_confirms,
+            ..self.producer()
+        };
+        PartitionedProducer::new(settings, self.partitioner, self.partitions)
+            .over(LeaderRouter::new(controllers, self.partitions))
+    }
+
+    /// Returns the layers of a consumer of a replicated log. The nodes `0..controllers` announce the partition leaders.
+    pub(super) fn routed_consumer<N: Payload>(
+        self,
+        first_consumer: NodeId,
+        controllers: u32,
+    ) -> impl Protocol<Offers = IndicationOnly<Messaging>, Needs = ClusterLink<N>> {
+        let router = LeaderRouter::new(controllers, self.partitions);
+        let settings = LogConsumerSettings {
+            has_partition_leaders: true,
+            ..self.consumer(first_consumer)
+        };
+        LogConsumer::new(settings)
+            .over(ConsumerLink(PhantomData))
+            .over(router)
     }
 
     /// Reports an invalid consumer group, and message options that only queues support. These options do not apply to a

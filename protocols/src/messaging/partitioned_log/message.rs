@@ -9,7 +9,7 @@ use sim_core::kernel::either::Either;
 
 use super::group::Generation;
 use super::partition::LogRecord;
-use crate::messaging::{PartitionOffset, ProducerMessage};
+use crate::messaging::{MessageId, PartitionOffset, ProducerMessage};
 
 /// The point at which a consumer commits the offset of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -26,6 +26,9 @@ pub enum CommitMode {
 pub type Message = Either<ProducerMessage, GroupMessage>;
 
 /// A message between the broker and a member of a consumer group.
+///
+/// If partitions have their own leaders, a `Poll` without positions is a heartbeat to the group coordinator, and fetches
+/// and commits carry the fencing token from `OffsetFetchResponse` as their generation.
 #[payload]
 pub enum GroupMessage {
     /// Consumer to broker: a heartbeat that also fetches records.
@@ -81,6 +84,67 @@ pub enum GroupMessage {
         /// The consumer's generation.
         generation: Generation,
     },
+    /// Group coordinator to consumer: a partition assignment without offsets, which only the partition leaders store.
+    SyncGroup {
+        /// Generation of the assignment.
+        generation: Generation,
+        /// Assigned partitions.
+        partitions: Vec<u32>,
+    },
+    /// Consumer to partition leader: claims an assigned partition and requests the group's offset.
+    OffsetFetch {
+        /// Generation of the assignment.
+        generation: Generation,
+        /// Assigned partition.
+        partition: u32,
+        /// The consumer's previous fencing token for this partition. The new token must be greater.
+        previous_token: Generation,
+    },
+    /// Partition leader to consumer: grants a claim.
+    OffsetFetchResponse {
+        /// Generation of the assignment.
+        generation: Generation,
+        /// Fencing token for fetches and commits.
+        token: Generation,
+        /// Starting position, normally the committed offset.
+        position: PartitionOffset,
+    },
+    /// Partition leader to consumer: a fencing token is no longer valid.
+    Fenced {
+        /// Invalid token.
+        token: Generation,
+        /// Partition that the token was issued for.
+        partition: u32,
+    },
+    /// Consumer to broker: appends the output of one batch to the next topic of a pipeline.
+    Produce {
+        /// Request ID, which identifies retransmissions.
+        id: MessageId,
+        /// Output partition.
+        partition: u32,
+        /// Output records. Each has the ID of its input record.
+        records: Vec<LogRecord>,
+    },
+    /// Broker to consumer: confirms the `Produce` request with this ID.
+    Produced(MessageId),
+}
+
+impl GroupMessage {
+    /// Returns the partition whose leader handles this request from a consumer. The leader of partition 0 is the group
+    /// coordinator.
+    pub(super) fn destination(&self) -> u32 {
+        match self {
+            GroupMessage::Poll {
+                fetch_positions, ..
+            } => fetch_positions
+                .first()
+                .map_or(0, |position| position.partition),
+            GroupMessage::Commit { from, .. } => from.partition,
+            GroupMessage::OffsetFetch { partition, .. }
+            | GroupMessage::Produce { partition, .. } => *partition,
+            _ => 0,
+        }
+    }
 }
 
 impl fmt::Display for GroupMessage {
@@ -114,6 +178,33 @@ impl fmt::Display for GroupMessage {
             GroupMessage::Commit { from, end, .. } => write!(f, "Commit{{{from} to {end}}}"),
             GroupMessage::Committed { end, .. } => write!(f, "Committed{{{end}}}"),
             GroupMessage::NoOffset { partition, .. } => write!(f, "NoOffset{{p{partition}}}"),
+            GroupMessage::SyncGroup {
+                generation,
+                partitions,
+            } => {
+                write!(f, "SyncGroup{{{generation}")?;
+                for partition in partitions {
+                    write!(f, " p{partition}")?;
+                }
+                f.write_str("}")
+            }
+            GroupMessage::OffsetFetch {
+                generation,
+                partition,
+                ..
+            } => write!(f, "OffsetFetch{{{generation} p{partition}}}"),
+            GroupMessage::OffsetFetchResponse {
+                token, position, ..
+            } => write!(f, "OffsetFetchResponse{{{token} {position}}}"),
+            GroupMessage::Fenced { token, partition } => {
+                write!(f, "Fenced{{{token} p{partition}}}")
+            }
+            GroupMessage::Produce {
+                id,
+                partition,
+                records,
+            } => write!(f, "Produce{{{id} p{partition}, {}}}", records.len()),
+            GroupMessage::Produced(id) => write!(f, "Produced{{{id}}}"),
         }
     }
 }

@@ -68,7 +68,7 @@ impl ProtocolSpec for PartitionedLogSettings {
         if self.accepts_requests(node) {
             Either::Left(Producer::new(self.log.producer()))
         } else if node == BROKER {
-            Either::Right(Either::Left(Broker::new(self.log.broker(NodeId(1)))))
+            Either::Right(Either::Left(Broker::new(self.log.broker(None, NodeId(1)))))
         } else {
             Either::Right(Either::Right(LogConsumer::new(
                 self.log.consumer(NodeId(1)),

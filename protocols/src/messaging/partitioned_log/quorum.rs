@@ -1,4 +1,4 @@
-//! A partitioned log whose brokers replicate every change through consensus.
+//! One partition of a log, whose brokers replicate every change through consensus.
 //!
 //! Source: Schneider 1990 (state machine approach); Redpanda and RabbitMQ's quorum queues, which are built on Raft.
 //! Requires a [replicated log](crate::replicated_log) and fair-loss links.

@@ -1,15 +1,16 @@
-//! `QuorumLog`: a partitioned log that is replicated with Raft.
+//! `QuorumLog`: a partitioned log with one Raft group per partition.
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::Metric;
 
-use super::in_sync::{LeaderRouter, Message};
+use super::in_sync::Message;
 use super::log_settings::LogSettings;
-use super::{LogConsumer, PartitionedLogSettings, QuorumBroker, QuorumCommand};
+use super::per_partition::preferred_leaders;
+use super::{Partitioned, PartitionedLogSettings, PerPartition, QuorumBroker, QuorumCommand};
 use crate::MAX_COUNT;
 use crate::consensus::raft::{Message as LogMessage, Raft, Settings as RaftSettings};
-use crate::link::{IdentityLink, SharedLink};
-use crate::messaging::{Messaging, MessagingCluster, Producer};
+use crate::link::IdentityLink;
+use crate::messaging::{Messaging, MessagingCluster};
 
 /// The settings of `QuorumLog`.
 #[derive(Clone, Debug, macros::Settings)]
@@ -17,7 +18,6 @@ use crate::messaging::{Messaging, MessagingCluster, Producer};
 #[marks(
     ..RaftSettings::MARKS,
     ..LogSettings::MARKS,
-    link_wrong_role = "a client received a message meant for a broker",
 )]
 pub struct QuorumLogSettings {
     /// Number of brokers, starting at node 0.
@@ -49,7 +49,7 @@ impl ProtocolSpec for QuorumLogSettings {
         ..Template::LONG_DEADLINE
     };
     type Port = MessagingCluster<Messaging>;
-    type Message = Either<LogMessage<QuorumCommand>, Message>;
+    type Message = Partitioned<Either<LogMessage<QuorumCommand>, Message>>;
     type Links = FairLoss;
 
     fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {
@@ -79,22 +79,27 @@ impl ProtocolSpec for QuorumLogSettings {
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         let first_consumer = NodeId(self.brokers);
         if self.accepts_requests(node) {
-            let producer = Producer::new(self.log.producer());
-            Either::Left(LeaderRouter::new(producer, self.brokers).over(SharedLink::new()))
+            Either::Left(self.log.routed_producer(true, self.brokers))
         } else if node.0 < self.brokers {
-            let members = Some(self.brokers);
-            let raft = Raft::new(RaftSettings {
-                members,
+            let settings = RaftSettings {
+                members: Some(self.brokers),
                 ..self.raft
-            })
-            .beside(IdentityLink::new());
-            Either::Right(Either::Left(
-                QuorumBroker::new(self.log.broker(first_consumer)).over(raft),
-            ))
+            };
+            let replica = |partition| {
+                let is_preferred =
+                    preferred_leaders(partition, self.brokers).next() == Some(node.0);
+                let raft = Raft::new(settings).campaign_at_start(is_preferred);
+                QuorumBroker::new(self.log.broker(Some(partition), first_consumer))
+                    .over(raft.beside(IdentityLink::new()))
+            };
+            Either::Right(Either::Left(PerPartition::new(
+                self.log.partitions,
+                replica,
+            )))
         } else {
-            let member = LogConsumer::new(self.log.consumer(first_consumer));
-            let client = LeaderRouter::new(member, self.brokers).over(SharedLink::new());
-            Either::Right(Either::Right(client))
+            Either::Right(Either::Right(
+                self.log.routed_consumer(first_consumer, self.brokers),
+            ))
         }
     }
 }

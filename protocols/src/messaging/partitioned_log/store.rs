@@ -58,6 +58,8 @@ pub enum LogChange {
     Compacted(PartitionOffset),
     /// The record count of a key changed.
     CountUpdated(KeyCount),
+    /// The `Produce` request with this ID was accepted. The same write contains its records.
+    Produced(MessageId),
 }
 
 impl fmt::Display for LogChange {
@@ -86,6 +88,7 @@ impl fmt::Display for LogChange {
             LogChange::Deleted(end) => write!(f, "deleted up to {end}"),
             LogChange::Compacted(end) => write!(f, "compacted up to {end}"),
             LogChange::CountUpdated(count) => count.fmt(f),
+            LogChange::Produced(id) => write!(f, "output {id}"),
         }
     }
 }
@@ -148,11 +151,11 @@ impl LogStore {
         replay_offset.map(|offset| offset.max(start))
     }
 
-    /// Returns the lowest committed offset of all groups in a partition.
+    /// Returns the lowest committed offset of the groups that read a partition.
     #[must_use]
     pub fn min_committed_offset(&self, groups: ConsumerGroups, partition: u32) -> u64 {
         let committed = groups
-            .numbers()
+            .readers(partition)
             .map(|group| self.committed_offset(group, partition));
         committed.min().unwrap_or(0)
     }
@@ -216,10 +219,13 @@ impl LogStore {
         &self.counts
     }
 
-    /// Returns the number of records ever appended.
+    /// Returns the number of records ever appended to the partitions `0..partitions`.
     #[must_use]
-    pub fn appended_count(&self) -> u64 {
-        self.partitions.values().map(Partition::end_offset).sum()
+    pub fn appended_count(&self, partitions: u32) -> u64 {
+        self.partitions
+            .range(..partitions)
+            .map(|(_, partition)| partition.end_offset())
+            .sum()
     }
 
     /// Returns the total size of the retained records, in bytes.
@@ -296,6 +302,9 @@ impl Disk for LogStore {
                 }
             }
             LogChange::CountUpdated(count) => self.counts.apply(count),
+            LogChange::Produced(id) => {
+                self.accepted_ids.insert_from(id.producer, id.seq);
+            }
         }
     }
 }

@@ -24,6 +24,8 @@ const PRODUCER: NodeId = NodeId(3);
 const GROUPS: ConsumerGroups = ConsumerGroups {
     count: 1,
     first_consumer: NodeId(1),
+    partitions: 2,
+    is_pipeline: false,
 };
 
 const fn id(number: u32) -> MessageId {
@@ -58,7 +60,7 @@ fn broker(commit: CommitMode, idempotent: bool) -> TestHarness<TestBroker> {
 
 pub(super) fn settings(commit_mode: CommitMode, idempotent: bool) -> BrokerSettings {
     BrokerSettings {
-        partitions: 2,
+        partition: None,
         partitioner: Partitioner::ByKey,
         idempotent,
         durability: Durability::OnDisk,
@@ -183,7 +185,10 @@ fn session_timeout_reassigns_partitions() {
 fn group_without_offset_follows_reset_policy() {
     let join_with_policy = |offset_reset| {
         let mut harness = booted(TestBroker::new(BrokerSettings {
-            partitions: 1,
+            groups: ConsumerGroups {
+                partitions: 1,
+                ..GROUPS
+            },
             offset_reset,
             ..settings(CommitMode::AfterProcessing, true)
         }));
@@ -246,7 +251,7 @@ fn eager_rebalance_assigns_round_robin() {
     for node in [4, 2, 7] {
         group.join(NodeId(node), 0);
     }
-    group.assign_partitions(5);
+    group.assign_partitions(0..5);
     assert_eq!(
         assignments(&group, [2, 4, 7]),
         [vec![0, 3], vec![1, 4], vec![2]]
@@ -258,7 +263,7 @@ fn cooperative_rebalance_moves_only_necessary_partitions() {
     let mut group = group::GroupState::new(RebalanceProtocol::Cooperative, 0);
     for node in [2, 4] {
         group.join(NodeId(node), 0);
-        group.assign_partitions(6);
+        group.assign_partitions(0..6);
     }
     // The first member keeps three of its six partitions. It still owns the other three until it acknowledges the
     // revocation.
@@ -271,12 +276,12 @@ fn cooperative_rebalance_moves_only_necessary_partitions() {
     let two_members = [vec![0, 1, 2], vec![3, 4, 5], vec![]];
     assert_eq!(assignments(&group, [2, 4, 7]), two_members);
     group.join(NodeId(7), 0);
-    group.assign_partitions(6);
+    group.assign_partitions(0..6);
     assert!(group.complete_revocation(NodeId(2)) && group.complete_revocation(NodeId(4)));
     let expected = [vec![0, 1], vec![3, 4], vec![2, 5]];
     assert_eq!(assignments(&group, [2, 4, 7]), expected);
     group.leave(NodeId(4));
-    group.assign_partitions(6);
+    group.assign_partitions(0..6);
     let after_leave = [vec![0, 1, 3], vec![], vec![2, 4, 5]];
     assert_eq!(assignments(&group, [2, 4, 7]), after_leave);
 }
@@ -467,6 +472,7 @@ fn old_release_skips_new_version_or_stops() {
 
 fn consumer_settings(commit_mode: CommitMode) -> LogConsumerSettings {
     LogConsumerSettings {
+        has_partition_leaders: false,
         broker: BROKER,
         groups: GROUPS,
         commit_mode,

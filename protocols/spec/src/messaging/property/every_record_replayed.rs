@@ -1,6 +1,6 @@
 //! The `every_record_replayed` property.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 
@@ -28,8 +28,11 @@ pub(super) fn every_record_replayed() -> impl Checker<Messaging> {
                     log.retained.insert(*id);
                 }
                 MessageEvent::Routed { queues, .. } => log.groups.clone_from(queues),
-                MessageEvent::Replayed(replay) if replay.start_offset == 0 => {
-                    for copy in log.copies() {
+                MessageEvent::Partitioned { id, partition } => {
+                    log.partitions.insert(*id, *partition);
+                }
+                MessageEvent::Replayed { replay, partition } if replay.start_offset == 0 => {
+                    for copy in log.copies(*partition) {
                         if replay.applies_to(copy.producer.group()) {
                             pending.add(copy, cx.moment, node, ());
                         }
@@ -63,15 +66,21 @@ struct Log {
     removed: SeenSet<ProducerId>,
     /// The consumer groups that read the log. Empty if there is only one group.
     groups: Vec<u8>,
+    /// The partition that the producer chose for each record, if partitions are replayed separately.
+    partitions: BTreeMap<MessageId, u32>,
 }
 
 impl Log {
-    /// Returns one copy of each retained record per consumer group.
-    fn copies(&self) -> impl Iterator<Item = MessageId> {
+    /// Returns one copy per consumer group of each retained record in `partition`.
+    fn copies(&self, partition: Option<u32>) -> impl Iterator<Item = MessageId> {
         let default_group = self.groups.is_empty().then_some(0);
-        self.retained.iter().flat_map(move |id| {
-            let groups = self.groups.iter().copied().chain(default_group);
-            groups.map(move |group| id.in_queue(group))
-        })
+        let is_in_partition = move |id: &&MessageId| self.partitions.get(id).copied() == partition;
+        self.retained
+            .iter()
+            .filter(is_in_partition)
+            .flat_map(move |id| {
+                let groups = self.groups.iter().copied().chain(default_group);
+                groups.map(move |group| id.in_queue(group))
+            })
     }
 }

@@ -19,7 +19,7 @@ use crate::messaging::{MAX_QUEUES, MessageId};
 /// For each consumer group, the count of a key is the sum of the counts that the nodes report. The sum is exact if it
 /// is at least the number of accepted records and at most the number of published records. An inexact count must become
 /// exact within the time limit, which restarts with each accepted record of that key. A takeover
-/// (`MessageEvent::TookOver`) discards all earlier counts.
+/// (`MessageEvent::TookOver`) discards all earlier counts of its partition.
 ///
 /// The property is not exercised if no node reports a count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -43,15 +43,13 @@ struct Counts {
     /// The number of records that were published but not accepted. The log may contain even the rejected ones, because
     /// the broker can reject one transmission of a record and store another.
     unconfirmed: u64,
-    /// The latest count of each consumer group and node.
-    counted: BTreeMap<(u8, NodeId), u64>,
+    /// The latest count of each consumer group, partition and node.
+    counted: BTreeMap<(u8, Option<u32>, NodeId), u64>,
 }
 
 impl Counts {
     fn sum(&self, group: u8) -> u64 {
-        let of_group = self
-            .counted
-            .range((group, NodeId(0))..=(group, NodeId(u32::MAX)));
+        let of_group = self.counted.iter().filter(|((of, ..), _)| *of == group);
         of_group.map(|(_, count)| count).sum()
     }
 
@@ -110,20 +108,27 @@ impl Property<Messaging> for ExactCounts {
                     }
                 }
                 MessageEvent::Accepted(id) => self.on_accepted(*id, node, moment),
-                MessageEvent::Counted { .. } if self.repeat_tracker.is_replaced(node) => (),
-                MessageEvent::Counted { key, count, group } => {
+                MessageEvent::Counted { partition, .. }
+                | MessageEvent::TookOver { partition, .. }
+                    if self.repeat_tracker.is_replaced(node, *partition) => {}
+                MessageEvent::Counted {
+                    key,
+                    count,
+                    group,
+                    partition,
+                } => {
                     self.has_counts = true;
                     let counts = self.keys.entry(key.clone()).or_default();
-                    counts.counted.insert((*group, node), *count);
+                    counts.counted.insert((*group, *partition, node), *count);
                     self.update_obligations(key, node, moment);
                 }
                 MessageEvent::Routed { queues, .. } => {
                     let groups = queues.iter().filter_map(|it| it.checked_sub(MAX_QUEUES));
                     self.groups.extend(groups.filter(|group| *group > 0));
                 }
-                MessageEvent::TookOver(_) if !self.repeat_tracker.is_replaced(node) => {
+                MessageEvent::TookOver { partition, .. } => {
                     for counts in self.keys.values_mut() {
-                        counts.counted.clear();
+                        counts.counted.retain(|(_, of, _), _| of != partition);
                     }
                     for key in self.keys.keys().cloned().collect::<alloc::vec::Vec<_>>() {
                         self.update_obligations(&key, node, moment);

@@ -25,11 +25,11 @@ pub struct NoDuplicateEffect {
     processed: BTreeMap<MessageId, (Ignored<Moment>, usize)>,
     /// The message, node and attempt number of each `Processed` event.
     attempts: BTreeSet<(MessageId, NodeId, u32)>,
-    /// The replays that have started.
-    replays: Vec<Replay>,
-    /// Replays that were requested but not reported as started. The checker treats them as started, because a leader
-    /// can persist a replay and then crash before reporting it.
-    requested_replays: Vec<Replay>,
+    /// The replays that have started, each with its partition.
+    replays: Vec<(Replay, Option<u32>)>,
+    /// The requested replays, each with the partitions that have reported it. The checker treats a replay as started in
+    /// the other partitions too, because a leader can persist a replay and then crash before reporting it.
+    requested_replays: Vec<(Replay, BTreeSet<Option<u32>>)>,
     /// The number of replays that had started when each message was published. Messages that precede all replays have
     /// no entry.
     replays_before: BTreeMap<MessageId, usize>,
@@ -43,22 +43,20 @@ impl Property<Messaging> for NoDuplicateEffect {
     ) -> Result<(), Violation> {
         self.repeat_tracker.observe(moment, observation);
         if let Observation::Requested(_, MessagingRequest::Replay(replay)) = observation {
-            self.requested_replays.push(*replay);
+            self.requested_replays.push((*replay, BTreeSet::new()));
         }
         let Observation::Indicated(node, event) = *observation else {
             return Ok(());
         };
         match event {
             _ if self.repeat_tracker.is_untrusted(node) => Ok(()),
-            MessageEvent::Replayed(replay) => {
-                if let Some(index) = self
-                    .requested_replays
-                    .iter()
-                    .position(|requested| requested == replay)
-                {
-                    self.requested_replays.remove(index);
+            MessageEvent::Replayed { replay, partition } => {
+                for (requested, reported) in &mut self.requested_replays {
+                    if requested == replay && reported.insert(*partition) {
+                        break;
+                    }
                 }
-                self.replays.push(*replay);
+                self.replays.push((*replay, *partition));
                 Ok(())
             }
             MessageEvent::Published(id) => {
@@ -73,20 +71,29 @@ impl Property<Messaging> for NoDuplicateEffect {
                     if self.attempts.insert((*id, node, *attempt)));
                 if known.is_some()
                     && !is_new_attempt
-                    && self.repeat_tracker.may_repeat(node, moment)
+                    && self.repeat_tracker.may_repeat(node, *id, moment)
                 {
                     return Ok(());
                 }
                 let times = known.map_or(0, |(_, times)| times) + 1;
                 self.processed.insert(*id, (Ignored(moment), times));
                 let before = self.replays_before.get(&id.in_queue(0));
-                let since = self.replays.iter().skip(before.copied().unwrap_or(0));
-                let since = since.chain(&self.requested_replays);
-                if times
-                    <= 1 + since
-                        .filter(|it| it.applies_to(id.producer.group()))
-                        .count()
-                {
+                let partition = self.repeat_tracker.partition_of(*id);
+                let started = self
+                    .replays
+                    .iter()
+                    .skip(before.copied().unwrap_or(0))
+                    .filter_map(|(replay, scope)| (*scope == partition).then_some(replay));
+                let unreported = self
+                    .requested_replays
+                    .iter()
+                    .filter_map(|(replay, reported)| {
+                        (!reported.contains(&partition)).then_some(replay)
+                    });
+                let replays = started
+                    .chain(unreported)
+                    .filter(|replay| replay.applies_to(id.producer.group()));
+                if times <= 1 + replays.count() {
                     return Ok(());
                 }
                 let description = format!(

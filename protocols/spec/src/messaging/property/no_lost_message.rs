@@ -164,14 +164,15 @@ impl Property<Messaging> for NoLostMessage {
                         self.processed.insert_from(id.producer, id.seq);
                     }
                 }
-                MessageEvent::Replayed(_)
+                MessageEvent::Replayed { .. }
+                | MessageEvent::Partitioned { .. }
                 | MessageEvent::Announced(_)
                 | MessageEvent::Committed(_)
                 | MessageEvent::Requested(_)
                 | MessageEvent::Replied(_)
                 | MessageEvent::Counted { .. }
                 | MessageEvent::Disclosed { .. }
-                | MessageEvent::TookOver(_) => (),
+                | MessageEvent::TookOver { .. } => (),
             },
             Observation::Byzantine(node) | Observation::Excluded(node) => {
                 self.published.retain(|(id, _)| id.producer.node != node);

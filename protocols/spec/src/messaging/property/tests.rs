@@ -224,8 +224,8 @@ fn result_repeated_at_takeover_is_not_a_duplicate() {
             .is_ok()
     };
     assert!(is_allowed(1, read(1, 0, 0, 0)));
-    assert!(is_allowed(2, (NodeId(1), MessageEvent::TookOver(1))));
-    assert!(is_allowed(3, (NodeId(2), MessageEvent::TookOver(2))));
+    assert!(is_allowed(2, took_over(1, 1, None)));
+    assert!(is_allowed(3, took_over(2, 2, None)));
     assert!(is_allowed(3, read(2, 0, 0, 0)));
     assert!(
         is_allowed(4, read(1, 0, 0, 0)),
@@ -236,7 +236,7 @@ fn result_repeated_at_takeover_is_not_a_duplicate() {
 
 #[test]
 fn replay_allows_another_effect_of_earlier_messages() {
-    let replayed = (NodeId(0), MessageEvent::Replayed(Replay::for_all_groups(0)));
+    let replayed = replayed(None);
     let twice = [processed(1, 0), processed(1, 0)];
     let with = |first: [(NodeId, MessageEvent); 2]| {
         violated(&[&first[..], &[accepted(0)], &twice].concat())
@@ -248,7 +248,7 @@ fn replay_allows_another_effect_of_earlier_messages() {
 #[test]
 fn replay_must_process_all_retained_records() {
     let both = [accepted(0), accepted(1), processed(1, 0), processed(1, 1)];
-    let replayed = (NodeId(0), MessageEvent::Replayed(Replay::for_all_groups(0)));
+    let replayed = replayed(None);
     let with = |rest: &[(NodeId, MessageEvent)]| violated(&[&both[..], rest].concat());
     let again = [replayed.clone(), processed(1, 0)];
     assert_eq!(with(&again), ["every_record_replayed"]);
@@ -269,7 +269,15 @@ fn counts_must_sum_to_number_of_records() {
     let with = |counts: [u64; 2]| {
         let counted = (1..).zip(counts).map(|(node, count)| {
             let (key, group) = (Text::from("ann"), 0);
-            (NodeId(node), MessageEvent::Counted { key, count, group })
+            (
+                NodeId(node),
+                MessageEvent::Counted {
+                    key,
+                    count,
+                    group,
+                    partition: None,
+                },
+            )
         });
         let both = [published(0), published(1), accepted(0), accepted(1)];
         let history: Vec<_> = both
@@ -324,15 +332,74 @@ fn a_byzantine_producer_need_not_commit_its_change() {
 fn counts_that_a_takeover_loses_are_not_exact() {
     let request = MessagingRequest::Publish(Publish::with_key("ann"));
     let (key, count, group) = (Text::from("ann"), 1, 0);
-    let counted = (NodeId(0), MessageEvent::Counted { key, count, group });
-    let history = [
-        published(0),
-        accepted(0),
-        counted,
-        (NodeId(1), MessageEvent::TookOver(1)),
-    ];
+    let counted = (
+        NodeId(0),
+        MessageEvent::Counted {
+            key,
+            count,
+            group,
+            partition: None,
+        },
+    );
+    let history = [published(0), accepted(0), counted, took_over(1, 1, None)];
     let mut facts = observations(&history);
     facts.insert(0, Observation::Requested(PRODUCER, &request));
     assert!(!violated_properties(ASSERTABLE, checker, &facts[..4]).contains(&"exact_counts"));
     assert!(violated_properties(ASSERTABLE, checker, &facts).contains(&"exact_counts"));
+}
+
+const fn took_over(node: u32, epoch: u32, partition: Option<u32>) -> (NodeId, MessageEvent) {
+    (NodeId(node), MessageEvent::TookOver { epoch, partition })
+}
+
+const fn replayed(partition: Option<u32>) -> (NodeId, MessageEvent) {
+    let replay = Replay::for_all_groups(0);
+    (NodeId(0), MessageEvent::Replayed { replay, partition })
+}
+
+fn partitioned(seq: u32, partition: u32) -> (NodeId, MessageEvent) {
+    (
+        PRODUCER,
+        MessageEvent::Partitioned {
+            id: id(seq),
+            partition,
+        },
+    )
+}
+
+/// Node 1 leads partitions 0 and 1, and loses only one of them.
+#[test]
+fn deposed_leader_may_repeat_results_only_in_its_former_partition() {
+    let with_lost = |lost| {
+        violated(&[
+            partitioned(0, 0),
+            took_over(1, 1, Some(0)),
+            took_over(1, 1, Some(1)),
+            read(1, 0, 0, 0),
+            took_over(2, 2, Some(lost)),
+            published(1),
+            read(1, 0, 0, 0),
+        ])
+        .contains(&"no_duplicate_effect")
+    };
+    assert!(!with_lost(0));
+    assert!(with_lost(1));
+}
+
+#[test]
+fn replay_affects_only_its_partition() {
+    let history = |partition| {
+        [
+            partitioned(0, 0),
+            published(0),
+            accepted(0),
+            read(1, 0, 0, 0),
+            replayed(Some(partition)),
+        ]
+    };
+    assert_eq!(violated(&history(0)), ["every_record_replayed"]);
+    assert_eq!(violated(&history(1)), [""; 0]);
+    let read_again = |partition| violated(&[&history(partition)[..], &[read(1, 0, 0, 0)]].concat());
+    assert_eq!(read_again(0), [""; 0]);
+    assert_eq!(read_again(1), ["no_duplicate_effect"]);
 }

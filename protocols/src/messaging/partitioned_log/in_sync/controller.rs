@@ -9,6 +9,7 @@ use super::journal::JournalWrite;
 use super::message::ReplicationMessage;
 use super::metadata::LeaderAndIsr;
 use super::server::{IsrServer, ServerSettings, ServerTimer};
+use crate::messaging::partitioned_log::per_partition::preferred_leaders;
 
 /// The state of the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -133,13 +134,18 @@ impl Controller {
         }
     }
 
-    /// Elects the first live broker in the ISR. If no ISR member is alive and unclean leader election is enabled,
-    /// elects any live broker. If no broker qualifies, the log has no leader.
+    /// Elects the most preferred live broker in the ISR. If no ISR member is alive and unclean leader election is enabled,
+    /// elects any live broker. If no broker qualifies, the partition has no leader.
     fn elect<Q: AtLeast<FairLoss>>(&mut self, fx: &mut impl Effects<IsrServer<Q>>) {
-        let incarnation = |node: &NodeId| Some((*node, *self.live_brokers.get(node)?));
-        let mut leader = self.leader_and_isr.in_sync.iter().find_map(incarnation);
+        let partition = self.settings.broker.partition.unwrap_or(0);
+        let candidates = || {
+            let brokers =
+                preferred_leaders(partition, self.settings.brokers).map(|index| NodeId(index + 1));
+            brokers.filter_map(|node| Some((node, *self.live_brokers.get(&node)?)))
+        };
+        let mut leader = candidates().find(|(node, _)| self.leader_and_isr.in_sync.contains(node));
         if leader.is_none() && self.settings.unclean_leader_election {
-            leader = self.live_brokers.keys().find_map(incarnation);
+            leader = candidates().next();
             if let Some((leader, _)) = leader {
                 fx.mark("unclean_election");
                 self.leader_and_isr.in_sync = [leader].into();

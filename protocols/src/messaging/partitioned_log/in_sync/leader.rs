@@ -11,9 +11,9 @@ use super::journal::{Journal, JournalEntry, JournalWrite};
 use super::message::ReplicationMessage;
 use super::server::{Acks, IsrServer, ServerSettings};
 use crate::messaging::ProducerMessage;
-use crate::messaging::partitioned_log::Broker;
 use crate::messaging::partitioned_log::hosted::{Confirms, HostedBroker};
 use crate::messaging::partitioned_log::message::Message as ClientMessage;
+use crate::messaging::partitioned_log::{Broker, GroupMessage};
 
 /// Maximum number of changes in one `FetchResponse` message.
 const MAX_CHANGES_PER_APPEND: usize = 100;
@@ -95,6 +95,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         let is_record = matches!(
             arrival.msg,
             Either::Left(ProducerMessage::Publish { .. } | ProducerMessage::Batch { .. })
+                | Either::Right(GroupMessage::Produce { .. })
         );
         if is_record && settings.acks == Acks::All && self.is_under_min_isr(journal, settings) {
             return fx.mark("not_enough_replicas");

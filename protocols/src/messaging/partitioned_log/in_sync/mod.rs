@@ -8,7 +8,8 @@
 //! Cost without failures: 2 messages per follower for each write, plus the messages of the single-node broker.
 //!
 //! Fault model: crash-recovery. A single controller, which plays the role of ZooKeeper in Kafka, elects the leader and
-//! records the ISR. No new leader can be elected while the controller is down. All partitions share one leader.
+//! records the ISR. No new leader can be elected while the controller is down. This module replicates one
+//! partition, and each server runs [one instance per partition](super::PerPartition).
 //!
 //! Limitations:
 //! * Records that only the leader has are lost if the leader fails. Confirming records before they are replicated, or
@@ -24,9 +25,7 @@
 //! | `server` | Event dispatch to a broker or the controller |
 //! | `replica` | Broker state and the follower role |
 //! | `leader` | The leader role |
-//! | `client` | Leader discovery for producers and consumers |
 
-mod client;
 mod controller;
 mod journal;
 mod leader;
@@ -38,7 +37,6 @@ mod server;
 #[cfg(test)]
 mod tests;
 
-pub use client::LeaderRouter;
 pub use journal::{Journal, JournalEntry, JournalWrite};
 pub use message::{Message, ReplicationMessage};
 pub use metadata::LeaderAndIsr;

@@ -3,20 +3,21 @@
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::Metric;
 
-use super::{Acks, IsrServer, LeaderRouter, Message, ServerSettings};
+use super::{Acks, IsrServer, Message, ServerSettings};
 use crate::MAX_COUNT;
+use crate::link::SharedLink;
 use crate::messaging::partitioned_log::log_settings::LogSettings;
-use crate::messaging::partitioned_log::{LogConsumer, PartitionedLogSettings};
-use crate::messaging::{Messaging, MessagingCluster, Producer, ProducerSettings};
+use crate::messaging::partitioned_log::{Partitioned, PartitionedLogSettings, PerPartition};
+use crate::messaging::{Messaging, MessagingCluster};
 
-/// The controller node, which elects the leader.
+/// The controller node, which elects the leader of each partition.
 const CONTROLLER: NodeId = NodeId(0);
 
 /// The settings of `InSyncReplicas`.
 #[derive(Clone, Debug, macros::Settings)]
 #[settings(validate = Self::validate)]
 #[marks(
-    elected = "a broker became the leader",
+    elected = "a broker became the leader of a partition",
     unclean_election = "an out-of-sync broker was elected, so records that it lacks are lost",
     truncated = "a broker truncated records that the new leader lacks",
     not_enough_replicas = "the leader rejected a record because fewer than `min_in_sync` replicas are in sync",
@@ -76,14 +77,14 @@ impl ProtocolSpec for InSyncSettings {
     const GAUGES: &'static [Metric] = &[
         PartitionedLogSettings::GAUGES[0],
         PartitionedLogSettings::GAUGES[1],
-        Metric::gauge("in_sync", "number of in-sync replicas"),
+        Metric::gauge("in_sync", "number of in-sync replicas of a partition"),
     ];
     const TEMPLATE: Template = Template {
         parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
         ..Template::LONG_DEADLINE
     };
     type Port = MessagingCluster<Messaging>;
-    type Message = Message;
+    type Message = Partitioned<Either<Never, Message>>;
     type Links = FairLoss;
 
     fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {
@@ -124,13 +125,9 @@ impl ProtocolSpec for InSyncSettings {
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         let first_consumer = NodeId(self.brokers + 1);
         if self.accepts_requests(node) {
-            let producer = Producer::new(ProducerSettings {
-                await_confirms: self.acks != Acks::None,
-                ..self.log.producer()
-            });
-            Either::Left(LeaderRouter::new(producer, 1))
+            Either::Left(self.log.routed_producer(self.acks != Acks::None, 1))
         } else if node.0 <= self.brokers {
-            Either::Right(Either::Left(IsrServer::new(ServerSettings {
+            let settings = |partition| ServerSettings {
                 controller: CONTROLLER,
                 brokers: self.brokers,
                 acks: self.acks,
@@ -139,11 +136,12 @@ impl ProtocolSpec for InSyncSettings {
                 unclean_leader_election: self.unclean_leader_election,
                 max_replica_lag: self.max_replica_lag,
                 flush_interval: self.flush_interval,
-                broker: self.log.broker(first_consumer),
-            })))
+                broker: self.log.broker(Some(partition), first_consumer),
+            };
+            let server = |partition| IsrServer::new(settings(partition)).over(SharedLink::new());
+            Either::Right(Either::Left(PerPartition::new(self.log.partitions, server)))
         } else {
-            let member = LogConsumer::new(self.log.consumer(first_consumer));
-            Either::Right(Either::Right(LeaderRouter::new(member, 1)))
+            Either::Right(Either::Right(self.log.routed_consumer(first_consumer, 1)))
         }
     }
 }

@@ -42,10 +42,11 @@ fn settings(acks: Acks, min_insync_replicas: u32, unclean_leader_election: bool)
         max_replica_lag: SimDuration::from_secs(1),
         flush_interval: None,
         broker: BrokerSettings {
-            partitions: 1,
             groups: ConsumerGroups {
                 count: 1,
                 first_consumer: CONSUMER,
+                partitions: 1,
+                is_pipeline: false,
             },
             session_timeout: SimDuration::from_secs(3),
             ..log_settings(CommitMode::AfterProcessing, true)

@@ -149,7 +149,10 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if copies.iter().all(|copy| self.store.has_accepted(*copy)) {
             return;
         }
-        fx.indicate(MessageEvent::Replayed(Replay::for_all_groups(from)));
+        fx.indicate(MessageEvent::Replayed {
+            replay: Replay::for_all_groups(from),
+            partition: None,
+        });
         for (queue, id) in copies.into_iter().enumerate() {
             if self.store.has_accepted(id) {
                 continue;
