@@ -477,10 +477,10 @@ fn explains_reordering_by_leader_crash() {
     assert_eq!(
         explanation[..4],
         [
-            "400.000ms  node 1 crashed after sending 120 messages [faults[0]]",
+            "400.000ms  node 1 crashed after sending 122 messages [faults[0]]",
             "420.000ms  node 5 received the request Publish \"ann\"",
             "420.000ms  node 5 delivered #5.16 published",
-            "424.216ms  message #310 from node 5 to node 1 was dropped because the receiver was down: Publish{#5.16 \"ann\"} (and 1 more like it) [faults[0]]",
+            "424.216ms  message #315 from node 5 to node 1 was dropped because the receiver was down: Publish{#5.16 \"ann\"} (p0) (and 1 more like it) [faults[0]]",
         ]
     );
 }
