@@ -196,7 +196,7 @@ enum Command {
     /// Run a scenario over a parameter grid, and tabulate how its metrics grow
     #[command(arg_required_else_help = true)]
     Sweep(SweepArgs),
-    /// Merge the shards of a sweep, and verify that they are complete and consistent
+    /// Merge the shards of a sweep or a search, and verify that they are complete and consistent
     #[command(arg_required_else_help = true)]
     Merge(MergeArgs),
     /// Sweep several scenarios with the same parameters and seeds, and plot them together

@@ -1,13 +1,18 @@
 //! Exit codes.
 
 use scenarios::run::Verdict;
+use serde::{Deserialize, Serialize};
 
-/// The exit status of the program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The exit status of the program. In JSON, the statuses of verdicts have the names of those verdicts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Exit {
     /// All assertions held, or the command succeeded.
+    #[default]
+    #[serde(rename = "pass")]
     Success,
     /// An assertion was violated.
+    #[serde(rename = "fail")]
     Violated,
     /// Invalid arguments or scenario.
     Usage,
@@ -18,6 +23,7 @@ pub enum Exit {
     /// A protocol panicked.
     Panicked,
     /// Two runs with the same seed differed.
+    #[serde(rename = "nondeterministic")]
     Nondeterminism,
     /// A bug in Stormglass.
     Internal,

@@ -215,7 +215,7 @@ pub fn register_overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrid
     let mut add = |name: &str, text: &str| -> SourceId { sources.add(name, text) };
     let mut sets: Vec<SourceId> = args.set.iter().map(|text| add("--set", text)).collect();
     if let Some(seed) = args.seed {
-        sets.push(add("--seed", &format!("seed={seed}")));
+        sets.push(add("--seed", &format!("seed={}", seed.value)));
     }
     if let Some(level) = args.trace {
         sets.push(add("--trace", &format!("trace={}", level.keyword())));

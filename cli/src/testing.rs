@@ -67,7 +67,7 @@ impl Check {
         }
     }
 
-    /// Limits the search of each scenario by wall-clock time instead of by the number of runs.
+    /// Limits the whole search by wall-clock time instead of by the number of runs.
     pub fn budget(mut self, time: Duration) -> Check {
         self.budget = Some(time);
         self

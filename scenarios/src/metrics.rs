@@ -12,12 +12,12 @@ use sim_core::kernel::property::{
     self, CheckResult, MeasuredValue, Measurement, Metric, Moment, Windowing,
 };
 use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::sim::{Counters, GaugeStats, MetricsSnapshot, SimOutcome};
+use sim_core::sim::{Counters, GaugeStats, MarkCount, MetricsSnapshot, SimOutcome};
 
 use crate::format::{MetricExpr, MetricInfo, MetricKind, MetricUnit, Statistic};
 use builtin::BUILTIN_METRICS;
-pub(crate) use labels::labeled_metric;
-pub use labels::{canonical_name, split_label};
+pub use labels::{MARK_COUNT, canonical_name, split_label};
+pub(crate) use labels::{counted_mark, labeled_metric};
 pub use value::MetricValue;
 
 /// An alias for the indication count, available on ports whose only indication is message delivery.
@@ -36,7 +36,8 @@ pub(crate) const MEMORY: MetricInfo = MetricInfo {
 
 /// Returns whether `name` is a built-in metric, which is available with every protocol.
 pub(crate) fn is_builtin(name: &str) -> bool {
-    name == MEMORY.name || BUILTIN_METRICS.iter().any(|entry| entry.name == name)
+    [MEMORY.name, MARK_COUNT.name].contains(&name)
+        || BUILTIN_METRICS.iter().any(|entry| entry.name == name)
 }
 
 /// Returns the reason why a run has no value for a metric.
@@ -215,6 +216,8 @@ pub struct Metrics {
     pub measurements: Vec<Measurement>,
     /// The gauges that nodes reported, if any gauge was requested.
     pub gauges: Vec<(&'static str, GaugeStats)>,
+    /// The emitted marks, by name. In a time window, only `count` is limited to the window.
+    pub marks: BTreeMap<&'static str, MarkCount>,
 }
 
 impl Metrics {
@@ -243,6 +246,7 @@ impl Metrics {
             virtual_time_ns: outcome.end_time.as_nanos(),
             in_flight: outcome.in_flight,
             gauges: outcome.gauges.clone(),
+            marks: outcome.marks.clone(),
         }
     }
 
@@ -262,12 +266,16 @@ impl Metrics {
             port_metrics,
             measurements: snapshot.measurements,
             gauges: snapshot.gauges,
+            marks: snapshot.marks,
         }
     }
 
     /// Returns the metrics accumulated since the snapshot `earlier`; see [`Windowing`]. Gauges are unchanged.
     pub(crate) fn since(mut self, earlier: &Metrics) -> Metrics {
         self.counters.subtract(&earlier.counters);
+        for (name, mark) in &mut self.marks {
+            mark.count -= earlier.marks.get(name).map_or(0, |before| before.count);
+        }
         self.events -= earlier.events;
         self.virtual_time_ns -= earlier.virtual_time_ns;
         let is_delta = |name: &str| {
@@ -371,6 +379,9 @@ impl Metrics {
     pub fn get(&self, name: &str) -> Option<MetricValue> {
         if let Some(entry) = BUILTIN_METRICS.iter().find(|entry| entry.name == name) {
             return (entry.extract)(self);
+        }
+        if let Some(mark) = counted_mark(name) {
+            return Some(self.marks.get(mark).map_or(0, |mark| mark.count).into());
         }
         self.measured_value(name).or_else(|| match name {
             "deliveries" => Some(self.counters.indications.into()),

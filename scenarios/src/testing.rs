@@ -172,36 +172,42 @@ impl TestRun {
     /// end.
     #[must_use]
     pub fn snapshot(&self) -> String {
-        let Run {
-            metrics,
-            fingerprint,
-            trace,
-            ..
-        } = &self.run;
-        let mut snapshot = format!(
-            "{}  seed {}  {} events  {} messages ({} with self)  {} deliveries\nfingerprint {}\n",
-            self.scenario.name,
-            self.scenario.seed,
-            metrics.events,
-            metrics.counters.messages,
-            metrics.counters.messages_with_self,
-            metrics.counters.indications,
-            format_fingerprint(*fingerprint),
-        );
-        let Some(trace) = trace else { return snapshot };
-        let all = text::render(trace);
-        let lines: Vec<&str> = all.lines().collect();
-        if lines.len() <= FULL_TRACE_LINES_MAX {
-            snapshot.push_str(&all);
-            return snapshot;
-        }
-        for line in &lines[..EDGE_LINES] {
-            snapshot.push_str(&format!("{line}\n"));
-        }
-        snapshot.push_str(&format!("… {} lines …\n", lines.len() - 2 * EDGE_LINES));
-        for line in &lines[lines.len() - EDGE_LINES..] {
-            snapshot.push_str(&format!("{line}\n"));
-        }
-        snapshot
+        snapshot(&self.scenario, &self.run)
     }
+}
+
+/// Returns the snapshot of a run. See [`TestRun::snapshot`].
+#[must_use]
+pub fn snapshot(scenario: &Scenario, run: &Run) -> String {
+    let Run {
+        metrics,
+        fingerprint,
+        trace,
+        ..
+    } = run;
+    let mut snapshot = format!(
+        "{}  seed {}  {} events  {} messages ({} with self)  {} deliveries\nfingerprint {}\n",
+        scenario.name,
+        scenario.seed,
+        metrics.events,
+        metrics.counters.messages,
+        metrics.counters.messages_with_self,
+        metrics.counters.indications,
+        format_fingerprint(*fingerprint),
+    );
+    let Some(trace) = trace else { return snapshot };
+    let all = text::render(trace);
+    let lines: Vec<&str> = all.lines().collect();
+    if lines.len() <= FULL_TRACE_LINES_MAX {
+        snapshot.push_str(&all);
+        return snapshot;
+    }
+    for line in &lines[..EDGE_LINES] {
+        snapshot.push_str(&format!("{line}\n"));
+    }
+    snapshot.push_str(&format!("… {} lines …\n", lines.len() - 2 * EDGE_LINES));
+    for line in &lines[lines.len() - EDGE_LINES..] {
+        snapshot.push_str(&format!("{line}\n"));
+    }
+    snapshot
 }

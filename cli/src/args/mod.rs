@@ -3,6 +3,7 @@
 pub(crate) mod event_filter;
 pub(crate) mod export_format;
 
+use std::hash::BuildHasher;
 use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
@@ -24,9 +25,9 @@ pub struct OverrideArgs {
     /// Remove a fault or another list item: `--without 'faults[1]'`. The other items keep their indexes.
     #[arg(long, value_name = "PATH")]
     pub without: Vec<String>,
-    /// Override the seed
-    #[arg(long, value_name = "N", value_parser = parse_integer::<u64>)]
-    pub seed: Option<u64>,
+    /// Override the seed: a number, or `random`. In a search, each seed selects a different set of runs.
+    #[arg(long, value_name = "N", value_parser = parse_seed)]
+    pub seed: Option<Seed>,
     /// Run this variant instead of the base scenario
     #[arg(long, value_name = "NAME", conflicts_with = "all_variants")]
     pub variant: Option<String>,
@@ -42,6 +43,29 @@ pub struct OverrideArgs {
     /// Level of detail of the trace
     #[arg(long, value_name = "LEVEL")]
     pub trace: Option<TraceLevelArg>,
+}
+
+/// The number of seeds that select distinct searches. The seeds of their runs stay below 2^53, which JSON readers
+/// represent exactly.
+pub const SEARCH_SEEDS: u64 = 9_000_000;
+
+/// The value of `--seed`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Seed {
+    pub value: u64,
+    /// Whether the value was chosen at random.
+    pub is_random: bool,
+}
+
+fn parse_seed(text: &str) -> Result<Seed, &'static str> {
+    let is_random = text == "random";
+    let value = match is_random {
+        true => 1 + std::hash::RandomState::new().hash_one(()) % (SEARCH_SEEDS - 1),
+        false => text
+            .parse()
+            .map_err(|_| "expected an integer or `random`")?,
+    };
+    Ok(Seed { value, is_random })
 }
 
 /// Level of detail of a trace.

@@ -14,7 +14,7 @@ use scenarios::sweep::{RunRow, SweepAssertionResult, SweepVerdict, describe_fit}
 use stats::Mean;
 use viz::results::{ChartSpec, Results};
 
-use crate::args::{OverrideArgs, parse_integer, parse_positive};
+use crate::args::{OverrideArgs, Seed, parse_integer, parse_positive};
 use crate::commands::sweep::{CompletedSweep, SweepArgs, run_to_completion};
 use crate::error::Error;
 use crate::exit::Exit;
@@ -86,7 +86,10 @@ pub fn compare(out: Console, registry: &Registry, args: &CompareArgs) -> Result<
             measure: vec![metric_name(&args.y).to_owned()],
             overrides: OverrideArgs {
                 params: args.params.clone(),
-                seed: Some(args.seed),
+                seed: Some(Seed {
+                    value: args.seed,
+                    is_random: false,
+                }),
                 ..OverrideArgs::default()
             },
             jobs: args.jobs,

@@ -26,7 +26,8 @@ pub struct DiffArgs {
     pub runs_dir: PathBuf,
 }
 
-/// Prints the first event at which two runs differ, ignoring timing.
+/// Prints the first event at which two runs differ, ignoring timing. Exits with code 1 if the runs differ, even if
+/// only in their timing.
 pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Result<Exit, Error> {
     let load = |run| load_run(out, registry, &args.runs_dir, run).map(|(loaded_run, _)| loaded_run);
     let (first, second) = (load(&args.first)?, load(&args.second)?);
@@ -42,7 +43,10 @@ pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Result<Exit, 
         Some(pair) => format_difference(out, traces, pair, [&args.first, &args.second]),
     });
     out.print(text);
-    Ok(Exit::Success)
+    Ok(match traces[0] == traces[1] {
+        true => Exit::Success,
+        false => Exit::Violated,
+    })
 }
 
 fn format_title(out: Console, loaded_run: &LoadedRun) -> String {

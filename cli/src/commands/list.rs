@@ -82,7 +82,8 @@ pub fn list(out: Console, registry: &Registry, args: &ListArgs) -> Result<Exit, 
             registry
                 .metrics()
                 .into_iter()
-                .map(|info| [info.name, info.description]),
+                .map(|info| [info.name, info.description])
+                .chain([["count(MARK)", scenarios::metrics::MARK_COUNT.description]]),
         ),
         Category::Marks => format_marks(registry, layout),
         Category::Scenarios => format_scenarios(registry),

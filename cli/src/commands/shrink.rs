@@ -85,7 +85,7 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Result<Ex
         dir = out.join(dir);
     }
     let message = format!("shrinking {}", failure.property);
-    let minimized = minimize(loader, &[(scenario, failure)], 1, out, &message);
+    let minimized = minimize(loader, &[(scenario, failure)], 1, None, out, &message);
     let Some(minimized) = minimized else {
         return Ok(Exit::Internal);
     };
@@ -97,7 +97,7 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Result<Ex
         &minimized,
         &RunnerArgs::with_runs_dir(runs),
     );
-    let exit = result.unwrap_or_else(|error| out.report(error));
+    let exit = result.map_or_else(|error| out.report(error), |(exit, _)| exit);
     match interrupt::is_requested() {
         true => Ok(Exit::Interrupted),
         false => Ok(exit),

@@ -32,6 +32,10 @@ pub struct Console {
     exits_on_closed_pipe: bool,
     /// The buffer that replaces both streams in a test.
     capture: Option<&'static Mutex<String>>,
+    /// The buffer that receives a copy of the results.
+    transcript: Option<&'static Mutex<String>>,
+    /// Whether results go only to the transcript.
+    hides_results: bool,
 }
 
 impl Console {
@@ -51,6 +55,8 @@ impl Console {
             quiet,
             exits_on_closed_pipe: false,
             capture: None,
+            transcript: None,
+            hides_results: false,
         }
     }
 
@@ -62,7 +68,23 @@ impl Console {
             quiet: false,
             exits_on_closed_pipe: false,
             capture: Some(buffer),
+            transcript: None,
+            hides_results: false,
         }
+    }
+
+    /// Calls `work`, and returns its result and the text that it printed to standard output. If `hide` is set, that text
+    /// is not printed.
+    pub fn record<T>(self, hide: bool, work: impl FnOnce(Console) -> T) -> (T, String) {
+        // A console is `Copy`, so it cannot own its buffer. Only the empty buffer is leaked.
+        let buffer: &Mutex<String> = Box::leak(Box::default());
+        let result = work(Console {
+            transcript: Some(buffer),
+            hides_results: hide,
+            ..self
+        });
+        let mut text = buffer.lock().unwrap_or_else(PoisonError::into_inner);
+        (result, std::mem::take(&mut text))
     }
 
     /// Returns whether the output goes to a test. A test has no command line, so reports suggest no commands.
@@ -122,7 +144,13 @@ impl Console {
     /// Writes to standard output. A closed pipe is ignored, and any other error exits with code 74.
     pub fn print(self, text: impl Display) {
         let text = escape_control_characters(text.to_string(), self.color);
-        if !self.try_capture(&text) {
+        if let Some(transcript) = self.transcript {
+            transcript
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .push_str(&without_colors(&text));
+        }
+        if !self.hides_results && !self.try_capture(&text) {
             self.write_bytes(text.as_bytes());
         }
     }
@@ -189,6 +217,16 @@ fn escape_control_characters(text: String, color: bool) -> String {
         }
     }
     result
+}
+
+/// Removes the escape sequences that [`escape_control_characters`] keeps.
+fn without_colors(text: &str) -> String {
+    let mut parts = text.split('\u{1b}');
+    let first = parts.next();
+    first
+        .into_iter()
+        .chain(parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest)))
+        .collect()
 }
 
 fn starts_with_color(text: &str) -> bool {

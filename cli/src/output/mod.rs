@@ -2,6 +2,7 @@
 
 pub(crate) mod catalog;
 pub(crate) mod chart;
+pub(crate) mod ci;
 pub(crate) mod console;
 pub(crate) mod event;
 pub(crate) mod progress;

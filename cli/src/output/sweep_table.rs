@@ -245,7 +245,7 @@ pub fn format_interval(mean: Option<Mean>) -> String {
     }
 }
 
-/// Returns the metrics, other than `messages`, that have theoretical values, appear in a sweep assertion or were
+/// Returns the metrics, other than `messages`, that have theoretical values, appear in an assertion or were
 /// requested. A requested metric with many samples per run is shown as its median and its 99th percentile.
 fn extra_metrics(description: &SweepDescription, points: &[SweepPoint<'_>]) -> Vec<SweepMetric> {
     let theory = description.theory.keys().filter(|name| *name != "messages");
@@ -269,8 +269,10 @@ fn extra_metrics(description: &SweepDescription, points: &[SweepPoint<'_>]) -> V
             .iter()
             .any(|point| !point.numbers(&column).is_empty())
     };
-    for metric in asserted.chain(requested.filter(has_values)) {
-        if column_name(&metric) != "messages" && !metrics.contains(&metric) {
+    let measured = requested.chain(description.asserted.iter().map(without_statistic));
+    for metric in asserted.chain(measured.filter(has_values)) {
+        let column = column_name(&metric);
+        if column != "messages" && metrics.iter().all(|other| column_name(other) != column) {
             metrics.push(metric);
         }
     }

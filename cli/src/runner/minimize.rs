@@ -27,11 +27,12 @@ const MAX_SHRINK_RUNS: u64 = 10_000;
 /// Maximum duration of a minimization in a test, which is usually an unoptimized build.
 const TEST_SHRINK_TIME: Duration = Duration::from_secs(30);
 
-/// Shrinks each scenario and returns the smallest result. After Ctrl-C it returns the best result so far.
+/// Shrinks each scenario and returns the smallest result. After Ctrl-C or at `deadline`, returns the best result so far.
 pub fn minimize(
     loader: ScenarioLoader<'_>,
     scenarios: &[(Scenario, &Failure)],
     jobs: usize,
+    deadline: Option<Instant>,
     out: Console,
     message: &str,
 ) -> Option<MinimizedScenario> {
@@ -42,10 +43,11 @@ pub fn minimize(
         }
     };
     with_progress(&|progress| progress.set_message(message));
-    let start_time = Instant::now();
+    let test_deadline = out.is_captured().then(|| Instant::now() + TEST_SHRINK_TIME);
+    let deadline = test_deadline.or(deadline);
     let minimized = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
         with_progress(&Progress::increment);
-        match out.is_captured() && start_time.elapsed() > TEST_SHRINK_TIME {
+        match deadline.is_some_and(|deadline| Instant::now() > deadline) {
             true => ControlFlow::Break(()),
             false => interrupt::poll(),
         }
@@ -66,29 +68,36 @@ pub fn failures_dir(file: &str, name: &str) -> PathBuf {
     }
 }
 
-/// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`.
+/// Returns the path for a minimized scenario in `dir`. Adds a number to the name if necessary, so that a different
+/// scenario from an earlier search is not overwritten.
+pub fn failure_path(dir: &Path, property: &str, text: &str) -> PathBuf {
+    let words = failure_file_stem(property);
+    let names = (1..).map(|number| match number {
+        1 => format!("{words}.ron"),
+        _ => format!("{words}-{number}.ron"),
+    });
+    let is_free = |path: &PathBuf| {
+        !path.exists()
+            || fs::read_to_string(path).is_ok_and(|existing| existing.lines().eq(text.lines()))
+    };
+    names
+        .map(|name| dir.join(name))
+        .find(is_free)
+        .unwrap_or_else(|| dir.to_owned())
+}
+
+/// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`. Also returns the file's path.
 pub fn save_and_run(
     out: Console,
     loader: ScenarioLoader<'_>,
     dir: &Path,
     minimized: &MinimizedScenario,
     args: &RunnerArgs,
-) -> Result<Exit, Error> {
-    let words = failure_file_stem(&minimized.failure.property);
-    // Add a number to the name if necessary, so that files from earlier searches are not overwritten.
-    let names = (1..).map(|number| match number {
-        1 => format!("{words}.ron"),
-        _ => format!("{words}-{number}.ron"),
-    });
+) -> Result<(Exit, String), Error> {
     let create_result =
         fs::create_dir_all(dir).map_err(|error| run_directory::error_with_path(dir, &error));
     let text = minimized.text_in(dir);
-    let is_free = |path: &PathBuf| {
-        !path.exists()
-            || fs::read_to_string(path).is_ok_and(|existing| existing.lines().eq(text.lines()))
-    };
-    let mut paths = names.map(|name| dir.join(name));
-    let path = paths.find(is_free).unwrap_or_else(|| dir.to_owned());
+    let path = failure_path(dir, &minimized.failure.property, &text);
     let path_text = path.display().to_string();
     out.print(format_args!("{text}\n"));
     let write_result =
@@ -113,7 +122,7 @@ pub fn save_and_run(
     }
     write_result.map_err(Error::io)?;
     out.print(format_args!("minimized  {path_text}\n"));
-    Ok(exit)
+    Ok((exit, path_text))
 }
 
 /// Prints a minimized scenario and its report, without saving either.

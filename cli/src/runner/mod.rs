@@ -2,6 +2,7 @@
 
 pub(crate) mod minimize;
 mod profile;
+mod snapshot;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,6 +21,7 @@ use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt;
+use crate::output::ci::{Annotation, CiArgs, Location, TestCase};
 use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::output::run_report::{self, RunName};
@@ -42,6 +44,15 @@ pub struct RunnerArgs {
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
+    /// Reports for CI
+    #[command(flatten)]
+    pub ci: CiArgs,
+    /// Compare the trace with its snapshot in `snapshots`, next to the scenario, and fail if they differ
+    #[arg(long, conflicts_with = "json")]
+    pub snapshot: bool,
+    /// Store the trace as the new snapshot. Implies `--snapshot`.
+    #[arg(long, conflicts_with = "json")]
+    pub update_snapshots: bool,
     /// Maximum size of a trace file
     #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = parse_size)]
     pub trace_limit: u64,
@@ -66,6 +77,9 @@ impl RunnerArgs {
             twice: false,
             strict: false,
             json: false,
+            ci: CiArgs::default(),
+            snapshot: false,
+            update_snapshots: false,
             trace_limit: 2 << 30,
             profile: false,
             runs_dir: dir.to_owned(),
@@ -94,7 +108,7 @@ pub fn run_all(
     planned: &[PlannedRun],
 ) -> Exit {
     let mut worst_exit = Exit::Success;
-    let mut documents = Vec::new();
+    let (mut documents, mut cases) = (Vec::new(), Vec::new());
     let mut counts = run_report::VerdictCounts::default();
     let names = planned
         .iter()
@@ -159,9 +173,14 @@ pub fn run_all(
         let saved = run_directory::write(&args.runs_dir, &files, trace);
         let has_trace = |saved: &SavedRun| was_recorded && saved.trace_error.is_none();
         let is_trace_saved = saved.as_ref().is_ok_and(has_trace);
-        worst_exit = worst_exit.worst(run.verdict.into());
+        let mut case = TestCase {
+            name: scenario.name.clone(),
+            file: planned_run.file.clone(),
+            exit: run.verdict.into(),
+            annotations: annotations(sources, &run),
+            report: files.report.to_owned(),
+        };
         let follows_single_line = counts.last_was_one_line();
-        counts.add(run.verdict);
         progress.suspend(|| {
             if !args.json {
                 report.has_trace = is_trace_saved;
@@ -246,6 +265,15 @@ pub fn run_all(
                 ));
             }
         });
+        if args.snapshot || args.update_snapshots {
+            progress.suspend(|| check_snapshot(out, planned_run, args.update_snapshots, &mut case));
+        }
+        counts.add(match case.exit {
+            Exit::Violated => Verdict::Fail,
+            _ => run.verdict,
+        });
+        worst_exit = worst_exit.worst(case.exit);
+        cases.push(case);
         if args.json {
             documents.push(document);
         }
@@ -271,7 +299,62 @@ pub fn run_all(
     } else if planned.len() > 1 {
         out.print(counts.summary_line(out));
     }
-    worst_exit
+    match args.ci.publish(out, &cases) {
+        Ok(()) => worst_exit,
+        Err(error) => worst_exit.worst(out.report(error)),
+    }
+}
+
+/// Compares a run with its snapshot, and adds the result to `case`.
+fn check_snapshot(out: Console, planned: &PlannedRun, update: bool, case: &mut TestCase) {
+    let (result, text) = out.record(false, |out| snapshot::compare(out, planned, update));
+    let (exit, message) = match result {
+        Ok(None) => return,
+        Ok(Some(reason)) => (Exit::Violated, reason),
+        Err(error) => {
+            let message = error.message.clone();
+            (out.report(error), message)
+        }
+    };
+    case.exit = case.exit.worst(exit);
+    case.annotations.push(Annotation {
+        location: None,
+        message,
+    });
+    case.report.push_str(&text);
+}
+
+/// Returns the reasons why a run did not pass.
+fn annotations(sources: &Sources, run: &Run) -> Vec<Annotation> {
+    let unmet = run
+        .assertions
+        .iter()
+        .filter(|result| !result.is_as_expected());
+    let mut annotations: Vec<Annotation> = unmet
+        .map(|result| {
+            let mut message = format!("{}: {}", result.text, result.detail);
+            if let Some(violation) = &result.violation {
+                message = format!("{message}: {}", violation.message);
+            } else if result.expects_violation {
+                message.push_str(", but a violation was expected");
+            }
+            Annotation {
+                location: Location::of(sources, result.span),
+                message,
+            }
+        })
+        .collect();
+    if annotations.is_empty() && run.verdict != Verdict::Pass {
+        let message = match &run.panicked {
+            Some(panic) => format!("the protocol panicked: {}", panic.message),
+            None => format!("the run is {}", run.verdict.as_str()),
+        };
+        annotations.push(Annotation {
+            location: None,
+            message,
+        });
+    }
+    annotations
 }
 
 /// Formats the value of a metric expression.

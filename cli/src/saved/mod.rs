@@ -1,9 +1,10 @@
-//! Saved runs, bundles and sweeps, as several commands read them.
+//! Saved runs, bundles, searches and sweeps, as several commands read them.
 
 pub(crate) mod bundle;
 pub(crate) mod directory;
 pub(crate) mod report;
 pub(crate) mod results;
+pub(crate) mod search;
 pub(crate) mod shards;
 pub(crate) mod time_series;
 pub(crate) mod trace;

@@ -25,10 +25,14 @@ pub fn read_shards(paths: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Error> {
     Ok(shards)
 }
 
-/// Finds shard files recursively, without following symbolic links.
+/// Finds the shard files of sweeps and searches recursively, without following symbolic links.
 fn read_recursively(dir: &Path, shards: &mut Vec<(String, Vec<u8>)>) -> Result<(), Error> {
     shards.extend(read_shard_files(dir)?);
     for path in sorted_entries(dir)? {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        if name.starts_with("check-") && name.ends_with(".json") {
+            shards.push(read_shard(&path)?);
+        }
         if path.is_dir() && !path.is_symlink() {
             read_recursively(&path, shards)?;
         }

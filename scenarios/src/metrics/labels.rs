@@ -8,6 +8,15 @@ use sim_core::kernel::property::Metric;
 use crate::format::{Code, ConfiguredProtocol, Diagnostic, SourceSpan, closest_match};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};
 
+/// The number of times that a mark was emitted. The label is the name of the mark, as in `count(election)`.
+pub const MARK_COUNT: Metric = Metric::number("count", "number of times that a mark was emitted");
+
+/// Returns the mark that a metric such as `count(election)` counts.
+pub(crate) fn counted_mark(name: &str) -> Option<&str> {
+    let (base, label) = split_label(name);
+    label.filter(|_| base == MARK_COUNT.name)
+}
+
 /// Splits the name of a metric into its base name and its label, which is `None` for a plain name.
 #[must_use]
 pub fn split_label(name: &str) -> (&str, Option<&str>) {
@@ -32,8 +41,16 @@ pub(crate) fn labeled_metric(
     let name = canonical_name(text);
     let (base, label) = split_label(&name);
     let label = label?.to_owned();
-    let metric = protocol.metrics().into_iter().find(|it| it.name == base)?;
-    let (base, labels) = (metric.name, protocol.metric_labels(base));
+    let (metric, labels) = if base == MARK_COUNT.name {
+        (
+            MARK_COUNT,
+            protocol.marks().into_iter().map(str::to_owned).collect(),
+        )
+    } else {
+        let metric = protocol.metrics().into_iter().find(|it| it.name == base)?;
+        (metric, protocol.metric_labels(base))
+    };
+    let base = metric.name;
     Some(match labels.contains(&label) {
         true => Ok(Metric {
             name: intern(name),

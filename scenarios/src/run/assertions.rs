@@ -14,7 +14,7 @@ use crate::format::{
     Assertion, AssertionKind, Comparison, MetricExpr, Scenario, SourceSpan, Statistic, StopWhen,
     Threshold, Timing,
 };
-use crate::metrics::{self, MetricValue};
+use crate::metrics::{self, MetricValue, Metrics};
 
 /// The status of an assertion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -197,6 +197,9 @@ pub(super) fn evaluate(
                             .explanation
                             .extend(breakdown::break_down_failed_calls(&metrics, &expr.metric));
                     }
+                    if result.is_violation() {
+                        attribute_to_mark(&mut result, &metrics, *comparison, *bound);
+                    }
                     if result.is_violation() && is_upper_bound && expr.kind.is_none() {
                         result
                             .explanation
@@ -238,6 +241,31 @@ pub(super) fn evaluate(
             }
         })
         .collect()
+}
+
+/// If a mark occurred too often, makes its last occurrence in the window the violating event.
+fn attribute_to_mark(
+    result: &mut AssertionResult,
+    metrics: &Metrics,
+    comparison: Comparison,
+    bound: Threshold,
+) {
+    let Some((name, mark)) =
+        metrics::counted_mark(&result.subject).and_then(|name| metrics.marks.get_key_value(name))
+    else {
+        return;
+    };
+    let (_, [count, limit], _) = compare(mark.count.into(), comparison, bound);
+    if mark.count > 0 && (count > limit || comparison == Comparison::Less) {
+        let (moment, node) = mark.last;
+        let message = format!(
+            "node {} emitted the mark `{name}` at {}",
+            node.0,
+            format_instant(moment.at)
+        );
+        result.violation = Some(Violation::new(moment, &[node], message));
+        result.detected_at = Some(moment);
+    }
 }
 
 /// Returns the last event of a run.

@@ -132,7 +132,12 @@ pub fn merge_parts(
         merged.counters.add(&outcome.counters);
         for (name, mark) in outcome.marks {
             let first = renumber(mark.first);
-            let mark = MarkCount { first, ..mark };
+            let last = (renumber(mark.last.0), mark.last.1);
+            let mark = MarkCount {
+                first,
+                last,
+                ..mark
+            };
             let sum = merged
                 .marks
                 .entry(name)
@@ -141,6 +146,7 @@ pub fn merge_parts(
                 (sum.first, sum.node) = (mark.first, mark.node);
             }
             sum.count += mark.count;
+            sum.last = sum.last.max(mark.last);
         }
         merged.faults.resize(
             merged.faults.len().max(outcome.faults.len()),

@@ -40,6 +40,7 @@ impl Failure {
         let violated =
             |result: &&AssertionResult| result.is_violation() && !result.expects_violation;
         let describe = |result: &AssertionResult| match &result.violation {
+            _ if result.kind == "metric" => Failure::from_name(&result.text, true),
             Some(violation) if result.violating_event().is_some() => {
                 Failure::new(&result.subject, &violation.message)
             }

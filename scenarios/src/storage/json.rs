@@ -9,6 +9,7 @@ use crate::metrics::{MetricValue, statistics};
 use crate::run::{AssertionResult, ExplanationStep, Run};
 use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::id::NodeId;
+use sim_core::kernel::property::Violation;
 use sim_core::sim::StopReason;
 use sim_core::trace::{MODEL_VERSION, format_fingerprint};
 
@@ -133,7 +134,12 @@ pub const fn stop_reason_keyword(reason: StopReason) -> &'static str {
 }
 
 fn assertion_to_json(sources: &Sources, result: &AssertionResult) -> Value {
-    let violation = result.violation.as_ref().map(|violation| {
+    // A metric that exceeds its bound is attributed to its slowest sample or its peak.
+    let extreme = result
+        .slowest
+        .or(result.peak)
+        .map(|(_, end)| Violation::new(end, &[], result.detail.clone()));
+    let violation = result.violation.as_ref().or(extreme.as_ref()).map(|violation| {
         json!({
             "message": violation.message,
             "conflicts_with_event": violation.conflicts_with.map(|earlier| earlier.event),

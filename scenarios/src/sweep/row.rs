@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
-use crate::format::Scenario;
+use crate::format::{AssertionKind, MetricExpr, Scenario, Threshold, TimeWindow};
 use crate::metrics::{MetricValue, statistics};
 use crate::run::{AssertionResult, AssertionStatus, Run, Verdict};
 use crate::storage::json;
@@ -33,6 +33,42 @@ pub(super) const SEPARATOR: &str = "; ";
 pub(super) const THEORY_PREFIX: &str = "theory_";
 /// Last column of a row in a shard file: the build that produced the row. The final tables omit it.
 const BUILD: &str = "build";
+
+/// Returns the column name, the metric and the time window of each enabled metric assertion. Names follow those of the
+/// other columns, as in `call_latency_ns_p99`, `depth_max` and `success_ratio after 5s`.
+pub(super) fn asserted_columns(
+    scenario: &Scenario,
+) -> impl Iterator<Item = (String, &MetricExpr, TimeWindow)> {
+    let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
+    enabled.filter_map(|assertion| {
+        let AssertionKind::Metric {
+            expr,
+            window,
+            bound,
+            ..
+        } = &assertion.kind
+        else {
+            return None;
+        };
+        let unit = if matches!(bound, Threshold::Time(_)) {
+            "_ns"
+        } else {
+            ""
+        };
+        let text = expr.to_string();
+        let name = match text.split_once('(').filter(|_| expr.statistic.is_some()) {
+            Some((statistic, _)) => format!("{}{unit}_{statistic}", expr.metric),
+            None => format!("{text}{unit}"),
+        };
+        let column = match window {
+            TimeWindow::WholeRun => name,
+            TimeWindow::After(from) => format!("{name} after {from}"),
+            TimeWindow::Before(to) => format!("{name} before {to}"),
+            TimeWindow::Between(from, to) => format!("{name} between {from} and {to}"),
+        };
+        Some((column, expr, *window))
+    })
+}
 
 /// An ordered list of named columns, each with a JSON-encoded value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +103,14 @@ impl RowBuilder {
     fn push_string(&mut self, name: &str, text: &str) {
         self.names.push(name);
         self.values.push_with(|json| quote(json, text));
+    }
+
+    fn push_metric(&mut self, name: &str, value: Option<MetricValue>) {
+        match value {
+            None => self.push_json(name, "null"),
+            Some(MetricValue::Integer(count)) => self.push_number(name, count),
+            Some(ratio) => self.push_json(name, format_number(ratio.to_f64())),
+        }
     }
 
     fn build(self) -> RunRow {
@@ -137,11 +181,7 @@ impl RunRow {
             }
         }
         for (name, metric_value) in metric_values {
-            match metric_value {
-                None => row.push_json(name, "null"),
-                Some(MetricValue::Integer(count)) => row.push_number(name, count),
-                Some(ratio) => row.push_json(name, format_number(ratio.to_f64())),
-            }
+            row.push_metric(name, metric_value);
         }
         for (name, times) in run.metrics.histograms() {
             for (statistic, value) in statistics(times) {
@@ -149,6 +189,15 @@ impl RunRow {
                     let text = value.map_or("null".to_owned(), |value| value.to_string());
                     row.push_json(&format!("{name}_{statistic}"), text);
                 }
+            }
+        }
+        for (column, expr, window) in asserted_columns(scenario) {
+            if row.names.iter().all(|name| name != column) {
+                let value = run
+                    .time_series
+                    .window(window)
+                    .and_then(|metrics| metrics.evaluate(expr));
+                row.push_metric(&column, value);
             }
         }
         for (metric, value) in theory {

@@ -224,13 +224,15 @@ impl<'s> EventLog<'s> {
     }
 
     /// Counts a mark emitted by `node`.
-    pub(super) fn count_mark(&mut self, name: &'static str, node: NodeId, first: Moment) {
+    pub(super) fn count_mark(&mut self, name: &'static str, node: NodeId, moment: Moment) {
         let count = self.marks.entry(name).or_insert(MarkCount {
             count: 0,
-            first,
+            first: moment,
             node,
+            last: (moment, node),
         });
         count.count += 1;
+        count.last = (moment, node);
     }
 
     pub(super) fn marks(&self) -> &BTreeMap<&'static str, MarkCount> {

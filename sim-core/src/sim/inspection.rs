@@ -33,6 +33,7 @@ impl AnyEngine<'_> {
             in_flight: self.net.copies_in_flight(),
             gauges: self.read_gauges(at),
             measurements: self.cluster.measure(&end),
+            marks: self.event_log.marks().clone(),
         }
     }
 

@@ -245,6 +245,8 @@ pub struct MarkCount {
     pub first: Moment,
     /// The node of the first occurrence.
     pub node: NodeId,
+    /// The latest occurrence, and its node.
+    pub last: (Moment, NodeId),
 }
 
 /// The verdict on one property.
@@ -325,6 +327,8 @@ pub struct MetricsSnapshot {
     pub gauges: Vec<(&'static str, GaugeStats)>,
     /// Metrics collected at the top-level port.
     pub measurements: Vec<Measurement>,
+    /// The marks emitted so far, by name.
+    pub marks: BTreeMap<&'static str, MarkCount>,
 }
 
 /// The results of a simulation run.

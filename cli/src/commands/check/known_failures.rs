@@ -5,29 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use scenarios::format::{Overrides, Scenario, read};
-use scenarios::run::{RunOptions, Verdict, run};
+use scenarios::run::{RunOptions, run};
 
 use super::ScenarioCheck;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt;
-
-/// The result of rerunning the known failures.
-pub(super) struct KnownFailures {
-    pub(super) exit: Exit,
-    /// Number of known failures that do not pass yet.
-    pub(super) remaining: usize,
-}
-
-impl KnownFailures {
-    /// Combines two results.
-    pub(super) fn merge(self, other: KnownFailures) -> KnownFailures {
-        KnownFailures {
-            exit: self.exit.worst(other.exit),
-            remaining: self.remaining + other.remaining,
-        }
-    }
-}
+use crate::saved::search::KnownFailure;
 
 impl ScenarioCheck<'_> {
     /// Loads a saved failure with the scenario's current protocol settings, which may contain the fix. Keeps the saved
@@ -55,54 +39,41 @@ impl ScenarioCheck<'_> {
             .or(Some(saved_scenario))
     }
 
-    /// Reruns each known failure and prints its status.
-    pub(super) fn rerun_known_failures(&self, dir: &Path) -> KnownFailures {
-        let mut result = KnownFailures {
-            exit: Exit::Success,
-            remaining: 0,
+    /// Reruns each known failure in `dir` and prints its status.
+    pub(super) fn rerun_known_failures(&self, dir: &Path) -> Vec<KnownFailure> {
+        let unreadable = |path: &Path, error: io::Error| KnownFailure {
+            file: path.display().to_string(),
+            verdict: self.out.report(Error::file(path, error)),
         };
-        if self.args.expects_failure {
-            return result;
-        }
         let entries = match fs::read_dir(dir) {
+            _ if self.args.expects_failure => return Vec::new(),
             Ok(entries) => entries,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return result,
-            Err(error) => {
-                result.exit = self.out.report(Error::file(dir, error));
-                return result;
-            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Vec::new(),
+            Err(error) => return vec![unreadable(dir, error)],
         };
         let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
         let mut paths: Vec<PathBuf> = paths.collect();
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "ron"));
         paths.sort();
-        for path in paths {
-            if interrupt::is_requested() {
-                break;
-            }
-            let path_text = path.display().to_string();
-            let text = match fs::read_to_string(&path) {
+        let rerun = |path: &PathBuf| {
+            let text = match fs::read_to_string(path) {
                 Ok(text) => text,
-                Err(error) => {
-                    let exit = self.out.report(Error::file(&path, error));
-                    result.exit = result.exit.worst(exit);
-                    continue;
-                }
+                Err(error) => return unreadable(path, error),
             };
-            let run = self
-                .load_with_current_settings(&path_text, text)
-                .map(|scenario| run(&scenario, RunOptions::default()));
-            let (exit, status) = match run.map(|run| run.verdict) {
-                None => (Exit::Usage, "is no longer valid"),
-                Some(Verdict::Pass) => (Exit::Success, "passes now"),
-                Some(Verdict::Inconclusive) => (Exit::Inconclusive, "is inconclusive now"),
-                Some(verdict) => (verdict.into(), "still fails"),
-            };
-            result.exit = result.exit.worst(exit);
-            result.remaining += usize::from(exit != Exit::Success);
+            let file = path.display().to_string();
+            let scenario = self.load_with_current_settings(&file, text);
+            let verdict = scenario.map_or(Exit::Usage, |scenario| {
+                run(&scenario, RunOptions::default()).verdict.into()
+            });
+            let known = KnownFailure { file, verdict };
             self.out
-                .print(format_args!("known  {path_text}   {status}\n"));
-        }
-        result
+                .print(format_args!("known  {}   {}\n", known.file, known.status()));
+            known
+        };
+        paths
+            .iter()
+            .take_while(|_| !interrupt::is_requested())
+            .map(rerun)
+            .collect()
     }
 }

@@ -1,5 +1,6 @@
 //! `stormglass check`: searches for failures and shrinks them.
 
+mod budget;
 mod known_failures;
 mod report;
 mod runs_to_failure;
@@ -7,38 +8,48 @@ mod stats;
 mod table;
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use clap::Args;
-use scenarios::format::{ChaosSettings, Scenario, TraceLevel, parse_range};
+use scenarios::format::{AssertionKind, ChaosSettings, Scenario, TraceLevel, parse_range};
 use scenarios::registry::Registry;
 use scenarios::run::{RunOptions, Verdict, run};
 use scenarios::search::{
     Chaos, FaultFamily, MinimizedScenario, ScenarioLoader, Search, SearchSeeds,
 };
+use scenarios::storage::run_directory::write_atomically;
 use scenarios::sweep::Shard;
 use sim_core::kernel::time::SimDuration;
 
-use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive, resolve_shard};
+use crate::args::{
+    OverrideArgs, SEARCH_SEEDS, parse_duration, parse_integer, parse_positive, resolve_shard,
+};
+use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
+use crate::output::ci::{CiArgs, Location};
 use crate::output::console::{Console, Style};
 use crate::output::progress::Progress;
 use crate::output::run_report::NONDETERMINISM_CAUSES;
 use crate::plan::{PlannedRun, plan_runs};
 use crate::runner::minimize::{failures_dir, minimize, print_and_run, save_and_run};
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
+use crate::saved::search::{FoundFailure, Minimized, SCHEMA, ScenarioResult, SearchResults};
 
+use budget::Budget;
 use stats::{FailureGroup, SearchStats, group_failures};
-use table::{SummaryRow, format_summary_table};
+use table::format_summary_table;
 
 /// Maximum number of distinct failures that are shrunk per scenario.
 const MAX_FAILURES: usize = 8;
+/// The distance between the seeds of the first runs of two consecutive values of `--seed`.
+const RUNS_PER_SEARCH_SEED: u64 = 1_000_000_000;
 /// An example scenario with event-triggered faults.
 const TRIGGER_EXAMPLE: &str = "double-vote";
 
@@ -54,7 +65,7 @@ pub struct CheckArgs {
     /// Number of runs per scenario, or a range of seeds such as `1001..5000`
     #[arg(long, value_name = "N", default_value = "1000", value_parser = parse_seeds)]
     pub seeds: SearchSeeds,
-    /// Limit the search by time instead of by number of seeds: `--for 60s`
+    /// Time budget for the whole command, instead of a number of runs: `--for 60s`
     #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, conflicts_with = "seeds")]
     pub long: Option<SimDuration>,
     /// Exit with code 3 if more than this percentage of the runs are inconclusive
@@ -68,7 +79,7 @@ pub struct CheckArgs {
     #[arg(long, value_name = "N", requires = "first", value_parser = parse_positive)]
     pub searches: Option<usize>,
     /// Repeat only the Nth run of the search, check every assertion, and print the full report
-    #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first"])]
+    #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first", "shard", "junit"])]
     pub only: Option<u64>,
     /// Inject random faults within the protocol's fault model. Overrides `Chaos(..)` in the scenario. [possible values:
     /// all, crashes, restarts, partitions, pauses, delays, targeted-delays, losses, clocks, disks, byzantine]
@@ -91,6 +102,12 @@ pub struct CheckArgs {
     /// Number of parallel jobs [default: number of CPUs]
     #[arg(short, long, value_name = "N", value_parser = parse_positive)]
     pub jobs: Option<usize>,
+    /// Print one JSON document
+    #[arg(long, conflicts_with = "only")]
+    pub json: bool,
+    /// Reports for CI
+    #[command(flatten)]
+    pub ci: CiArgs,
     /// Directory for minimized scenarios [default: the directory of the scenario]
     #[arg(short = 'o', long = "output", value_name = "DIR")]
     pub out: Option<PathBuf>,
@@ -179,45 +196,93 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
     if planned.is_empty() {
         return Err(files::nothing_to_check(&args.files));
     }
-    if args.overriding.seed.is_some() {
-        out.eprintln(
-            "warning: `--seed` does not select the runs of a search; use `--seeds` or `--run`",
-        );
-    }
     let shard = resolve_shard(args.shard.as_deref(), args.shards)?;
+    if let Some(seed) = args.overriding.seed.filter(|seed| seed.is_random) {
+        if args.shard.is_some() {
+            return Err(Error::usage(
+                "all shards need the same seed; pass a number, such as the ID of the job, instead of `--seed random`",
+            ));
+        }
+        out.eprintln(format_args!("random seed: --seed {}", seed.value));
+    }
     if !out.is_captured() {
         interrupt::install_handler(false);
     }
-    let mut worst_exit = Exit::Success;
-    let mut rows = Vec::new();
-    for (index, planned_run) in (1..).zip(&planned) {
-        let scenario_check = ScenarioCheck {
-            out,
-            loader: ScenarioLoader {
-                sources: &sources,
-                path: &planned_run.file,
-                registry: registry.entries(),
-            },
-            planned_run,
-            has_more_scenarios: index < planned.len(),
-            chaos: args.chaos_settings(&planned_run.scenario),
-            args,
-            shard,
-        };
-        let mut row = SummaryRow {
+    let is_saved = args.json || args.shard.is_some();
+    // Hash the executable now, because it may be replaced during the search.
+    let build = if is_saved { build_id(out) } else { "" };
+    let deadline = args
+        .long
+        .and_then(|time| Instant::now().checked_add(Duration::from_nanos(time.as_nanos())));
+    let mut scenarios = Vec::new();
+    for (index, planned_run) in planned.iter().enumerate() {
+        let mut result = ScenarioResult {
             name: planned_run.scenario.name.clone(),
-            ..SummaryRow::default()
+            file: planned_run.file.clone(),
+            max_inconclusive: args.max_inconclusive,
+            ..ScenarioResult::default()
         };
-        let result = scenario_check.check(&mut row);
-        worst_exit = worst_exit.worst(result.unwrap_or_else(|error| out.report(error)));
-        rows.push(row);
-        if interrupt::is_requested() {
-            return Ok(Exit::Interrupted);
-        }
+        let remaining = planned.len() - index;
+        (result.verdict, result.report) = out.record(args.json, |out| {
+            let scenario_check = ScenarioCheck {
+                out,
+                loader: ScenarioLoader {
+                    sources: &sources,
+                    path: &planned_run.file,
+                    registry: registry.entries(),
+                },
+                planned_run,
+                has_more_scenarios: remaining > 1,
+                chaos: args.chaos_settings(&planned_run.scenario),
+                budget: deadline.map(|deadline| Budget::share(deadline, remaining)),
+                args,
+                shard,
+            };
+            if interrupt::is_requested() {
+                result.reason = Some("the search was interrupted".to_owned());
+                return Exit::Interrupted;
+            }
+            scenario_check.check(&mut result).unwrap_or_else(|error| {
+                result.reason = Some(error.message.clone());
+                out.report(error)
+            })
+        });
+        scenarios.push(result);
     }
-    if rows.len() > 1 {
-        out.print(format_args!("\n{}\n", format_summary_table(rows)));
+    let is_interrupted = interrupt::is_requested();
+    let worst_exit = match is_interrupted {
+        true => Exit::Interrupted,
+        false => scenarios
+            .iter()
+            .map(|result| result.verdict)
+            .fold(Exit::Success, Exit::worst),
+    };
+    let results = SearchResults {
+        schema: SCHEMA.to_owned(),
+        id: search_id(&planned, args, shard),
+        build: build.to_owned(),
+        seed: args.overriding.seed.map(|seed| seed.value),
+        shard: Some(shard.index),
+        shards: shard.count,
+        completed_shards: (!is_interrupted)
+            .then_some(shard.index)
+            .into_iter()
+            .collect(),
+        verdict: worst_exit,
+        scenarios,
+    };
+    if args.json {
+        out.print(results.to_json());
+    } else if planned.len() > 1 && !is_interrupted {
+        out.print(format_args!(
+            "\n{}\n",
+            format_summary_table(&results.scenarios)
+        ));
     }
+    if args.shard.is_some() {
+        save_shard(out, &results, &args.runs, shard)?;
+    }
+    args.ci.publish(out, &results.test_cases())?;
     let has_injected_faults = planned
         .iter()
         .any(|planned_run| args.chaos_settings(&planned_run.scenario).is_some());
@@ -230,6 +295,51 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
     Ok(worst_exit)
 }
 
+/// Returns a checksum of everything that the shards of one search have in common.
+fn search_id(planned: &[PlannedRun], args: &CheckArgs, shard: Shard) -> String {
+    let mut hasher = crc32fast::Hasher::new();
+    for PlannedRun { scenario, .. } in planned {
+        hasher.update(
+            format!(
+                "{}{:?}",
+                scenario.resolved_text(),
+                args.chaos_settings(scenario)
+            )
+            .as_bytes(),
+        );
+    }
+    let seed = args.overriding.seed.map(|seed| seed.value);
+    let options = (
+        seed,
+        args.seeds,
+        args.long,
+        args.vary_settings,
+        args.first,
+        args.max_inconclusive,
+        shard.count,
+    );
+    hasher.update(format!("{options:?}").as_bytes());
+    format!("{:08x}", hasher.finalize())
+}
+
+/// Saves the results of a shard for `stormglass merge`.
+fn save_shard(
+    out: Console,
+    results: &SearchResults,
+    runs_dir: &Path,
+    shard: Shard,
+) -> Result<(), Error> {
+    let dir = results.directory(runs_dir);
+    let path = dir.join(format!("check-{}-of-{}.json", shard.index, shard.count));
+    fs::create_dir_all(&dir).map_err(|error| Error::file(&dir, error))?;
+    write_atomically(&path, results.to_json().as_bytes()).map_err(Error::io)?;
+    out.note(format_args!(
+        "note: saved shard {shard} for `merge` as {}",
+        path.display()
+    ));
+    Ok(())
+}
+
 /// The search for one scenario.
 struct ScenarioCheck<'c> {
     out: Console,
@@ -238,13 +348,14 @@ struct ScenarioCheck<'c> {
     /// Whether more scenarios follow.
     has_more_scenarios: bool,
     chaos: Option<ChaosSettings>,
+    budget: Option<Budget>,
     args: &'c CheckArgs,
     shard: Shard,
 }
 
 impl ScenarioCheck<'_> {
-    /// Runs the search, prints its report and records its results in `row`.
-    fn check(&self, row: &mut SummaryRow) -> Result<Exit, Error> {
+    /// Runs the search, prints its report and records its results in `result`.
+    fn check(&self, result: &mut ScenarioResult) -> Result<Exit, Error> {
         let (out, scenario) = (self.out, &self.planned_run.scenario);
         let chaos = self.chaos.as_ref();
         let mut chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
@@ -282,47 +393,59 @@ impl ScenarioCheck<'_> {
             return self.show_run(&search, number);
         }
         if !self.is_deterministic(&search) {
+            result.reason = Some("two runs with the same seed differ".to_owned());
             return Ok(Exit::Nondeterminism);
         }
         self.note_skipped_assertions(&search);
         let mut dir = failures_dir(&self.planned_run.file, &scenario.name);
-        let mut known_failures = self.rerun_known_failures(&dir);
+        result.known_failures = self.rerun_known_failures(&dir);
         if let Some(out) = &self.args.out {
             let output_dir = out.join(dir.file_name().unwrap_or_default());
             if output_dir.canonicalize().ok() != dir.canonicalize().ok() {
-                known_failures = known_failures.merge(self.rerun_known_failures(&output_dir));
+                result
+                    .known_failures
+                    .extend(self.rerun_known_failures(&output_dir));
             }
             dir = output_dir;
         }
         if interrupt::is_requested() {
-            return Ok(known_failures.exit);
+            return Ok(result.known_failures_exit().worst(Exit::Inconclusive));
         }
-        let stats = self.run_search(&search, Instant::now());
-        row.runs = stats.runs;
+        let stats = self.run_search(&search);
+        (result.runs, result.inconclusive_runs) = (stats.runs, stats.inconclusive);
+        result.has_assertions = scenario
+            .expect
+            .iter()
+            .any(|assertion| search.checks(assertion));
+        let goals = search.goals().into_iter().map(str::to_owned);
+        result.unreached_goals = goals
+            .filter(|goal| !stats.reached_goals.contains(goal))
+            .collect();
         let failed_runs: BTreeSet<u64> = stats
             .failures
             .values()
             .flat_map(|found| found.runs.iter().copied())
             .collect();
-        (row.first_failing_run, row.failed_runs) =
+        (result.first_failing_run, result.failed_runs) =
             (failed_runs.first().copied(), failed_runs.len());
-        row.median_runs_to_failure = self.median_runs_to_failure(&search, row.first_failing_run);
+        result.median_runs_to_failure =
+            self.median_runs_to_failure(&search, result.first_failing_run);
         out.print(self.summary(&stats));
-        if let Some(median) = &row.median_runs_to_failure {
+        if let Some(median) = &result.median_runs_to_failure {
             out.print(format_args!(
                 "  runs until the first failure: {median} (median)\n"
             ));
         }
         if stats.failures.is_empty() {
-            return Ok(self.report_no_failure(&search, &stats, &known_failures));
+            return Ok(self.report_no_failure(result));
         }
-        let exit = self.report_failures(&search, stats, &dir, row);
-        Ok(exit.worst(known_failures.exit))
+        let exit = self.report_failures(&search, stats, &dir, result);
+        Ok(exit.worst(result.known_failures_exit()))
     }
 
     /// Executes the first run twice and returns whether the executions match. Prints an error if they differ.
     fn is_deterministic(&self, search: &Search<'_>) -> bool {
-        let Some(mut scenario) = search.scenario(self.args.seeds.first) else {
+        let Some(mut scenario) = search.scenario(self.seed_of(self.args.seeds.first)) else {
             return true;
         };
         scenario.trace = TraceLevel::Off;
@@ -349,12 +472,12 @@ impl ScenarioCheck<'_> {
         search: &Search<'_>,
         stats: SearchStats,
         dir: &Path,
-        row: &mut SummaryRow,
+        result: &mut ScenarioResult,
     ) -> Exit {
         let (out, mut exit) = (self.out, Exit::Violated);
-        let groups = group_failures(stats.failures);
-        let omitted = groups.len().saturating_sub(MAX_FAILURES);
+        let mut groups = group_failures(stats.failures);
         let all = groups.len().min(MAX_FAILURES);
+        let omitted = groups.split_off(all);
         let groups = (1..=all).zip(groups);
         let mut groups: Vec<_> = groups
             .map(|(index, group)| (self.shrink(search, &group, index, all), group))
@@ -375,6 +498,7 @@ impl ScenarioCheck<'_> {
                     group.failure.property
                 ));
                 self.report_related_failures(&group, stats.runs);
+                result.failures.push(self.found_failure(&group, None));
                 continue;
             };
             group.set_main_failure(&shrunk.failure);
@@ -388,19 +512,66 @@ impl ScenarioCheck<'_> {
                 has_more_runs: self.has_more_scenarios || index < all,
                 ..RunnerArgs::with_runs_dir(self.runs_dir())
             };
-            let result = match self.args.expects_failure {
-                true => Ok(print_and_run(out, self.loader, &shrunk)),
-                false => save_and_run(out, self.loader, dir, &shrunk, &args),
+            let (run_exit, file) = match self.args.expects_failure {
+                true => (print_and_run(out, self.loader, &shrunk), None),
+                false => match save_and_run(out, self.loader, dir, &shrunk, &args) {
+                    Ok((exit, file)) => (exit, Some(file)),
+                    Err(error) => (out.report(error), None),
+                },
             };
-            exit = exit.worst(result.unwrap_or_else(|error| out.report(error)));
+            exit = exit.worst(run_exit);
             self.report_related_failures(&group, stats.runs);
-            row.smallest_failure
-                .get_or_insert((shrunk.failure.property, shrunk.deliveries));
+            let minimized = Minimized {
+                file,
+                messages: shrunk.deliveries,
+                is_minimal: shrunk.is_minimal,
+                scenario: shrunk.text(),
+            };
+            result
+                .failures
+                .push(self.found_failure(&group, Some(minimized)));
         }
-        if omitted > 0 {
-            out.print(format_args!("\n{omitted} more distinct failures\n"));
+        if !omitted.is_empty() {
+            out.print(format_args!("\n{} more distinct failures\n", omitted.len()));
         }
+        result
+            .failures
+            .extend(omitted.iter().map(|group| self.found_failure(group, None)));
         exit
+    }
+
+    fn found_failure(&self, group: &FailureGroup, minimized: Option<Minimized>) -> FoundFailure {
+        let (name, first_run) = (&group.failure.property, group.occurrences.first_run());
+        let mut assertions = self
+            .planned_run
+            .scenario
+            .expect
+            .iter()
+            .filter(|it| it.is_enabled());
+        let assertion = assertions.find(|assertion| match &assertion.kind {
+            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
+                property == name
+            }
+            _ => assertion.text == *name,
+        });
+        FoundFailure {
+            property: name.clone(),
+            location: assertion.and_then(|it| Location::of(self.loader.sources, it.span)),
+            runs: group.occurrences.runs.len(),
+            first_run,
+            reproduce: self.reproduce_command(first_run),
+            minimized,
+        }
+    }
+
+    /// Returns the seed of a run. Without `--seed`, it equals the number of the run.
+    fn seed_of(&self, run: u64) -> u64 {
+        let block = self
+            .args
+            .overriding
+            .seed
+            .map_or(0, |seed| seed.value % SEARCH_SEEDS);
+        run.saturating_add(block * RUNS_PER_SEARCH_SEED)
     }
 
     /// Shrinks one group of failures. Returns `None` after Ctrl-C.
@@ -415,8 +586,11 @@ impl ScenarioCheck<'_> {
             return None;
         }
         let candidates = group.shrink_candidates().into_iter();
-        let scenarios = candidates.filter_map(|(seed, failure)| {
-            Some((search.scenario_to_shrink(seed, failure)?, failure))
+        let scenarios = candidates.filter_map(|(run, failure)| {
+            Some((
+                search.scenario_to_shrink(self.seed_of(run), failure)?,
+                failure,
+            ))
         });
         let scenarios: Vec<_> = scenarios.collect();
         let property = &group.failure.property;
@@ -424,12 +598,20 @@ impl ScenarioCheck<'_> {
             1 => format!("shrinking {property}"),
             _ => format!("shrinking {property} ({index} of {all})"),
         };
-        minimize(self.loader, &scenarios, self.jobs(), self.out, &message)
+        let deadline = self.budget.map(Budget::shrink_deadline);
+        minimize(
+            self.loader,
+            &scenarios,
+            self.jobs(),
+            deadline,
+            self.out,
+            &message,
+        )
     }
 
     /// Repeats one run of the search, with a full report and a run directory.
     fn show_run(&self, search: &Search<'_>, number: u64) -> Result<Exit, Error> {
-        let Some(scenario) = search.scenario(number) else {
+        let Some(scenario) = search.scenario(self.seed_of(number)) else {
             let message = format!("run {number} does not exist: its faults conflict");
             return Err(Error::usage(message));
         };
@@ -441,10 +623,7 @@ impl ScenarioCheck<'_> {
             let message = format!("cannot parse the scenario of run {number}");
             return Err(Error::new(Exit::Internal, message));
         };
-        let reproduce = self.reproduce_line(number);
-        planned.reproduce_command = reproduce
-            .strip_prefix("reproduce  ")
-            .map(|reproduce| reproduce.trim_end().to_owned());
+        planned.reproduce_command = Some(self.reproduce_command(number));
         if self.out.is_captured() {
             return Ok(run_without_saving(self.out, &sources, &planned.scenario));
         }
@@ -467,21 +646,18 @@ impl ScenarioCheck<'_> {
         self.args.jobs.unwrap_or_else(cpu_count)
     }
 
-    fn run_search(&self, search: &Search<'_>, start_time: Instant) -> SearchStats {
+    fn run_search(&self, search: &Search<'_>) -> SearchStats {
         let (out, name) = (self.out, &self.planned_run.scenario.name);
-        let time_limit_ns = self
-            .args
-            .long
-            .map(|duration| u128::from(duration.as_nanos()));
-        let runs = match time_limit_ns {
+        let runs = match self.args.long {
             Some(_) => SearchSeeds::unsharded(1, u64::MAX),
             None => self.args.seeds,
         };
         let runs = SearchSeeds {
+            first: self.seed_of(runs.first),
+            last: self.seed_of(runs.last),
             shard: self.shard,
-            ..runs
         };
-        let mut progress = match time_limit_ns {
+        let mut progress = match self.args.long {
             Some(_) => Progress::unbounded(out.is_quiet()),
             None => {
                 let count = usize::try_from(runs.count()).unwrap_or(usize::MAX);
@@ -491,18 +667,19 @@ impl ScenarioCheck<'_> {
         progress.set_message(name);
         let mut stats = SearchStats::default();
         let mut reported = BTreeSet::new();
-        let is_time_up = || {
-            time_limit_ns
-                .is_some_and(|time_limit_ns| start_time.elapsed().as_nanos() >= time_limit_ns)
+        let is_time_up = |has_failure| {
+            self.budget
+                .is_some_and(|budget| budget.is_exhausted(has_failure))
         };
-        let should_continue = || match is_time_up() {
+        let should_continue = || match is_time_up(false) {
             true => ControlFlow::Break(()),
             false => interrupt::poll(),
         };
         let skipped = search.run(runs, self.jobs(), &should_continue, &mut |trial| {
+            let run = trial.seed - self.seed_of(0);
             stats.runs += 1;
             stats.inconclusive += u64::from(trial.inconclusive.is_some());
-            let inconclusive = trial.inconclusive.map(|reason| (trial.seed, reason));
+            let inconclusive = trial.inconclusive.map(|reason| (run, reason));
             stats.first_inconclusive = stats.first_inconclusive.take().or(inconclusive);
             stats.marks.extend(trial.marks);
             stats.reached_goals.extend(trial.reached_goals);
@@ -512,22 +689,20 @@ impl ScenarioCheck<'_> {
             }
             for (position, failure) in trial.failures.into_iter().enumerate() {
                 if reported.insert(failure.property.clone()) {
-                    let (run, property) = (trial.seed, &failure.property);
+                    let property = &failure.property;
                     progress.suspend(|| {
                         out.note(format_args!("{name}: run {run} violates {property}"))
                     });
                 }
                 let found = stats.failures.entry(failure).or_default();
-                found.runs.push(trial.seed);
+                found.runs.push(run);
                 found.preceding_failures += position;
-                found
-                    .shortest_runs
-                    .push((trial.events_to_failure, trial.seed));
+                found.shortest_runs.push((trial.events_to_failure, run));
                 found.shortest_runs.sort();
                 found.shortest_runs.truncate(stats::MAX_SHRINK_CANDIDATES);
             }
             progress.increment();
-            match self.args.first && !stats.failures.is_empty() {
+            match !stats.failures.is_empty() && (self.args.first || is_time_up(true)) {
                 true => ControlFlow::Break(()),
                 false => should_continue(),
             }

@@ -4,13 +4,13 @@ use std::fmt::Write;
 
 use scenarios::search::{FaultFamily, Search};
 
-use super::known_failures::KnownFailures;
 use super::stats::{FailureGroup, SearchStats};
 use super::{FaultFamilies, ScenarioCheck};
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::console::Style;
 use crate::plan::{self, PlannedRun};
+use crate::saved::search::ScenarioResult;
 use crate::shell::{program_name, shell_join};
 
 impl ScenarioCheck<'_> {
@@ -25,8 +25,14 @@ impl ScenarioCheck<'_> {
         };
         let (runs, inconclusive) = (stats.runs, stats.inconclusive);
         let percent = (100 * inconclusive).div_ceil(runs.max(1));
+        let seed = self
+            .args
+            .overriding
+            .seed
+            .map(|seed| format!("   seed {}", seed.value))
+            .unwrap_or_default();
         let mut text =
-            format!("{name}   {runs} runs{faults}, {inconclusive} inconclusive ({percent}%)");
+            format!("{name}{seed}   {runs} runs{faults}, {inconclusive} inconclusive ({percent}%)");
         // Writing to a String cannot fail.
         if stats.skipped > 0 {
             let _ = write!(
@@ -74,59 +80,31 @@ impl ScenarioCheck<'_> {
         }
     }
 
-    /// Returns the reason why a search is inconclusive although it found no failure, or `None` if the search passes.
-    fn inconclusive_reason(&self, search: &Search<'_>, stats: &SearchStats) -> Option<String> {
-        let limit = self.args.max_inconclusive;
-        let mut goals = search.goals().into_iter();
-        Some(if interrupt::is_requested() {
-            "the search was interrupted".to_owned()
-        } else if stats.runs == 0 {
-            "no run was executed".to_owned()
-        } else if !search
-            .scenario
-            .expect
-            .iter()
-            .any(|assertion| search.checks(assertion))
-        {
-            "no assertion was checked; add one with `--expect`".to_owned()
-        } else if stats.inconclusive == stats.runs {
-            "every run was inconclusive".to_owned()
-        } else if 100 * stats.inconclusive > limit * stats.runs {
-            format!(
-                "more than {limit}% of the runs were inconclusive (`--max-inconclusive` sets the limit)"
-            )
-        } else {
-            let goal = goals.find(|goal| !stats.reached_goals.contains(*goal))?;
-            match goal.contains("sometimes") {
-                true => format!("no run satisfied `{goal}`"),
-                false => format!("no run had the expected violation of `{goal}`"),
-            }
-        })
-    }
-
     /// Prints the verdict of a search that found no failure.
-    pub(super) fn report_no_failure(
-        &self,
-        search: &Search<'_>,
-        stats: &SearchStats,
-        known_failures: &KnownFailures,
-    ) -> Exit {
+    pub(super) fn report_no_failure(&self, result: &mut ScenarioResult) -> Exit {
         let out = self.out;
-        let inconclusive = self.inconclusive_reason(search, stats);
-        let exit = match inconclusive {
-            Some(_) => Exit::Inconclusive.worst(known_failures.exit),
-            None => known_failures.exit,
+        result.reason = match interrupt::is_requested() {
+            true => Some("the search was interrupted".to_owned()),
+            false => result.inconclusive_reason(),
         };
-        if known_failures.remaining > 0 {
+        let exit = match result.reason {
+            Some(_) => Exit::Inconclusive.worst(result.known_failures_exit()),
+            None => result.known_failures_exit(),
+        };
+        let remaining = result
+            .remaining_failures()
+            .filter(|known| known.verdict != Exit::Io)
+            .count();
+        if remaining > 0 {
             let fail = out.style(Style::Failure, "FAIL");
-            let remaining = match known_failures.remaining {
+            let remaining = match remaining {
                 1 => "1 known failure remains; delete its file if it is obsolete".to_owned(),
                 n => format!("{n} known failures remain; delete their files if they are obsolete"),
             };
             out.print(format_args!(
                 "{fail}   no new failure found, but {remaining}\n"
             ));
-        } else if let Some(reason) = inconclusive {
+        } else if let Some(reason) = &result.reason {
             let label = out.style(Style::Warning, "INCONCLUSIVE");
             out.print(format_args!("{label}   no failure found, but {reason}\n"));
         } else if exit != Exit::Success {
@@ -163,6 +141,11 @@ impl ScenarioCheck<'_> {
         if self.out.is_captured() {
             return format!("reproduce  .options([\"--run={run}\"]), without `--seeds`\n");
         }
+        format!("reproduce  {}\n", self.reproduce_command(run))
+    }
+
+    /// Returns the command that reproduces a run of the search.
+    pub(super) fn reproduce_command(&self, run: u64) -> String {
         let program = program_name();
         let PlannedRun {
             file,
@@ -172,8 +155,13 @@ impl ScenarioCheck<'_> {
         } = self.planned_run;
         let overrides = &self.args.overriding;
         if self.chaos.is_none() {
-            let arguments = plan::reproduce_arguments_for(file, variant.as_deref(), run, overrides);
-            return format!("reproduce  {program} run {}\n", shell_join(&arguments));
+            let arguments = plan::reproduce_arguments_for(
+                file,
+                variant.as_deref(),
+                self.seed_of(run),
+                overrides,
+            );
+            return format!("{program} run {}", shell_join(&arguments));
         }
         let mut arguments =
             plan::reproduce_arguments_for(file, variant.as_deref(), scenario.seed, overrides);
@@ -197,7 +185,7 @@ impl ScenarioCheck<'_> {
             arguments.push("--vary-settings".to_owned());
         }
         arguments.extend(["--run".to_owned(), run.to_string()]);
-        format!("reproduce  {program} check {}\n", shell_join(&arguments))
+        format!("{program} check {}", shell_join(&arguments))
     }
 
     /// Returns the protocol's marks that no run recorded.

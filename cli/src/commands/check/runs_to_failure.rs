@@ -29,7 +29,8 @@ impl ScenarioCheck<'_> {
         let mut run_counts = vec![first_failure.map_or(u64::MAX, |seed| seed - first_seed + 1)];
         for round in 1..searches {
             let (mut runs, mut runs_to_failure) = (0, u64::MAX);
-            let start_seed = first_seed.saturating_add(round.saturating_mul(max_runs));
+            let start_seed =
+                self.seed_of(first_seed.saturating_add(round.saturating_mul(max_runs)));
             let seeds = SearchSeeds::unsharded(start_seed, start_seed.saturating_add(max_runs - 1));
             search.run(seeds, self.jobs(), &interrupt::poll, &mut |trial| {
                 runs += 1;

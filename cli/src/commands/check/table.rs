@@ -2,23 +2,10 @@
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 
-/// One row of the table.
-#[derive(Default)]
-pub(super) struct SummaryRow {
-    pub(super) name: String,
-    pub(super) runs: u64,
-    /// Number of the first failing run.
-    pub(super) first_failing_run: Option<u64>,
-    /// Median number of runs until the first failure.
-    pub(super) median_runs_to_failure: Option<String>,
-    /// Number of failing runs.
-    pub(super) failed_runs: usize,
-    /// The violated property and the message count of the smallest failure.
-    pub(super) smallest_failure: Option<(String, u64)>,
-}
+use crate::saved::search::ScenarioResult;
 
 /// Formats the table.
-pub(super) fn format_summary_table(summaries: Vec<SummaryRow>) -> String {
+pub(super) fn format_summary_table(summaries: &[ScenarioResult]) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_content_arrangement(ContentArrangement::Disabled);
@@ -32,9 +19,15 @@ pub(super) fn format_summary_table(summaries: Vec<SummaryRow>) -> String {
     let numeric_columns = header.len() - 2;
     table.set_header(header);
     for summary in summaries {
-        let (property, messages) = summary.smallest_failure.unzip();
+        let smallest = summary.failures.iter().find_map(|failure| {
+            Some((
+                failure.property.clone(),
+                failure.minimized.as_ref()?.messages,
+            ))
+        });
+        let (property, messages) = smallest.unzip();
         let mut row = vec![
-            summary.name,
+            summary.name.clone(),
             summary.runs.to_string(),
             summary.failed_runs.to_string(),
             summary
@@ -44,7 +37,10 @@ pub(super) fn format_summary_table(summaries: Vec<SummaryRow>) -> String {
             property.unwrap_or_default(),
         ];
         if has_median {
-            row.insert(4, summary.median_runs_to_failure.unwrap_or_default());
+            row.insert(
+                4,
+                summary.median_runs_to_failure.clone().unwrap_or_default(),
+            );
         }
         table.add_row(row);
     }

@@ -4,6 +4,7 @@ use super::vocabulary::AssertionVocabulary;
 use super::{Assertion, AssertionKind};
 use crate::engine_builder::NodeScope;
 use crate::format::declare_names::resolve_name;
+use crate::metrics::MARK_COUNT;
 use crate::syntax::amount::Dimension;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -41,9 +42,10 @@ pub(in crate::format) fn parse_assertion(
         }
     };
     let masked = mask_label(&masked, |name| {
-        vocabulary
-            .metric(name)
-            .is_some_and(|info| !info.is_filterable_by_kind)
+        name == MARK_COUNT.name
+            || vocabulary
+                .metric(name)
+                .is_some_and(|info| !info.is_filterable_by_kind)
     });
     let tokens = match tokenize(&masked) {
         Ok(tokens) => tokens,

@@ -46,6 +46,9 @@ pub struct SweepDescription {
     /// The metrics that `sweep.measure` or `--measure` lists.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub measure: Vec<String>,
+    /// The columns of the metrics that the base scenario asserts.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub asserted: Vec<String>,
 }
 
 impl PartialEq for SweepDescription {
@@ -107,6 +110,9 @@ pub(super) fn describe(
         variants,
         theory: BTreeMap::new(),
         measure: sweep.measure.clone(),
+        asserted: crate::sweep::row::asserted_columns(scenario)
+            .map(|(column, ..)| column)
+            .collect(),
         expect: sweep
             .expect
             .iter()

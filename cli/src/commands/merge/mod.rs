@@ -1,4 +1,6 @@
-//! `stormglass merge`: combines the shards of a sweep.
+//! `stormglass merge`: combines the shards of a sweep or of a search.
+
+mod search;
 
 use std::path::{Path, PathBuf};
 
@@ -7,6 +9,7 @@ use scenarios::sweep::{self, BuildSelection, RunRow};
 
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::output::ci::CiArgs;
 use crate::output::console::Console;
 use crate::saved::shards::{read_shards, write_and_print_results};
 use crate::shell::program_name;
@@ -14,10 +17,10 @@ use crate::shell::program_name;
 /// Arguments of `stormglass merge`.
 #[derive(Clone, Debug, Args)]
 pub struct MergeArgs {
-    /// The shard files of one sweep, or directories that contain them (searched recursively)
+    /// The shard files of one sweep or search, or directories that contain them (searched recursively)
     #[arg(required = true, value_name = "SHARD|DIR")]
     pub shards: Vec<PathBuf>,
-    /// Print the ids of the missing runs, for `sweep --only`
+    /// Print the ids of the missing runs, for `sweep --only`, or the missing shards of a search
     #[arg(long)]
     pub missing: bool,
     /// Accept shards from different builds of the program
@@ -26,6 +29,9 @@ pub struct MergeArgs {
     /// Print one JSON document
     #[arg(long, conflicts_with = "missing")]
     pub json: bool,
+    /// Reports for CI
+    #[command(flatten)]
+    pub ci: CiArgs,
     /// Directory in which runs are saved
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs_dir: PathBuf,
@@ -33,14 +39,31 @@ pub struct MergeArgs {
 
 /// Merges the shards.
 pub fn merge(out: Console, args: &MergeArgs) -> Result<Exit, Error> {
-    let shards = read_shards(&args.shards)?;
+    let (searches, shards): (Vec<_>, Vec<_>) = read_shards(&args.shards)?
+        .into_iter()
+        .partition(|(_, bytes)| search::is_shard(bytes));
+    match (searches.first(), shards.first()) {
+        (Some(_), None) => return search::merge(out, args, &searches),
+        (Some((search, _)), Some((sweep, _))) => {
+            return Err(Error::usage(format!(
+                "{search} belongs to a search, and {sweep} to a sweep; pass the directory of only one"
+            )));
+        }
+        (None, Some(_)) if args.ci.junit.is_some() || args.ci.annotate => {
+            return Err(Error::usage(
+                "`--junit` and `--annotate` apply only to the shards of `check`",
+            ));
+        }
+        (None, _) => (),
+    }
     let builds = if args.mixed_builds {
         BuildSelection::Mixed
     } else {
         BuildSelection::Same
     };
     let Some(merged) = sweep::merge(&shards, builds)? else {
-        let message = "no shard files found (`stormglass sweep --shard i/n` writes them)";
+        let message =
+            "no shard files found (`sweep --shard i/n` and `check --shard i/n` write them)";
         return Err(Error::new(Exit::NothingToRun, message));
     };
     if merged.missing.is_empty() {

@@ -1,0 +1,39 @@
+//! Divides the time of `--for` among the scenarios.
+
+use std::time::{Duration, Instant};
+
+/// Time by which shrinking may exceed the budget, so that a failure in the last run is still minimized.
+const GRACE_PERIOD: Duration = Duration::from_secs(10);
+
+/// The time budget of one scenario.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Budget {
+    start: Instant,
+    share: Duration,
+}
+
+impl Budget {
+    /// Returns an equal share of the time until `deadline` for the first of `remaining` scenarios. Later scenarios
+    /// inherit the time that it does not use.
+    pub(super) fn share(deadline: Instant, remaining: usize) -> Budget {
+        let start = Instant::now();
+        let share = deadline.saturating_duration_since(start)
+            / u32::try_from(remaining).unwrap_or(u32::MAX);
+        Budget { start, share }
+    }
+
+    /// Returns whether the search must stop. After a failure, the second half of the share is left for shrinking.
+    pub(super) fn is_exhausted(self, has_failure: bool) -> bool {
+        self.start.elapsed()
+            >= if has_failure {
+                self.share / 2
+            } else {
+                self.share
+            }
+    }
+
+    /// Returns the time at which shrinking must stop.
+    pub(super) fn shrink_deadline(self) -> Instant {
+        self.start + self.share + GRACE_PERIOD
+    }
+}

@@ -1,0 +1,200 @@
+//! Reports for continuous integration: JUnit XML and GitHub Actions annotations.
+
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+
+use clap::Args;
+use quick_xml::Writer;
+use quick_xml::events::{BytesDecl, BytesText, Event};
+use scenarios::format::{SourceSpan, Sources};
+use scenarios::storage::run_directory::write_atomically;
+use serde::{Deserialize, Serialize};
+
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::console::{Console, sanitize};
+
+/// Options that request reports for a CI system.
+#[derive(Clone, Debug, Default, Args)]
+pub struct CiArgs {
+    /// Write a JUnit XML report with one test case per scenario
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
+    /// Annotate the failing lines of scenarios in GitHub Actions
+    #[arg(long)]
+    pub annotate: bool,
+}
+
+/// The result of one scenario or variant.
+pub struct TestCase {
+    pub name: String,
+    pub file: String,
+    pub exit: Exit,
+    /// The reasons why the scenario did not pass.
+    pub annotations: Vec<Annotation>,
+    /// The text report.
+    pub report: String,
+}
+
+/// A one-line message about a scenario.
+pub struct Annotation {
+    /// The line that the message is about, or `None` for the whole scenario.
+    pub location: Option<Location>,
+    pub message: String,
+}
+
+/// A line in a scenario file.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Location {
+    pub file: String,
+    /// Line number, starting at 1.
+    pub line: usize,
+}
+
+impl Location {
+    /// Returns the location of `span`, or `None` if it is in a command-line option such as `--expect`.
+    pub fn of(sources: &Sources, span: SourceSpan) -> Option<Location> {
+        let file = sources.name(span.source);
+        (!file.starts_with('-')).then(|| Location {
+            file: file.to_owned(),
+            line: sources.line(span),
+        })
+    }
+}
+
+impl CiArgs {
+    /// Writes the requested reports.
+    pub fn publish(&self, out: Console, cases: &[TestCase]) -> Result<(), Error> {
+        for case in cases.iter().filter(|_| self.annotate) {
+            for annotation in &case.annotations {
+                out.eprintln(workflow_command(case, annotation));
+            }
+        }
+        let Some(path) = &self.junit else {
+            return Ok(());
+        };
+        let write = || {
+            path.parent().map_or(Ok(()), fs::create_dir_all)?;
+            write_atomically(path, &junit(cases)?)
+        };
+        write().map_err(|error| Error::io(format!("cannot write the JUnit report: {error}")))
+    }
+}
+
+/// Formats an annotation as an `error` command of the GitHub Actions runner.
+fn workflow_command(case: &TestCase, annotation: &Annotation) -> String {
+    let data = |text: &str| {
+        text.replace('%', "%25")
+            .replace('\r', "%0D")
+            .replace('\n', "%0A")
+    };
+    let property = |text: &str| data(text).replace(':', "%3A").replace(',', "%2C");
+    let (file, line) = match &annotation.location {
+        Some(Location { file, line }) => (file, *line),
+        None => (&case.file, 1),
+    };
+    let file = file.replace('\\', "/");
+    let (file, title) = (
+        property(file.trim_start_matches("./")),
+        property(&case.name),
+    );
+    format!(
+        "::error file={file},line={line},title={title}::{}",
+        data(&annotation.message)
+    )
+}
+
+/// Returns the JUnit element for a status: `failure` for a bug in the protocol, and `error` if there is no verdict.
+const fn junit_element(exit: Exit) -> Option<&'static str> {
+    match exit {
+        Exit::Success => None,
+        Exit::Violated | Exit::Panicked | Exit::Nondeterminism => Some("failure"),
+        _ => Some("error"),
+    }
+}
+
+fn junit(cases: &[TestCase]) -> io::Result<Vec<u8>> {
+    let count = |element| {
+        cases
+            .iter()
+            .filter(|case| junit_element(case.exit) == Some(element))
+            .count()
+            .to_string()
+    };
+    let (tests, failures, errors) = (cases.len().to_string(), count("failure"), count("error"));
+    let totals = [
+        ("name", "stormglass"),
+        ("tests", &tests),
+        ("failures", &failures),
+        ("errors", &errors),
+    ];
+    let mut writer = Writer::new_with_indent(Vec::new(), ' ', 2);
+    writer.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
+    writer
+        .create_element("testsuites")
+        .write_inner_content(|writer| {
+            let suite = writer.create_element("testsuite").with_attributes(totals);
+            suite
+                .write_inner_content(|writer| {
+                    cases.iter().try_for_each(|case| write_case(writer, case))
+                })
+                .map(drop)
+        })?;
+    let mut bytes = writer.into_inner();
+    bytes.push(b'\n');
+    Ok(bytes)
+}
+
+fn write_case(writer: &mut Writer<Vec<u8>>, case: &TestCase) -> io::Result<()> {
+    // XML cannot represent most control characters.
+    let (name, file) = (sanitize(&case.name), sanitize(&case.file));
+    let element = writer.create_element("testcase").with_attributes([
+        ("name", &*name),
+        ("classname", &*file),
+        ("file", &*file),
+    ]);
+    let Some(kind) = junit_element(case.exit) else {
+        return element.write_empty().map(drop);
+    };
+    let messages: Vec<_> = case
+        .annotations
+        .iter()
+        .map(|it| sanitize(&it.message))
+        .collect();
+    let report: Vec<_> = case.report.lines().map(sanitize).collect();
+    element
+        .write_inner_content(|writer| {
+            let result = writer
+                .create_element(kind)
+                .with_attribute(("message", &*messages.join("; ")));
+            result
+                .write_text_content(BytesText::new(&report.join("\n")))
+                .map(drop)
+        })
+        .map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn annotation_escapes_the_runners_separators() {
+        let case = TestCase {
+            name: "a,b:c".to_owned(),
+            file: r".\dir\a.ron".to_owned(),
+            exit: Exit::Violated,
+            annotations: Vec::new(),
+            report: String::new(),
+        };
+        let annotation = Annotation {
+            location: None,
+            message: "5%\n::stop-commands::x".to_owned(),
+        };
+        assert_eq!(
+            workflow_command(&case, &annotation),
+            "::error file=dir/a.ron,line=1,title=a%2Cb%3Ac::5%25%0A::stop-commands::x"
+        );
+    }
+}

@@ -1,0 +1,125 @@
+//! `stormglass run --snapshot`: compares the trace of a run with a file in insta's snapshot format.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use scenarios::run::{RunOptions, run};
+use scenarios::storage::run_directory::write_atomically;
+use scenarios::testing::snapshot;
+use similar::TextDiff;
+
+use crate::error::Error;
+use crate::output::console::{Console, Style};
+use crate::plan::PlannedRun;
+
+/// Compares a run with its stored snapshot, or stores the run if `update` is set. Returns the reason if they differ.
+///
+/// As in insta, a run that differs is saved next to the snapshot, with the extension `.snap.new`.
+pub(super) fn compare(
+    out: Console,
+    planned: &PlannedRun,
+    update: bool,
+) -> Result<Option<String>, Error> {
+    let path = snapshot_path(planned);
+    let (pending_path, name) = (path.with_extension("snap.new"), path.display());
+    // The reported run streamed its trace to a file, so repeat it with the trace in memory.
+    let options = RunOptions {
+        skip_explanations: true,
+        ..RunOptions::default()
+    };
+    let actual = normalize(&snapshot(
+        &planned.scenario,
+        &run(&planned.scenario, options),
+    ));
+    let stored = match fs::read_to_string(&path) {
+        Ok(text) => Some(parse(&text).ok_or_else(|| {
+            Error::usage(format!("{name}: not a snapshot file; move or delete it"))
+        })?),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+        Err(error) => return Err(Error::file(&path, error)),
+    };
+    let write = |path: &Path| {
+        // A JSON string is also a YAML string.
+        let source = serde_json::Value::from(planned.file.replace('\\', "/"));
+        let text = format!("---\nsource: {source}\n---\n{actual}");
+        path.parent()
+            .map_or(Ok(()), fs::create_dir_all)
+            .and_then(|()| write_atomically(path, text.as_bytes()))
+            .map_err(Error::io)
+    };
+    let is_same = stored.as_ref() == Some(&actual);
+    if is_same || update {
+        if !is_same {
+            write(&path)?;
+            out.print(format_args!("snapshot   {name} updated\n"));
+        }
+        // There is usually no pending snapshot to remove.
+        let _ = fs::remove_file(&pending_path);
+        return Ok(None);
+    }
+    write(&pending_path)?;
+    let reason = match &stored {
+        Some(_) => format!("the trace differs from {name}"),
+        None => format!("there is no snapshot {name}"),
+    };
+    out.print(format_args!(
+        "{}   {reason}; accept the new trace with `--update-snapshots`\n",
+        out.style(Style::Failure, "SNAPSHOT")
+    ));
+    if let Some(stored) = &stored {
+        print_diff(out, stored, &actual);
+    }
+    Ok(Some(reason))
+}
+
+/// Returns `snapshots/FILE.snap` or `snapshots/FILE@VARIANT.snap`. The directory is next to the scenario if that is a
+/// file, and in the current directory otherwise.
+fn snapshot_path(planned: &PlannedRun) -> PathBuf {
+    let file = Path::new(&planned.file);
+    let (dir, stem) = match (file.parent(), file.file_stem()) {
+        (Some(dir), Some(stem)) if file.exists() => (dir, stem.to_string_lossy()),
+        _ => (Path::new(""), planned.scenario.name_and_variant().0.into()),
+    };
+    let variant = planned
+        .variant
+        .as_ref()
+        .map(|variant| format!("@{variant}"));
+    let name = format!("{stem}{}.snap", variant.unwrap_or_default());
+    dir.join("snapshots")
+        .join(name.replace(['/', '\\', ':'], "-"))
+}
+
+/// Returns the contents of a snapshot file without its header, or `None` if it has no header.
+fn parse(text: &str) -> Option<String> {
+    let text = normalize(text);
+    Some(
+        text.strip_prefix("---")?
+            .split_once("\n---\n")?
+            .1
+            .to_owned(),
+    )
+}
+
+/// Removes the differences that Git and editors introduce: line endings and trailing whitespace.
+fn normalize(text: &str) -> String {
+    text.trim_end()
+        .lines()
+        .flat_map(|line| [line.trim_end(), "\n"])
+        .collect()
+}
+
+fn print_diff(out: Console, stored: &str, actual: &str) {
+    let diff = TextDiff::from_lines(stored, actual)
+        .unified_diff()
+        .header("snapshot", "this run")
+        .to_string();
+    for line in diff.lines() {
+        let line = match line.chars().next() {
+            Some('-') => out.style(Style::Failure, line),
+            Some('+') => out.style(Style::Success, line),
+            _ => line.to_owned(),
+        };
+        out.print(format_args!("{line}\n"));
+    }
+}

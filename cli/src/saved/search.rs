@@ -1,0 +1,190 @@
+//! The results of `stormglass check`, in the JSON schema `stormglass.check/1`. A shard file has the same schema.
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::exit::Exit;
+use crate::output::ci::{Annotation, Location, TestCase};
+
+/// The name and version of the schema.
+pub const SCHEMA: &str = "stormglass.check/1";
+
+/// The results of one command, or of all merged shards.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SearchResults {
+    pub schema: String,
+    /// Checksum of the scenarios and of the options that select the runs. All shards of a search share it.
+    pub id: String,
+    /// Checksum of the executable.
+    pub build: String,
+    /// The value of `--seed`.
+    pub seed: Option<u64>,
+    /// The shard that produced these results, starting at 1, or `None` if they are merged.
+    pub shard: Option<u32>,
+    /// Total number of shards.
+    pub shards: u32,
+    /// The shards whose results are complete and included, starting at 1.
+    pub completed_shards: Vec<u32>,
+    pub verdict: Exit,
+    pub scenarios: Vec<ScenarioResult>,
+}
+
+/// The results for one scenario or variant.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ScenarioResult {
+    pub name: String,
+    pub file: String,
+    pub verdict: Exit,
+    /// The reason for a verdict that no failure explains.
+    pub reason: Option<String>,
+    pub runs: u64,
+    pub failed_runs: usize,
+    pub inconclusive_runs: u64,
+    /// Maximum percentage of inconclusive runs.
+    pub max_inconclusive: u64,
+    /// Whether the search checks at least one assertion.
+    pub has_assertions: bool,
+    /// The `sometimes` assertions and expected violations that no run satisfied.
+    pub unreached_goals: Vec<String>,
+    pub first_failing_run: Option<u64>,
+    /// Median number of runs until the first failure, with `--searches`.
+    pub median_runs_to_failure: Option<String>,
+    pub known_failures: Vec<KnownFailure>,
+    /// The distinct failures, the smallest first.
+    pub failures: Vec<FoundFailure>,
+    /// The text report.
+    pub report: String,
+}
+
+/// The result of rerunning a minimized scenario that an earlier search saved.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownFailure {
+    pub file: String,
+    pub verdict: Exit,
+}
+
+impl KnownFailure {
+    /// Describes the verdict, as in `still fails`.
+    pub const fn status(&self) -> &'static str {
+        match self.verdict {
+            Exit::Success => "passes now",
+            Exit::Usage => "is no longer valid",
+            Exit::Io => "cannot be read",
+            Exit::Inconclusive => "is inconclusive now",
+            _ => "still fails",
+        }
+    }
+}
+
+/// A failure that the search found.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FoundFailure {
+    /// The name of the property, the text of the metric assertion, `panic` or `determinism`.
+    pub property: String,
+    /// The violated assertion, if it is in a file.
+    pub location: Option<Location>,
+    /// Number of runs with this failure.
+    pub runs: usize,
+    pub first_run: u64,
+    /// The command that repeats the first run.
+    pub reproduce: String,
+    /// `None` if the failure was not shrunk.
+    pub minimized: Option<Minimized>,
+}
+
+/// A minimized scenario.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Minimized {
+    /// The saved file, if any.
+    pub file: Option<String>,
+    /// Number of messages that its run delivers.
+    pub messages: u64,
+    /// Whether shrinking ran to completion.
+    pub is_minimal: bool,
+    /// The scenario, in RON.
+    pub scenario: String,
+}
+
+impl SearchResults {
+    /// Returns the directory of this search's shard files.
+    pub fn directory(&self, runs_dir: &Path) -> PathBuf {
+        runs_dir.join(format!("check-{}", self.id))
+    }
+
+    /// Returns the results as a JSON document.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
+    }
+
+    /// Returns one test case per scenario.
+    pub fn test_cases(&self) -> Vec<TestCase> {
+        self.scenarios
+            .iter()
+            .map(ScenarioResult::test_case)
+            .collect()
+    }
+}
+
+impl ScenarioResult {
+    /// Returns the reason why a search that found no failure is inconclusive, or `None` if it passes.
+    pub fn inconclusive_reason(&self) -> Option<String> {
+        let limit = self.max_inconclusive;
+        Some(if self.runs == 0 {
+            "no run was executed".to_owned()
+        } else if !self.has_assertions {
+            "no assertion was checked; add one with `--expect`".to_owned()
+        } else if self.inconclusive_runs == self.runs {
+            "every run was inconclusive".to_owned()
+        } else if self.inconclusive_runs.saturating_mul(100) > limit.saturating_mul(self.runs) {
+            format!(
+                "more than {limit}% of the runs were inconclusive (`--max-inconclusive` sets the limit)"
+            )
+        } else {
+            let goal = self.unreached_goals.first()?;
+            match goal.contains("sometimes") {
+                true => format!("no run satisfied `{goal}`"),
+                false => format!("no run had the expected violation of `{goal}`"),
+            }
+        })
+    }
+
+    /// Returns the known failures that do not pass yet.
+    pub fn remaining_failures(&self) -> impl Iterator<Item = &KnownFailure> {
+        self.known_failures
+            .iter()
+            .filter(|known| known.verdict != Exit::Success)
+    }
+
+    /// Returns the worst verdict of the known failures.
+    pub fn known_failures_exit(&self) -> Exit {
+        self.known_failures
+            .iter()
+            .map(|known| known.verdict)
+            .fold(Exit::Success, Exit::worst)
+    }
+
+    fn test_case(&self) -> TestCase {
+        let found = self.failures.iter().map(|failure| Annotation {
+            location: failure.location.clone(),
+            message: format!(
+                "{} fails in {} of {} runs; reproduce: {}",
+                failure.property, failure.runs, self.runs, failure.reproduce
+            ),
+        });
+        let known = self
+            .remaining_failures()
+            .map(|known| format!("the known failure {} {}", known.file, known.status()));
+        let others = known.chain(self.reason.clone()).map(|message| Annotation {
+            location: None,
+            message,
+        });
+        TestCase {
+            name: self.name.clone(),
+            file: self.file.clone(),
+            exit: self.verdict,
+            annotations: found.chain(others).collect(),
+            report: self.report.clone(),
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! The features for CI: machine-readable results, snapshots, time budgets, seeds and merged shards.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::common::{run_combined, run_in, run_successfully, temp_dir, to_text};
+
+/// The base scenario always passes. The variant fails in about a tenth of the runs, at line 9.
+const SCENARIO: &str = r#"Scenario(
+    name: "cast",
+    nodes: 3,
+    protocol: BestEffortMulticast,
+    links: Assumed(Reliable),
+    workload: [(at: "0s", node: 0, do: Multicast("<&>"))],
+    expect: [
+        "always no_creation",
+        "eventually validity within 1s",
+    ],
+    variants: {"lossy": (links: Weaker(FairLoss), network: (loss: 0.05))},
+)"#;
+
+fn project() -> TempDir {
+    let directory = temp_dir();
+    fs::write(directory.path().join("cast.ron"), SCENARIO).expect("the file should be writable");
+    directory
+}
+
+fn run(directory: &TempDir, arguments: &str) -> (String, Option<i32>) {
+    run_combined(directory.path(), &arguments.split(' ').collect::<Vec<_>>())
+}
+
+fn json(directory: &TempDir, arguments: &str) -> Value {
+    let output = run_in(directory.path(), &arguments.split(' ').collect::<Vec<_>>());
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| {
+        panic!(
+            "not one JSON document: {}{}",
+            to_text(&output.stdout),
+            to_text(&output.stderr)
+        )
+    })
+}
+
+/// Returns the name of each test case in a JUnit report, and the name of its result element.
+fn junit_cases(path: &Path) -> Vec<String> {
+    let text = fs::read_to_string(path).expect("the report should exist");
+    let document = roxmltree::Document::parse(&text).expect("the report should be valid XML");
+    let cases = document
+        .descendants()
+        .filter(|node| node.has_tag_name("testcase"));
+    cases
+        .map(|case| {
+            let result = case
+                .first_element_child()
+                .map_or("pass", |child| child.tag_name().name());
+            format!("{} {result}", case.attribute("name").unwrap_or_default())
+        })
+        .collect()
+}
+
+#[test]
+fn reports_point_at_the_failing_assertion() {
+    for command in [
+        "check --seeds 100",
+        "run --set network.loss=0.999 --set links=Weaker(FairLoss)",
+    ] {
+        let directory = project();
+        let (output, code) = run(
+            &directory,
+            &format!("{command} cast.ron --all-variants --annotate --junit out/junit.xml"),
+        );
+        assert_eq!(code, Some(1), "{output}");
+        assert!(
+            output.contains("\n::error file=cast.ron,line=9,title=cast/lossy::"),
+            "{output}"
+        );
+        let base = if command.starts_with("run") {
+            "cast failure"
+        } else {
+            "cast pass"
+        };
+        assert_eq!(
+            junit_cases(&directory.path().join("out/junit.xml")),
+            [base, "cast/lossy failure"]
+        );
+    }
+}
+
+#[test]
+fn inconclusive_run_is_not_a_passing_test_case() {
+    let directory = project();
+    assert_eq!(
+        run(
+            &directory,
+            "run cast.ron --set workload=[] --junit junit.xml"
+        )
+        .1,
+        Some(3)
+    );
+    assert_eq!(
+        junit_cases(&directory.path().join("junit.xml")),
+        ["cast error"]
+    );
+}
+
+#[test]
+fn snapshot_fails_until_it_is_accepted() {
+    let directory = project();
+    let path = directory.path().join("snapshots/cast.snap");
+    let pending_path = path.with_extension("snap.new");
+    assert_eq!(run(&directory, "run cast.ron --snapshot").1, Some(1));
+    let pending = insta::Snapshot::from_file(&pending_path).expect("insta should read the file");
+    let contents = pending
+        .as_text()
+        .expect("the snapshot should be text")
+        .to_string();
+    assert!(
+        contents.starts_with("cast  seed 0") && contents.contains("<&>"),
+        "{contents}"
+    );
+    assert_eq!(
+        run(&directory, "run cast.ron --update-snapshots").1,
+        Some(0)
+    );
+    assert!(!pending_path.exists());
+
+    let accepted = fs::read_to_string(&path)
+        .expect("the snapshot should exist")
+        .replace('\n', "\r\n");
+    fs::write(&path, &accepted).expect("the snapshot should be writable");
+    assert_eq!(
+        run(&directory, "run cast.ron --snapshot").1,
+        Some(0),
+        "line endings are ignored"
+    );
+    let (output, code) = run(&directory, "run cast.ron --snapshot --set nodes=4");
+    assert_eq!(code, Some(1));
+    assert!(
+        output
+            .lines()
+            .any(|line| line.starts_with('+') && line.contains("n3")),
+        "{output}"
+    );
+    assert_eq!(fs::read_to_string(&path).ok(), Some(accepted));
+}
+
+#[test]
+fn each_seed_selects_other_reproducible_runs() {
+    let search = |seed: &str| {
+        let directory = project();
+        let results = json(
+            &directory,
+            &format!("check cast.ron --variant lossy --seeds 200 --json --seed {seed}"),
+        );
+        let reproduce = results["scenarios"][0]["failures"][0]["reproduce"]
+            .as_str()
+            .map(str::to_owned);
+        let reproduce = reproduce.expect("the search should find a failure");
+        let (_, arguments) = reproduce
+            .split_once(" cast.ron ")
+            .expect("the command should name the file");
+        assert_eq!(
+            run(&directory, &format!("run cast.ron {arguments}")).1,
+            Some(1)
+        );
+        (
+            results["seed"].to_string(),
+            arguments.to_owned(),
+            results["scenarios"][0]["failed_runs"].clone(),
+        )
+    };
+    let random = search("random");
+    assert_eq!(search(&random.0), random);
+    assert_ne!(search("1").1, search("2").1);
+}
+
+#[test]
+fn every_scenario_gets_a_share_of_the_time_budget() {
+    let directory = project();
+    let results = json(&directory, "check cast.ron --all-variants --for 4s --json");
+    let verdicts = [0, 1].map(|index| &results["scenarios"][index]["verdict"]);
+    assert_eq!(verdicts, ["pass", "fail"], "{results}");
+}
+
+#[test]
+fn merged_shards_match_one_search_in_any_order() {
+    const SEARCH: &str = "check cast.ron --all-variants --seeds 90 --json";
+    let whole = json(&project(), SEARCH);
+    // Each shard runs in its own directory, as if on another machine.
+    let machines = [project(), project(), project()];
+    let files: Vec<String> = (1..)
+        .zip(&machines)
+        .map(|(index, machine)| {
+            json(machine, &format!("{SEARCH} --shard {index}/3"));
+            machine.path().join("runs").display().to_string()
+        })
+        .collect();
+    let merge = |indexes: &[usize], option| {
+        let mut arguments = vec!["merge", option];
+        arguments.extend(indexes.iter().map(|index| files[*index].as_str()));
+        let output = run_in(temp_dir().path(), &arguments);
+        (to_text(&output.stdout), output.status.code())
+    };
+    let (text, code) = merge(&[0, 1, 2], "--json");
+    assert_eq!(code, Some(1));
+    assert_eq!(merge(&[2, 0, 1, 0], "--json").0, text);
+    let merged: Value = serde_json::from_str(&text).expect("the output should be JSON");
+    for field in ["verdict", "runs", "failed_runs", "first_failing_run"] {
+        for index in 0..2 {
+            assert_eq!(
+                merged["scenarios"][index][field], whole["scenarios"][index][field],
+                "{field}"
+            );
+        }
+    }
+    assert_eq!(merge(&[2, 0], "--missing"), ("2\n".to_owned(), Some(3)));
+    let partial: Value =
+        serde_json::from_str(&merge(&[2, 0], "--json").0).expect("the output should be JSON");
+    assert_eq!(
+        partial["scenarios"][0]["verdict"], "inconclusive",
+        "a missing shard is never a pass"
+    );
+}
+
+#[test]
+fn shards_of_different_searches_are_rejected() {
+    let directory = project();
+    run_successfully(
+        directory.path(),
+        &["check", "cast.ron", "--seeds=4", "--shard=1/2", "--seed=1"],
+    );
+    run_successfully(
+        directory.path(),
+        &["check", "cast.ron", "--seeds=4", "--shard=2/2", "--seed=2"],
+    );
+    let (output, code) = run(&directory, "merge runs");
+    assert!(
+        code == Some(2) && output.contains("different searches"),
+        "{output}"
+    );
+}
+
+#[test]
+fn marks_are_counted_in_time_windows() {
+    let directory = temp_dir();
+    let scenario = r#"Scenario(name: "failover", nodes: 3, protocol: Raft, stop: (at: "3s", when: Never),
+        faults: [Crash(node: Marked("leader_elected"), at: "1s")],
+        expect: ["count(leader_elected) before 1s == 1", "count(leader_elected) == 2", "count(election) after 2s == 0",
+            "count(quorum_lost) == 0", "count(leader_elected) after 1s == 0"])"#;
+    fs::write(directory.path().join("failover.ron"), scenario)
+        .expect("the file should be writable");
+    let assertions = &json(&directory, "run failover.ron --json")["runs"][0]["properties"];
+    let verdicts = [0, 1, 2, 3, 4].map(|index| &assertions[index]["verdict"]);
+    assert_eq!(verdicts, ["held", "held", "held", "held", "violated"]);
+    assert!(assertions[4]["violation"]["since_ns"].as_u64() > Some(1_000_000_000));
+    let (table, _) = run(
+        &directory,
+        "sweep failover.ron -s protocol.pre_vote=true,false --seeds 1",
+    );
+    assert!(table.contains("count(election) after 2s"), "{table}");
+}
