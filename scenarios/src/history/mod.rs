@@ -22,6 +22,10 @@ use operations::{Call, CompletionType};
 /// as a timeout.
 const STEPS_MAX: u64 = if cfg!(fuzzing) { 2_000 } else { 100 * STEPS };
 
+/// The step budgets of the successive rounds over all undecided keys, as divisors of the full budget. A hard key then
+/// does not delay a violation that is easy to find in another key.
+const BUDGET_DIVISORS: [u64; 3] = [256, 16, 1];
+
 /// Options for interpreting and checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
@@ -93,7 +97,7 @@ pub struct HistoryReport {
     pub keys: usize,
     /// The keys for which the search reached its step or memory limit.
     pub inconclusive: Vec<String>,
-    /// The first linearizability violation, if any.
+    /// A linearizability violation, if any. The search ends when it finds one.
     pub violation: Option<Counterexample>,
 }
 
@@ -116,7 +120,7 @@ pub struct Counterexample {
 /// # Errors
 /// Returns an error for the first malformed or ambiguous event.
 pub fn check(text: &str, options: &Options) -> Result<HistoryReport, HistoryError> {
-    let calls = operations::group_by_key(&edn::parse_events(text)?, options)?;
+    let mut calls = operations::group_by_key(&edn::parse_events(text)?, options)?;
     let is_ok = |call: &&Call| matches!(call.completion, Some((_, _, CompletionType::Ok, _)));
     let mut report = HistoryReport {
         operations: calls.values().map(Vec::len).sum(),
@@ -125,7 +129,7 @@ pub fn check(text: &str, options: &Options) -> Result<HistoryReport, HistoryErro
         inconclusive: Vec::new(),
         violation: None,
     };
-    for (key, mut calls) in calls {
+    for calls in calls.values_mut() {
         if let (Model::Register, Some(InitialValue(value))) = (options.model, &options.initial) {
             let write = Call {
                 process: String::new(),
@@ -135,16 +139,35 @@ pub fn check(text: &str, options: &Options) -> Result<HistoryReport, HistoryErro
             };
             calls.insert(0, write);
         }
-        let (counterexample, is_conclusive) = match options.model {
-            Model::Register => check_key::<Register>(&key, &calls, options),
-            Model::Queue => check_key::<Queue>(&key, &calls, options),
-            Model::Mutex => check_key::<Mutex>(&key, &calls, options),
-            Model::Set => check_key::<Set>(&key, &calls, options),
-        }?;
-        if !is_conclusive {
-            report.inconclusive.push(key);
+    }
+    let check_key = |key: &str, divisor| {
+        let calls = &calls[key];
+        match options.model {
+            Model::Register => check_key::<Register>(key, calls, options, divisor),
+            Model::Queue => check_key::<Queue>(key, calls, options, divisor),
+            Model::Mutex => check_key::<Mutex>(key, calls, options, divisor),
+            Model::Set => check_key::<Set>(key, calls, options, divisor),
         }
-        report.violation = report.violation.or(counterexample);
+    };
+    report.inconclusive = calls.keys().cloned().collect();
+    for divisor in BUDGET_DIVISORS {
+        for key in std::mem::take(&mut report.inconclusive) {
+            match check_key(&key, divisor)? {
+                // Locating the first illegal response may need the full budget.
+                (Some(violation), _) if report.violation.is_none() => {
+                    report.violation = if divisor > 1 {
+                        check_key(&key, 1)?.0.or(Some(violation))
+                    } else {
+                        Some(violation)
+                    };
+                }
+                (None, false) => report.inconclusive.push(key),
+                _ => (),
+            }
+        }
+        if report.violation.is_some() {
+            report.inconclusive.clear();
+        }
     }
     Ok(report)
 }
@@ -160,6 +183,7 @@ fn check_key<S: models::SequentialSpec>(
     key: &str,
     calls: &[Call],
     options: &Options,
+    budget_divisor: u64,
 ) -> Result<KeyResult, HistoryError> {
     let operation = |call: &Call| -> Result<Operation<S>, HistoryError> {
         let response = match &call.completion {
@@ -184,7 +208,7 @@ fn check_key<S: models::SequentialSpec>(
         })
     };
     let history: Vec<Operation<S>> = calls.iter().map(operation).collect::<Result<_, _>>()?;
-    let steps = STEPS + STEPS_PER_CALL * history.len() as u64;
+    let steps = STEPS / budget_divisor + STEPS_PER_CALL * history.len() as u64;
     Ok(
         match check_within(&history, steps.min(STEPS_MAX), options.memory) {
             Verdict::Linearizable => (None, true),

@@ -236,6 +236,11 @@ fn first_difference<C: Payload>(a: &RaftLog<C>, b: &RaftLog<C>, last: u64) -> Op
     if a.position(first) != b.position(first) {
         return Some(first);
     }
+    if a.checksum(first, last)
+        .is_some_and(|checksum| b.checksum(first, last) == Some(checksum))
+    {
+        return None;
+    }
     let count = u32::try_from(last - first).unwrap_or(u32::MAX);
     let (a, b) = (a.entries_after(first, count), b.entries_after(first, count));
     let mut pairs = a.iter().zip(b);

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use macros::payload;
 use serde::{Deserialize, Serialize};
+use sim_core::kernel::canonical::digest;
 use sim_core::kernel::prelude::*;
 
 /// The index and term of a log entry.
@@ -73,6 +74,9 @@ pub struct Snapshot {
 pub struct RaftLog<C> {
     snapshot: Snapshot,
     entries: Vec<LogEntry<C>>,
+    /// For each entry, the wrapping sum of the hashes of all entries up to it. Invariants use these sums to compare two
+    /// logs in constant time.
+    checksums: Vec<u64>,
     /// Indexes of the configuration entries, in ascending order.
     config_indexes: Vec<u64>,
 }
@@ -83,6 +87,7 @@ impl<C> Default for RaftLog<C> {
         RaftLog {
             snapshot: Snapshot::default(),
             entries: Vec::new(),
+            checksums: Vec::new(),
             config_indexes: Vec::new(),
         }
     }
@@ -138,6 +143,18 @@ impl<C> RaftLog<C> {
         &entries[..entries.len().min(limit as usize)]
     }
 
+    /// Returns a 64-bit checksum of the entries in `after + 1..=last`, or `None` if the log lacks any of them.
+    pub(super) fn checksum(&self, after: u64, last: u64) -> Option<u64> {
+        let up_to =
+            |index: u64| match usize::try_from(index.checked_sub(self.last_included().index)?)
+                .ok()?
+            {
+                0 => Some(0),
+                count => self.checksums.get(count - 1).copied(),
+            };
+        Some(up_to(last)?.wrapping_sub(up_to(after)?))
+    }
+
     /// Returns the members of the latest configuration, whether or not it is committed (thesis §4.1).
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
@@ -188,17 +205,21 @@ impl<C> RaftLog<C> {
     }
 }
 
-impl<C: Clone> RaftLog<C> {
+impl<C: Clone + Serialize> RaftLog<C> {
     /// Deletes all entries after index `after`, then appends `entries`.
     pub fn truncate_and_append(&mut self, after: u64, entries: Vec<LogEntry<C>>) {
         let retained_count = after.saturating_sub(self.last_included().index);
         self.entries
             .truncate(usize::try_from(retained_count).unwrap_or(usize::MAX));
+        self.checksums.truncate(self.entries.len());
         self.config_indexes.retain(|index| *index <= after);
         for entry in entries {
             if matches!(entry.payload, EntryPayload::Configuration(_)) {
                 self.config_indexes.push(self.last().index + 1);
             }
+            let hash = digest(&(self.last().index + 1, &entry)).hash;
+            self.checksums
+                .push(hash.wrapping_add(self.checksums.last().copied().unwrap_or(0)));
             self.entries.push(entry);
         }
     }
@@ -214,7 +235,6 @@ impl<C: Clone> RaftLog<C> {
             false => Vec::new(),
         };
         self.snapshot = snapshot;
-        self.truncate_and_append(last.index, Vec::new());
         self.entries.clear();
         self.config_indexes.clear();
         self.truncate_and_append(last.index, suffix);

@@ -245,7 +245,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             }
         }
         fx.send(id.producer.node, Message::Ack(id));
-        self.notify_all(first_sequence, fx);
+        if self.store.next_sequence() > first_sequence {
+            self.notify_all(first_sequence, fx);
+        }
     }
 
     /// Counts an event on `topic` toward all matching watches. Returns the clients whose watches reach their threshold.

@@ -22,6 +22,8 @@ pub struct SessionStore {
     retained: BTreeMap<Text, Published>,
     /// Unacknowledged notifications, by client and sequence number.
     pending: BTreeMap<NodeId, BTreeMap<u64, Published>>,
+    /// Total number of entries in `pending`.
+    depth: u64,
     /// Sequence number of the next notification.
     next_sequence: u64,
     /// IDs of the published events, for deduplication.
@@ -79,7 +81,7 @@ impl SessionStore {
         last.is_some_and(|last| id <= *last)
     }
 
-    /// Returns the clients with a subscription that matches `topic`.
+    /// Returns the clients with a subscription that matches `topic`, in ascending order.
     #[must_use]
     pub fn subscribers(&self, topic: &Topic) -> Vec<NodeId> {
         let is_match = |patterns: &BTreeSet<TopicFilter>| patterns.iter().any(|p| p.matches(topic));
@@ -94,7 +96,7 @@ impl SessionStore {
     pub fn watches(&self, topic: &Topic) -> Vec<(NodeId, Watch)> {
         let subscribers = self.subscribers(topic);
         let watches = self.watches.iter();
-        let watches = watches.filter(|(node, _)| !subscribers.contains(node));
+        let watches = watches.filter(|(node, _)| subscribers.binary_search(node).is_err());
         let watches =
             watches.flat_map(|(node, entries)| entries.iter().map(|watch| (*node, watch)));
         let watches = watches.filter(|(_, watch)| watch.pattern.matches(topic));
@@ -123,11 +125,8 @@ impl SessionStore {
 
     /// Returns the total number of pending notifications.
     #[must_use]
-    pub fn depth(&self) -> u64 {
-        self.pending
-            .values()
-            .map(|entries| entries.len() as u64)
-            .sum()
+    pub const fn depth(&self) -> u64 {
+        self.depth
     }
 
     /// Returns a client's pending notifications with sequence numbers of at least `from`.
@@ -209,10 +208,11 @@ impl Disk for SessionStore {
                 let entries = self.pending.entry(node).or_default();
                 entries.insert(self.next_sequence, event);
                 self.next_sequence += 1;
+                self.depth += 1;
             }
             SessionChange::Dequeued(node, sequence) => {
                 if let Some(entries) = self.pending.get_mut(&node) {
-                    entries.remove(&sequence);
+                    self.depth -= u64::from(entries.remove(&sequence).is_some());
                     if entries.is_empty() {
                         self.pending.remove(&node);
                     }
@@ -222,6 +222,7 @@ impl Disk for SessionStore {
                 let node = self.record_request(id);
                 self.subscriptions.remove(&node);
                 self.watches.remove(&node);
+                self.depth -= self.backlog(node) as u64;
                 self.pending.remove(&node);
             }
         }
