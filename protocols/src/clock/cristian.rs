@@ -112,6 +112,7 @@ impl Cristian {
 
 /// The settings of `Cristian`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(validate = Self::validate)]
 #[marks(
     attempt_timed_out = "a client received no response within `timeout` and started a new attempt",
     stale_sample_ignored = "a client ignored a late or duplicated response"
@@ -123,6 +124,20 @@ pub struct CristianSettings {
     /// Known lower bound on the one-way message delay. It is subtracted from the error bound.
     #[setting(default = "0s")]
     min_delay: SimDuration,
+}
+
+impl CristianSettings {
+    fn validate(&self, reader: &dyn Reader) {
+        if self.min_delay.saturating_mul(2) > self.timeout {
+            let title = "the shortest possible round trip exceeds `timeout`";
+            reader.error(
+                ErrorKind::OutOfRange,
+                "min_delay",
+                title,
+                "use at most half of `timeout`",
+            );
+        }
+    }
 }
 
 impl ProtocolSpec for CristianSettings {

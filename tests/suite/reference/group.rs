@@ -60,12 +60,18 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 let met = identical.get(send_count(sent, s.index) - 1).copied();
                 let met = met.filter(|met| met.index > s.index);
                 let until = met.map_or(END, |met| met.index);
-                let has_failed = |node| h.was_down(node, until) || !h.is_correct(node, until);
+                let has_failed = |node| {
+                    h.has_crashed(node, until)
+                        || !h.is_correct(node, s.index)
+                        || !h.same_incarnation(Point { node, ..s.point }, until)
+                        || !h.is_correct(node, until)
+                };
                 let is_waived = has_failed(s.node)
                     || match receiver {
                         Some(node) => has_failed(node),
                         None => {
                             members.is_empty()
+                                || h.nodes().iter().any(|node| h.is_absent(*node, s.index))
                                 || members.iter().any(|node| has_failed(*node))
                                 || h.nodes().iter().any(|node| h.is_byzantine(*node, until))
                         }
@@ -83,16 +89,15 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         }),
         "group_order" => {
             let sequence = |node| {
-                let is_first = |d: &&Event<(NodeId, &GroupMessage)>| {
-                    d.node == node
-                        && d.value.1.mode == Mode::Multicast
-                        && deliveries_of(d.value, Some(node))[0] == d.point
-                };
-                deliveries
+                let own = deliveries
                     .iter()
-                    .filter(is_first)
-                    .map(|d| d.value)
-                    .collect()
+                    .filter(|d| d.node == node && d.value.1.mode == Mode::Multicast);
+                let repetition = |d: &Event<(NodeId, &GroupMessage)>| {
+                    deliveries_of(d.value, Some(node))
+                        .iter()
+                        .position(|point| *point == d.point)
+                };
+                own.map(|d| (d.value, repetition(d))).collect()
             };
             let sequences: Vec<Vec<_>> = h.nodes().into_iter().map(sequence).collect();
             all(&sequences, |p| {

@@ -105,10 +105,6 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             _ => Holds,
         }),
         "no_duplicate_effect" => {
-            let requests = select(&h.requests::<Req<Port>>(), |request| match request {
-                Left(MessagingRequest::Replay(replay)) => Some(*replay),
-                _ => None,
-            });
             let may_repeat = |effect: &Event<Effect>| {
                 let (x, partition) = (effect.point, partition_of(&events, effect.value.id));
                 h.is_recovering(x)
@@ -132,37 +128,25 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                         .count();
                     let published = first_report(Published(id.in_queue(0)));
                     let partition = partition_of(&events, id);
-                    let is_replay = |e: &&Event<MessageEvent>| match e.value {
-                        Replayed {
-                            replay,
-                            partition: scope,
-                        } => scope == partition && replay.applies_to(id.producer.group()),
-                        _ => false,
+                    let is_replay = |e: &&Event<MessageEvent>| {
+                        let (replay, scope) = match e.value {
+                            Replayed {
+                                replay,
+                                partition: None,
+                            } => (replay, None),
+                            ReplayReceived { replay, partition } => (replay, Some(partition)),
+                            _ => return false,
+                        };
+                        let is_in_range =
+                            x.value.attempt.is_some() || x.value.offset >= replay.start_offset;
+                        scope == partition && is_in_range && replay.applies_to(id.producer.group())
                     };
                     let started = earlier
                         .iter()
                         .filter(is_replay)
                         .filter(|e| Some(e.point) > published)
                         .count();
-                    // A broker may start a replay and then crash before reporting it, so unreported replay requests
-                    // count too.
-                    let unreported = events_before(&requests, x.index).iter().filter(|r| {
-                        let identical = points(&requests, |other| other.value == r.value);
-                        r.value.applies_to(id.producer.group())
-                            && matching_response(
-                                r.point,
-                                &identical,
-                                &points(earlier, |e| {
-                                    e.value
-                                        == Replayed {
-                                            replay: r.value,
-                                            partition,
-                                        }
-                                }),
-                            )
-                            .is_none()
-                    });
-                    count <= 1 + started + unreported.count()
+                    count <= 1 + started
                 },
             )
         }

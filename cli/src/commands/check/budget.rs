@@ -32,6 +32,14 @@ impl Budget {
             }
     }
 
+    /// Returns how much of the grace period has been used.
+    pub(super) fn overrun(self) -> Duration {
+        self.start
+            .elapsed()
+            .saturating_sub(self.share)
+            .min(GRACE_PERIOD)
+    }
+
     /// Returns the time at which shrinking must stop.
     pub(super) fn shrink_deadline(self) -> Instant {
         self.start + self.share + GRACE_PERIOD

@@ -211,7 +211,7 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
     let is_saved = args.json || args.shard.is_some();
     // Hash the executable now, because it may be replaced during the search.
     let build = if is_saved { build_id(out) } else { "" };
-    let deadline = args
+    let mut deadline = args
         .long
         .and_then(|time| Instant::now().checked_add(Duration::from_nanos(time.as_nanos())));
     let mut scenarios = Vec::new();
@@ -223,6 +223,7 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
             ..ScenarioResult::default()
         };
         let remaining = planned.len() - index;
+        let budget = deadline.map(|deadline| Budget::share(deadline, remaining));
         (result.verdict, result.report) = out.record(args.json, |out| {
             let scenario_check = ScenarioCheck {
                 out,
@@ -234,7 +235,7 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
                 planned_run,
                 has_more_scenarios: remaining > 1,
                 chaos: args.chaos_settings(&planned_run.scenario),
-                budget: deadline.map(|deadline| Budget::share(deadline, remaining)),
+                budget,
                 args,
                 shard,
             };
@@ -247,6 +248,10 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
                 out.report(error)
             })
         });
+        // Later scenarios do not pay for the grace period of this one.
+        if let Some(budget) = budget.filter(|_| !result.failures.is_empty()) {
+            deadline = deadline.map(|deadline| deadline + budget.overrun());
+        }
         scenarios.push(result);
     }
     let is_interrupted = interrupt::is_requested();

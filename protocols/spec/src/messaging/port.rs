@@ -230,6 +230,14 @@ pub enum MessageEvent {
         /// The index of the partition.
         partition: u32,
     },
+    /// The leader of a partition is about to write a replay. The replay may take effect even if this leader fails before
+    /// it indicates `Replayed`.
+    ReplayReceived {
+        /// The records to redeliver.
+        replay: Replay,
+        /// The index of the partition.
+        partition: u32,
+    },
 }
 
 /// The reason why a broker removed a message.
@@ -313,6 +321,9 @@ impl fmt::Display for MessageEvent {
             MessageEvent::TookOver { partition, .. } => {
                 f.write_str("took over the results")?;
                 write_partition(f, *partition)
+            }
+            MessageEvent::ReplayReceived { replay, partition } => {
+                write!(f, "received a replay {replay} in p{partition}")
             }
             MessageEvent::Partitioned { id, partition } => {
                 write!(f, "{id} assigned to p{partition}")

@@ -351,6 +351,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     fn on_replay(&mut self, id: MessageId, replay: Replay, fx: &mut impl Effects<Self>) {
         if !self.store.has_accepted(id) {
+            if let Some(partition) = self.settings.partition {
+                fx.indicate(MessageEvent::ReplayReceived { replay, partition });
+            }
             fx.indicate(MessageEvent::Replayed {
                 replay,
                 partition: self.settings.partition,
@@ -449,8 +452,16 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if previous_owner != Some((member, token)) {
             self.pending_fetches.remove(&(group, partition));
         }
-        let offset = self.store.resume_offset(group, partition);
-        let msg = match offset.or_else(|| self.reset_offset(group, partition, fx)) {
+        let committed = self.store.resume_offset(group, partition);
+        let offset = committed.or_else(|| self.reset_offset(group, partition, fx));
+        // Commit the end of the log, as Kafka's auto-commit does. Otherwise, a failover would skip records again.
+        if let (None, Some(offset), OffsetReset::Latest) =
+            (committed, offset, self.settings.offset_reset)
+        {
+            let position = PartitionOffset { partition, offset };
+            self.write(vec![LogChange::Committed(group, position, offset)], fx);
+        }
+        let msg = match offset {
             Some(offset) => GroupMessage::OffsetFetchResponse {
                 generation,
                 token,

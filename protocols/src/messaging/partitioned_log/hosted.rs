@@ -95,9 +95,11 @@ impl<Q: AtLeast<FairLoss>> HostedBroker<Q> {
 
     fn must_withhold(&self, effect: &Effect<Broker<Q>>) -> bool {
         match effect {
-            // `Routed` makes no durability guarantee. If it were withheld and this leader crashed, the write could
+            // These events make no durability guarantee. If one were withheld and this leader crashed, the write could
             // survive without the report.
-            Effect::Indicate(MessageEvent::Routed { .. }) => false,
+            Effect::Indicate(MessageEvent::Routed { .. } | MessageEvent::ReplayReceived { .. }) => {
+                false
+            }
             _ if Self::is_confirm(effect) => self.confirms == Confirms::AfterCommit,
             _ => matches!(effect, Effect::Request(_) | Effect::Indicate(_)),
         }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{CheckResult, Disruptions, Ignored, Moment, Observation, RunEnd, Violation};
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Port;
+use crate::kernel::summary::pluralize;
 use crate::kernel::time::{SimDuration, SimTime};
 
 /// The status of an obligation at the end of a run.
@@ -111,8 +112,8 @@ impl ObligationSummary {
             (Some(mut violation), _) => {
                 let more = self.violations - 1;
                 if more > 0 && !noun.is_empty() {
-                    let s = if more == 1 { "" } else { "s" };
-                    let suffix = format!(" (and {more} more {noun}{s})");
+                    let more = pluralize(more, &format!("more {noun}"));
+                    let suffix = format!(" (and {more})");
                     violation.message.push_str(&suffix);
                 }
                 CheckResult::Violated(violation)

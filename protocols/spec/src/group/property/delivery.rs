@@ -116,7 +116,8 @@ pub(super) fn single_receiver() -> impl Checker<GroupCommunication> {
 /// process for an anycast.
 ///
 /// The failure model is crash-stop. An obligation is waived if its sender or one of its possible receivers has had a
-/// fault. The deliveries of Byzantine and excluded processes are not observed, so such a process waives all anycasts.
+/// fault or is absent. An absent process has not reported its groups, so it is a possible receiver of every anycast.
+/// The deliveries of Byzantine and excluded processes are not observed, so such a process waives all anycasts.
 pub(super) fn group_delivery(nodes: u32) -> impl Checker<GroupCommunication> {
     // The key has the receiver (`None` for an anycast) and k. The data lists the processes that must not fail.
     leads_to::<GroupCommunication, (Sent, Option<NodeId>, u64), Vec<NodeId>, _>(
@@ -131,7 +132,9 @@ pub(super) fn group_delivery(nodes: u32) -> impl Checker<GroupCommunication> {
             }
             let (all, failures) = ((0..nodes).map(NodeId), cx.failures);
             let applies = |receiver: Option<NodeId>, involved: &[NodeId]| {
-                involved.iter().all(|node| failures.is_fault_free(*node))
+                let is_correct =
+                    |node: &NodeId| failures.is_correct(*node) && !failures.has_crashed(*node);
+                involved.iter().all(is_correct)
                     && (receiver.is_some() || !all.clone().any(|node| failures.is_untrusted(node)))
             };
             match *observation {
@@ -140,7 +143,10 @@ pub(super) fn group_delivery(nodes: u32) -> impl Checker<GroupCommunication> {
                     let members = all.clone().filter(|node| ledger.is_member(*node, message));
                     let obligations = match message.mode {
                         Mode::Multicast => members.map(|it| (Some(it), vec![it, origin])).collect(),
-                        Mode::Anycast => vec![(None, members.chain([origin]).collect())],
+                        Mode::Anycast => {
+                            let absent = all.clone().filter(|node| failures.is_absent(*node));
+                            vec![(None, members.chain(absent).chain([origin]).collect())]
+                        }
                     };
                     for (receiver, involved) in obligations {
                         if involved.len() > 1 && applies(receiver, &involved) {
@@ -165,29 +171,31 @@ pub(super) fn group_delivery(nodes: u32) -> impl Checker<GroupCommunication> {
     )
 }
 
-/// The order in which each process first delivered each multicast.
+/// The position and the moment of a delivery at each receiver. Positions increase over time.
+type Receivers = BTreeMap<NodeId, (u64, Ignored<Moment>)>;
+
+/// The order in which each process delivered each multicast.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 struct DeliveryOrder {
-    /// For each multicast, its position and the moment of its delivery at each receiver. Positions increase over time.
-    deliveries: BTreeMap<Sent, BTreeMap<NodeId, (u64, Ignored<Moment>)>>,
+    ledger: Ledger,
+    /// The receivers of the k-th delivery of each multicast.
+    deliveries: BTreeMap<(Sent, u64), Receivers>,
     /// For each pair (p, q), the last multicast that both have delivered, and its position at q.
     last_common: BTreeMap<(NodeId, NodeId), (u64, Sent)>,
     position: u64,
 }
 
-/// Checks that no two processes deliver two multicasts in opposite orders. Only the first of several identical
-/// deliveries counts.
+/// Checks that no two processes deliver two multicasts in opposite orders. If a sender repeats a multicast, the
+/// k-th deliveries of that multicast correspond to each other.
 pub(super) fn group_order() -> impl Checker<GroupCommunication> {
     let order = DeliveryOrder::default();
     always::<GroupCommunication, _>("comparison", order, |order, cx, observation| {
-        let Indicated(node, Deliver { origin, message }) = *observation else {
+        let delivery = order.ledger.observe(observation);
+        let Some((node, sent)) = delivery.filter(|(_, sent)| sent.1.mode == Mode::Multicast) else {
             return Ok(());
         };
-        let sent = (*origin, message.clone());
-        let receivers = order.deliveries.entry(sent.clone()).or_default();
-        if message.mode == Mode::Anycast || receivers.contains_key(&node) {
-            return Ok(());
-        }
+        let count = order.ledger.deliveries(&sent, Some(node));
+        let receivers = order.deliveries.entry((sent.clone(), count)).or_default();
         order.position += 1;
         for (&other, &(position, moment)) in receivers.iter() {
             let common = &mut order.last_common;

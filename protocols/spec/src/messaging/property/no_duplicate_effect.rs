@@ -10,12 +10,12 @@ use sim_core::kernel::property::{
 };
 
 use super::repeat_tracker::RepeatTracker;
-use crate::messaging::port::{MessageEvent, Messaging, MessagingRequest};
+use crate::messaging::port::{MessageEvent, Messaging};
 use crate::messaging::{MessageId, Replay};
 
 /// Checks that each message is processed at most once per queue or consumer group.
 ///
-/// After a replay, each message published before it may be processed once more. A node may also report an earlier
+/// After a replay, each earlier message in its range may be processed once more. A node may also report an earlier
 /// result again at the moment it recovers or becomes leader, or at any time after another node replaces it as leader.
 /// A queue consumer may repeat only an attempt that it has reported itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -25,11 +25,8 @@ pub struct NoDuplicateEffect {
     processed: BTreeMap<MessageId, (Ignored<Moment>, usize)>,
     /// The message, node and attempt number of each `Processed` event.
     attempts: BTreeSet<(MessageId, NodeId, u32)>,
-    /// The replays that have started, each with its partition.
+    /// The replays that may have started, each with its partition.
     replays: Vec<(Replay, Option<u32>)>,
-    /// The requested replays, each with the partitions that have reported it. The checker treats a replay as started in
-    /// the other partitions too, because a leader can persist a replay and then crash before reporting it.
-    requested_replays: Vec<(Replay, BTreeSet<Option<u32>>)>,
     /// The number of replays that had started when each message was published. Messages that precede all replays have
     /// no entry.
     replays_before: BTreeMap<MessageId, usize>,
@@ -42,21 +39,20 @@ impl Property<Messaging> for NoDuplicateEffect {
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
         self.repeat_tracker.observe(moment, observation);
-        if let Observation::Requested(_, MessagingRequest::Replay(replay)) = observation {
-            self.requested_replays.push((*replay, BTreeSet::new()));
-        }
         let Observation::Indicated(node, event) = *observation else {
             return Ok(());
         };
         match event {
             _ if self.repeat_tracker.is_untrusted(node) => Ok(()),
-            MessageEvent::Replayed { replay, partition } => {
-                for (requested, reported) in &mut self.requested_replays {
-                    if requested == replay && reported.insert(*partition) {
-                        break;
-                    }
-                }
-                self.replays.push((*replay, *partition));
+            MessageEvent::Replayed {
+                replay,
+                partition: None,
+            } => {
+                self.replays.push((*replay, None));
+                Ok(())
+            }
+            MessageEvent::ReplayReceived { replay, partition } => {
+                self.replays.push((*replay, Some(*partition)));
                 Ok(())
             }
             MessageEvent::Published(id) => {
@@ -79,20 +75,19 @@ impl Property<Messaging> for NoDuplicateEffect {
                 self.processed.insert(*id, (Ignored(moment), times));
                 let before = self.replays_before.get(&id.in_queue(0));
                 let partition = self.repeat_tracker.partition_of(*id);
-                let started = self
+                let offset = match event {
+                    MessageEvent::Read { position, .. } => position.offset,
+                    _ => u64::MAX,
+                };
+                let replays = self
                     .replays
                     .iter()
                     .skip(before.copied().unwrap_or(0))
-                    .filter_map(|(replay, scope)| (*scope == partition).then_some(replay));
-                let unreported = self
-                    .requested_replays
-                    .iter()
-                    .filter_map(|(replay, reported)| {
-                        (!reported.contains(&partition)).then_some(replay)
+                    .filter(|(replay, scope)| {
+                        *scope == partition
+                            && replay.applies_to(id.producer.group())
+                            && replay.start_offset <= offset
                     });
-                let replays = started
-                    .chain(unreported)
-                    .filter(|replay| replay.applies_to(id.producer.group()));
                 if times <= 1 + replays.count() {
                     return Ok(());
                 }

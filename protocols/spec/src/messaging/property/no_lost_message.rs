@@ -165,6 +165,7 @@ impl Property<Messaging> for NoLostMessage {
                     }
                 }
                 MessageEvent::Replayed { .. }
+                | MessageEvent::ReplayReceived { .. }
                 | MessageEvent::Partitioned { .. }
                 | MessageEvent::Announced(_)
                 | MessageEvent::Committed(_)

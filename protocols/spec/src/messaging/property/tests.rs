@@ -387,6 +387,17 @@ fn deposed_leader_may_repeat_results_only_in_its_former_partition() {
 }
 
 #[test]
+fn replay_does_not_excuse_duplicates_before_its_offset() {
+    let with_start = |start_offset| {
+        let (replay, partition) = (Replay::for_all_groups(start_offset), None);
+        let replayed = (NodeId(0), MessageEvent::Replayed { replay, partition });
+        violated(&[read(1, 0, 0, 4), replayed, read(1, 0, 0, 4)])
+    };
+    assert_eq!(with_start(4), [""; 0]);
+    assert_eq!(with_start(5), ["no_duplicate_effect"]);
+}
+
+#[test]
 fn replay_affects_only_its_partition() {
     let history = |partition| {
         [
@@ -399,7 +410,14 @@ fn replay_affects_only_its_partition() {
     };
     assert_eq!(violated(&history(0)), ["every_record_replayed"]);
     assert_eq!(violated(&history(1)), [""; 0]);
-    let read_again = |partition| violated(&[&history(partition)[..], &[read(1, 0, 0, 0)]].concat());
+    let read_again = |partition| {
+        let replay = Replay::for_all_groups(0);
+        let received = (
+            NodeId(0),
+            MessageEvent::ReplayReceived { replay, partition },
+        );
+        violated(&[&history(partition)[..], &[received, read(1, 0, 0, 0)]].concat())
+    };
     assert_eq!(read_again(0), [""; 0]);
     assert_eq!(read_again(1), ["no_duplicate_effect"]);
 }

@@ -1,5 +1,7 @@
 //! `InSyncReplicas`: a partitioned log with leader-follower replication, as in Kafka.
 
+use alloc::format;
+
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::Metric;
 
@@ -154,6 +156,14 @@ impl InSyncSettings {
             || !reader.has_nodes_excluding("the controller and the brokers", "consumers", total)
         {
             (self.brokers, self.consumers) = (1, 1);
+        } else if self.acks == Acks::All && self.min_insync_replicas > self.brokers {
+            let title = "`min_in_sync` exceeds the number of brokers, so no record can be accepted";
+            reader.error(
+                ErrorKind::OutOfRange,
+                "min_in_sync",
+                title,
+                format!("`brokers` is {}", self.brokers),
+            );
         }
         self.log.validate(self.consumers, reader);
     }
