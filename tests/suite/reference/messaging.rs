@@ -24,6 +24,8 @@ struct Effect<'e> {
     offset: u64,
     /// The attempt number, or `None` for a log record.
     attempt: Option<u32>,
+    /// Whether the node may have found the effect on its disk.
+    may_be_stored: bool,
 }
 
 fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<MessageEvent>> {
@@ -64,12 +66,14 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             key,
             queue_position,
             attempt,
+            is_recovered,
         } => Some(Effect {
             id: *id,
             key,
             partition: 0,
             offset: *queue_position,
             attempt: Some(*attempt),
+            may_be_stored: *is_recovered,
         }),
         Read {
             id,
@@ -81,6 +85,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             partition: at.partition,
             offset: at.offset,
             attempt: None,
+            may_be_stored: true,
         }),
         _ => None,
     });
@@ -116,6 +121,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 let attempt = |e: &Event<Effect>| (e.node, e.value.id, e.value.attempt);
                 let mut earlier = events_before(&effects, x.index).iter();
                 may_repeat(x)
+                    && x.value.may_be_stored
                     && (x.value.attempt.is_none() || earlier.any(|y| attempt(y) == attempt(x)))
             };
             always(

@@ -132,8 +132,7 @@ pub enum MessageEvent {
     Accepted(MessageId),
     /// A producer received the broker's rejection of the message.
     Rejected(MessageId),
-    /// The message was processed. This event represents the side effect of processing. Two kinds of nodes repeat their
-    /// last `Processed` event after a restart: a consumer with an inbox, and a log that stores results.
+    /// The message was processed. This event represents the side effect of processing.
     Processed {
         /// The message ID.
         id: MessageId,
@@ -143,6 +142,8 @@ pub enum MessageEvent {
         attempt: u32,
         /// The message's position in its queue. Messages closer to the head have lower positions.
         queue_position: u64,
+        /// Whether a restarted consumer found the effect in its inbox. It may have reported the effect before the crash.
+        is_recovered: bool,
     },
     /// The broker removed the message. For a queue, this means that no consumer processed it. A log removes both
     /// processed and unprocessed records.

@@ -73,7 +73,13 @@ impl Property<Messaging> for MessageMetrics {
                 node,
                 event @ (MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. }),
             ) => {
-                let is_new = !self.repeat_tracker.may_repeat(*node, *id, moment);
+                let is_new = matches!(
+                    event,
+                    MessageEvent::Processed {
+                        is_recovered: false,
+                        ..
+                    }
+                ) || !self.repeat_tracker.may_repeat(*node, *id, moment);
                 self.effects += u64::from(is_new || self.published.is_running(id));
                 // Measure only the first processing. Later ones are duplicates or replays.
                 if self.published.stop(id, moment) {

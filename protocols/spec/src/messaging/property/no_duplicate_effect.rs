@@ -17,7 +17,7 @@ use crate::messaging::{MessageId, Replay};
 ///
 /// After a replay, each earlier message in its range may be processed once more. A node may also report an earlier
 /// result again at the moment it recovers or becomes leader, or at any time after another node replaces it as leader.
-/// A queue consumer may repeat only an attempt that it has reported itself.
+/// A queue consumer may repeat only an attempt that it has reported itself and recovered from its inbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoDuplicateEffect {
     repeat_tracker: RepeatTracker,
@@ -63,10 +63,10 @@ impl Property<Messaging> for NoDuplicateEffect {
             }
             MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. } => {
                 let known = self.processed.get(id).copied();
-                let is_new_attempt = matches!(event, MessageEvent::Processed { attempt, .. }
-                    if self.attempts.insert((*id, node, *attempt)));
+                let is_new_effect = matches!(event, MessageEvent::Processed { attempt, is_recovered, .. }
+                    if self.attempts.insert((*id, node, *attempt)) || !is_recovered);
                 if known.is_some()
-                    && !is_new_attempt
+                    && !is_new_effect
                     && self.repeat_tracker.may_repeat(node, *id, moment)
                 {
                     return Ok(());

@@ -45,6 +45,7 @@ fn processed_id(node: u32, id: MessageId) -> (NodeId, MessageEvent) {
         key: Text::from("ann"),
         attempt: 1,
         queue_position: 0,
+        is_recovered: false,
     };
     (NodeId(node), indication)
 }
@@ -193,12 +194,16 @@ fn partitions_are_ordered_independently() {
     assert_eq!(violated(&after_restart), [""; 0]);
 }
 
-/// A consumer that crashes between its inbox write and its report first reports the effect when it recovers.
+/// A consumer that crashes between its inbox write and its report first reports the effect when it recovers. A
+/// restarted broker can reuse an attempt number, so an equal number does not identify a repeated report.
 #[test]
 fn recovering_consumer_may_repeat_only_its_own_effect() {
     let history = [published(0), processed(1, 0)];
-    for (node, expected) in [(1, true), (2, false)] {
-        let (node, report) = processed(node, 0);
+    for (node, is_in_inbox, expected) in [(1, true, true), (1, false, false), (2, true, false)] {
+        let (node, mut report) = processed(node, 0);
+        if let MessageEvent::Processed { is_recovered, .. } = &mut report {
+            *is_recovered = is_in_inbox;
+        }
         let mut checker = NoDuplicateEffect::default();
         let mut all = observations(&history);
         all.extend([

@@ -309,7 +309,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                     && !(self.is_store(fx.me())
                         && self.store_mode() == Some(StoreMode::CheckThenAct))
                 {
-                    Self::report_processed(last, fx);
+                    Self::report_processed(last, true, fx);
                 }
                 let (disk, incarnation) = (boot.disk.outbox, boot.incarnation);
                 self.run_producer(Event::Boot(Boot { disk, incarnation }), fx);
@@ -666,7 +666,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         failure > Probability::NEVER && fx.chance("failure", failure)
     }
 
-    fn report_processed(entry: InboxEntry, fx: &mut impl Effects<Self>) {
+    fn report_processed(entry: InboxEntry, is_recovered: bool, fx: &mut impl Effects<Self>) {
         let InboxEntry {
             id,
             key,
@@ -678,6 +678,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             key,
             attempt,
             queue_position: offset,
+            is_recovered,
         });
     }
 
