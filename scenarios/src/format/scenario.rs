@@ -126,6 +126,11 @@ impl Scenario {
         self.faults.iter().find_map(|fault| fault.kind.chaos())
     }
 
+    /// Returns the number of faults other than `Chaos(..)`, which is always the last.
+    pub(crate) fn fixed_fault_count(&self) -> usize {
+        self.faults.len() - usize::from(self.chaos().is_some())
+    }
+
     /// Returns a warning that sweeps ignore `Chaos(..)`, if the scenario uses it.
     pub(crate) fn unused_chaos_warning(&self) -> Option<Diagnostic> {
         let chaos = self.faults.last().filter(|_| self.chaos().is_some())?;

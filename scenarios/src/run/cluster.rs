@@ -58,7 +58,7 @@ pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode, keys: Key
 }
 
 /// Returns whether a message from a correct node can reach the protocol more than once.
-fn may_duplicate(scenario: &Scenario) -> bool {
+pub(super) fn may_duplicate(scenario: &Scenario) -> bool {
     let network = &scenario.network;
     let overrides = network
         .overrides

@@ -9,7 +9,7 @@ use sim_core::sim::AnyEngine;
 use spec::byzantine::ByzantineBehavior;
 use spec::link::Keyring;
 
-use super::cluster::build_cluster;
+use super::cluster::{build_cluster, may_duplicate};
 use super::plan::LatencyMode;
 use super::{Run, RunOptions, plan, run_on};
 use crate::format::Scenario;
@@ -24,12 +24,13 @@ pub struct Replications {
     previous: Option<(Roles, Box<AnyEngine<'static>>)>,
 }
 
-/// The node roles that can depend on the seed. Resetting an engine does not update them.
+/// The node roles that can depend on the seed or the faults. Resetting an engine does not update them.
 #[derive(PartialEq)]
 struct Roles {
     byzantine: BTreeMap<NodeId, Vec<ByzantineBehavior>>,
     /// The nodes that receive the requests of each workload job.
     job_nodes: Vec<Vec<NodeId>>,
+    expects_duplicates: bool,
 }
 
 impl Replications {
@@ -47,6 +48,11 @@ impl Replications {
     #[must_use]
     pub const fn scenario(&self) -> &Scenario {
         &self.scenario
+    }
+
+    /// Returns the scenario, so that a search can replace its faults, network and timing.
+    pub(crate) const fn scenario_mut(&mut self) -> &mut Scenario {
+        &mut self.scenario
     }
 
     /// Switches to another seed. Returns `None` if the topology is random, in which case the scenario must be parsed
@@ -83,6 +89,7 @@ impl Replications {
         let roles = Roles {
             byzantine: faults.behaviors,
             job_nodes: jobs.map(|it| it.job.nodes).collect(),
+            expects_duplicates: may_duplicate(scenario),
         };
         (roles == previous_roles).then(|| {
             self.seed.set(scenario.seed);
@@ -100,7 +107,10 @@ impl Replications {
         let roles = Roles {
             byzantine: experiment.behaviors.clone(),
             job_nodes: job_nodes.collect(),
+            expects_duplicates: experiment.may_duplicate,
         };
-        (roles, self.scenario.protocol.build_engine(experiment))
+        let mut engine = self.scenario.protocol.build_engine(experiment);
+        engine.skip_recovery_times();
+        (roles, engine)
     }
 }

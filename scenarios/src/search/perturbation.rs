@@ -1,6 +1,9 @@
 //! The faults that a search injects into one run.
 
-use crate::format::{Delay, DelayedMessage, FaultDefinition, FaultValue, NodeSet, Probability};
+use crate::format::{
+    ChannelChanges, ChannelOverride, Delay, DelayedMessage, FaultDefinition, FaultKind, FaultSpec,
+    FaultValue, NodeSet, Probability, Scenario, Timing,
+};
 use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{to_quoted_ron, to_unquoted_ron};
 use sim_core::kernel::time::SimDuration;
@@ -58,6 +61,68 @@ impl Perturbation {
         {
             faults.extend(self.faults.iter().map(FaultDefinition::to_ron));
         }
+    }
+
+    /// Returns whether the result is valid for any values, so that the parser need not check it. Byzantine behaviors
+    /// count toward a limit, and a delivery script excludes delayed messages.
+    pub(super) fn is_always_valid(&self, base: &Scenario) -> bool {
+        let is_byzantine = |kind: &FaultKind| matches!(kind, FaultKind::Byzantine { .. });
+        !self.faults.iter().any(|fault| is_byzantine(&fault.kind))
+            && (self.late.is_empty() || base.network.delivery_script.is_none())
+    }
+
+    /// Replaces the faults, network and timing of `scenario` with those of `base` plus the changes. The run is the same
+    /// as with [`Perturbation::apply`], which takes several times as long as a short run.
+    ///
+    /// The syntax tree is not updated, and the new entries have no text. Their text would only select the draws for
+    /// random times and node sets, which a search never generates.
+    pub(super) fn apply_without_parsing(self, base: &Scenario, scenario: &mut Scenario) {
+        let span = scenario
+            .spans
+            .protocol
+            .expect("a scenario should have a protocol");
+        scenario.timing = match self.stabilization {
+            Some((gst, bound)) => Timing::PartiallySynchronous { gst, bound },
+            None => base.timing.clone(),
+        };
+        let network = &mut scenario.network;
+        network.clone_from(&base.network);
+        let changes = ChannelChanges {
+            latency: self.latency,
+            duplicate: self.duplicate,
+            ..ChannelChanges::default()
+        };
+        network.default_channel = changes.apply_to(&network.default_channel);
+        if !self.links.is_empty() {
+            let links = self.links.into_iter().enumerate();
+            let links = links.map(|(index, link)| ChannelOverride {
+                index,
+                from: NodeSet::One(link.from),
+                to: link.to,
+                is_bidirectional: false,
+                changes: ChannelChanges {
+                    latency: Some(link.latency),
+                    ..ChannelChanges::default()
+                },
+                text: String::new(),
+                span,
+            });
+            network.overrides = links.collect();
+        }
+        if !self.late.is_empty() {
+            network.delayed_messages = self.late;
+        }
+        let first = base.fixed_fault_count();
+        let faults = (first..).zip(self.faults);
+        scenario.faults.truncate(first);
+        scenario
+            .faults
+            .extend(faults.map(|(index, definition)| FaultSpec {
+                index,
+                definition,
+                text: String::new(),
+                span,
+            }));
     }
 }
 

@@ -48,6 +48,8 @@ struct Combination {
 pub struct Trial {
     /// The seed, which determines all random choices of the run.
     pub seed: u64,
+    /// The fingerprint of the run.
+    pub fingerprint: u64,
     /// The failures of the run.
     pub failures: Vec<Failure>,
     /// The number of events up to the first violation, or the total number of events if no event caused a violation.
@@ -67,7 +69,7 @@ impl Search<'_> {
     /// Executes the runs, at most `jobs` in parallel, and passes the results to the callback in seed order.
     ///
     /// `progress` is called before each run. Either callback can stop the search. Returns the number of runs that were
-    /// skipped because their random faults were invalid, for example because they crash the same node twice.
+    /// skipped because their random faults were invalid, for example because there are too many Byzantine behaviors.
     ///
     /// The results depend only on the seeds, not on the number of jobs.
     pub fn run(
@@ -78,20 +80,21 @@ impl Search<'_> {
         on_trial: &mut dyn FnMut(Trial) -> ControlFlow<()>,
     ) -> u64 {
         let worker = || {
-            // Without random faults, only the seed changes between runs, so the engine can be reused.
             let mut last: Option<Replications> = None;
             let mut combination: Option<Combination> = None;
             move |index: u64| {
                 progress().is_continue().then(|| {
                     let seed = runs.seed(index);
                     let is_current = |it: &Combination| it.number == seed / RUNS_PER_COMBINATION;
+                    let number = |it: &Option<Combination>| it.as_ref().map(|it| it.number);
+                    let previous = number(&combination);
                     combination = combination
                         .take()
                         .filter(is_current)
                         .or_else(|| self.combination(seed));
+                    let reused = last.take().filter(|_| previous == number(&combination));
                     let search = self.with_combination(combination.as_ref());
-                    let reused = last.take().filter(|_| self.chaos.is_none());
-                    let reused = reused.and_then(|last| last.with_seed(seed));
+                    let reused = reused.and_then(|last| search.next_replication(last, seed));
                     let mut replications =
                         reused.or_else(|| search.untraced_scenario(seed).map(Replications::new))?;
                     let trial = search.evaluate(seed, &replications.run());
@@ -148,7 +151,7 @@ impl Search<'_> {
     }
 
     fn evaluate(&self, seed: u64, run: &Run) -> Trial {
-        let base_faults = self.scenario.faults.len() - usize::from(self.scenario.chaos().is_some());
+        let base_faults = self.scenario.fixed_fault_count();
         let is_checked = |result: &&AssertionResult| {
             let mut assertions = self.scenario.expect.iter();
             self.chaos.is_none() || assertions.any(|it| it.text == result.text && self.checks(it))
@@ -218,6 +221,18 @@ impl Search<'_> {
         }
     }
 
+    /// Turns the previous run into the run for `seed`, which reuses its scenario and engine. Returns `None` if the
+    /// scenario must be parsed again.
+    fn next_replication(&self, previous: Replications, seed: u64) -> Option<Replications> {
+        let mut next = previous.with_seed(seed)?;
+        if let Some(chaos) = self.chaos {
+            let perturbation = Some(chaos.generate(seed));
+            let perturbation = perturbation.filter(|it| it.is_always_valid(self.scenario))?;
+            perturbation.apply_without_parsing(self.scenario, next.scenario_mut());
+        }
+        Some(next)
+    }
+
     /// Returns the scenario for a seed with tracing disabled.
     fn untraced_scenario(&self, seed: u64) -> Option<Scenario> {
         let mut tree = self.tree(seed);
@@ -252,6 +267,7 @@ impl Trial {
             .filter(|fault| fault.is_vacuous());
         Trial {
             seed,
+            fingerprint: run.fingerprint,
             failures: Failure::from_run(run),
             events_to_failure: violations
                 .map(|moment| moment.event)

@@ -1,7 +1,7 @@
 //! The file names and file operations that run directories and bundles share.
 
 use std::fs;
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process;
 
@@ -17,8 +17,21 @@ pub const RESULT: &str = "result.json";
 /// # Errors
 /// Fails on an I/O error. The message includes the path.
 pub fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    stream_atomically(path, &mut |file| file.write_all(bytes))
+}
+
+/// Like [`write_atomically`], but `write` produces the contents piece by piece.
+pub(crate) fn stream_atomically(
+    path: &Path,
+    write: &mut dyn FnMut(&mut dyn Write) -> io::Result<()>,
+) -> io::Result<()> {
     let temporary = temporary_path(path);
-    let result = fs::write(&temporary, bytes).and_then(|()| fs::rename(&temporary, path));
+    let written = fs::File::create(&temporary).and_then(|file| {
+        let mut file = io::BufWriter::with_capacity(1 << 16, file);
+        write(&mut file)?;
+        file.flush()
+    });
+    let result = written.and_then(|()| fs::rename(&temporary, path));
     result.map_err(|error| {
         let _ = fs::remove_file(&temporary);
         error_with_path(path, &error)

@@ -28,6 +28,7 @@ use crate::metrics::MetricValue;
 use crate::storage::bundle;
 use crate::storage::trace::{LoadedTrace, TraceError, TraceHeader, TraceReader, TraceWriter};
 
+pub(crate) use crate::storage::files::stream_atomically;
 pub use crate::storage::files::{REPORT, RESOLVED, RESULT, error_with_path, write_atomically};
 
 /// File name of the index in the root directory, which has one line per run.

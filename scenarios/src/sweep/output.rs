@@ -1,5 +1,6 @@
 //! Writes the output files of a completed sweep.
 
+use std::borrow::Cow;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -16,7 +17,7 @@ use super::row::{
 };
 use super::shard_file::MergedSweep;
 use super::unmet::VerdictCounts;
-use crate::storage::run_directory::{error_with_path, write_atomically};
+use crate::storage::run_directory::{error_with_path, stream_atomically, write_atomically};
 
 /// The results of a completed sweep.
 #[derive(Clone, Debug)]
@@ -40,20 +41,31 @@ pub fn write_results(directory: &Path, merged: &MergedSweep) -> io::Result<Sweep
     } = merged;
     let assertions = evaluate_assertions(description, rows);
     let columns = all_columns(rows);
-    let (mut lines, mut table) = (String::new(), csv::Writer::from_writer(Vec::new()));
-    table.write_record(&columns)?;
-    for row in rows {
-        let row = row.project(&columns);
-        lines.push_str(&row.to_json_line());
-        lines.push('\n');
-        for cell in row.values() {
-            table.write_field(cell.as_bytes())?;
-        }
-        table.write_record(None::<&[u8]>)?;
-    }
     fs::create_dir_all(directory).map_err(|error| error_with_path(directory, &error))?;
-    write_atomically(&directory.join("runs.jsonl"), lines.as_bytes())?;
-    write_csv(&directory.join("runs.csv"), table)?;
+    // Rows usually have the same columns, so compare the names once per group.
+    let groups = rows.chunk_by(RunRow::has_same_columns);
+    let projected = groups.flat_map(|group| {
+        let (is_complete, columns) = (group[0].names().eq(columns.iter().copied()), &columns);
+        group.iter().map(move |row| match is_complete {
+            true => Cow::Borrowed(row),
+            false => Cow::Owned(row.project(columns)),
+        })
+    });
+    stream_atomically(&directory.join("runs.jsonl"), &mut |file| {
+        let mut rows = projected.clone();
+        rows.try_for_each(|row| writeln!(file, "{}", row.to_json_line()))
+    })?;
+    stream_atomically(&directory.join("runs.csv"), &mut |file| {
+        let mut table = csv::Writer::from_writer(file);
+        table.write_record(&columns)?;
+        for row in projected.clone() {
+            for cell in row.values() {
+                table.write_field(cell.as_bytes())?;
+            }
+            table.write_record(None::<&[u8]>)?;
+        }
+        table.flush()
+    })?;
     write_csv(&directory.join("points.csv"), points_csv(rows, &columns)?)?;
     let expect = assertions.iter().map(|result| {
         json!({ "text": result.text, "verdict": result.verdict.as_str(), "detail": result.detail, "fits": result.fits })

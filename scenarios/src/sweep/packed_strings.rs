@@ -7,7 +7,7 @@ use std::fmt::{Display, Write};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct PackedStrings {
     buffer: String,
-    ends: Vec<usize>,
+    ends: Vec<u32>,
 }
 
 impl PackedStrings {
@@ -32,12 +32,19 @@ impl PackedStrings {
     /// Pushes the string that `write` appends to the buffer.
     pub(super) fn push_with(&mut self, write: impl FnOnce(&mut String)) {
         write(&mut self.buffer);
-        self.ends.push(self.buffer.len());
+        let end = u32::try_from(self.buffer.len()).expect("a row should be shorter than 4 GiB");
+        self.ends.push(end);
+    }
+
+    pub(super) fn shrink_to_fit(&mut self) {
+        self.buffer.shrink_to_fit();
+        self.ends.shrink_to_fit();
     }
 
     pub(super) fn pop(&mut self) {
         self.ends.pop();
-        self.buffer.truncate(self.ends.last().map_or(0, |end| *end));
+        self.buffer
+            .truncate(self.ends.last().map_or(0, |end| *end as usize));
     }
 
     #[inline]
@@ -45,7 +52,7 @@ impl PackedStrings {
         let start = index
             .checked_sub(1)
             .map_or(0, |previous| self.ends[previous]);
-        &self.buffer[start..self.ends[index]]
+        &self.buffer[start as usize..self.ends[index] as usize]
     }
 
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &str> {

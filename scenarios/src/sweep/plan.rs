@@ -395,13 +395,14 @@ impl Plan {
                     columns.push((metric, value));
                 }
                 self.theory.push(columns);
-                let identity = scenario.identity();
+                let mut identity = StableHasher::default();
+                identity.write_bytes(scenario.identity().as_bytes());
                 for replicate in 0..self.description.seeds {
                     let seed = match &base.sweep.seeds {
                         SweepSeeds::Explicit(seeds) => seeds[replicate as usize],
                         SweepSeeds::Derived(_) => derive_seed(base.seed, values, replicate),
                     };
-                    let id = run_id(&identity, seed);
+                    let id = run_id(identity, seed);
                     hash.write_word(id);
                     self.runs.push(PlannedRun {
                         id: format!("{id:016x}"),
@@ -520,9 +521,8 @@ fn find_overridden_axis<'a>(
 
 /// Computes a run ID by hashing the scenario identity (which includes the variant and all parameters), the seed and the
 /// model version.
-fn run_id(identity: &str, seed: u64) -> u64 {
-    let mut hasher = StableHasher::default();
-    hasher.write_bytes(identity.as_bytes());
+fn run_id(identity: StableHasher, seed: u64) -> u64 {
+    let mut hasher = identity;
     hasher.write_word(seed);
     hasher.write_word(u64::from(MODEL_VERSION));
     hasher.finish()

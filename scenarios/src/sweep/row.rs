@@ -113,7 +113,8 @@ impl RowBuilder {
         }
     }
 
-    fn build(self) -> RunRow {
+    fn build(mut self) -> RunRow {
+        self.values.shrink_to_fit();
         RunRow {
             names: Arc::new(self.names),
             values: self.values,
@@ -328,15 +329,12 @@ impl RunRow {
     }
 
     /// Projects the row onto `columns`, filling missing columns with null.
-    pub(super) fn project(&self, columns: &[&str]) -> Cow<'_, RunRow> {
-        if self.names().eq(columns.iter().copied()) {
-            return Cow::Borrowed(self);
-        }
+    pub(super) fn project(&self, columns: &[&str]) -> RunRow {
         let mut row = RowBuilder::new();
         for name in columns {
             row.push_json(name, self.json(name).unwrap_or("null"));
         }
-        Cow::Owned(row.build())
+        row.build()
     }
 
     /// Returns the names of the parameter columns and the names of all columns after them.

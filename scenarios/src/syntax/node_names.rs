@@ -71,6 +71,9 @@ impl NodeNames {
     /// Replaces phrases such as `node 3` and `nodes 2, 3` with display names, except in quoted payloads.
     #[must_use]
     pub fn substitute(&self, text: &str) -> String {
+        if self.sets().next().is_none() {
+            return text.to_owned();
+        }
         let mut out = String::new();
         let (mut rest, mut is_quoted, mut is_escaped) = (text, false, false);
         while let Some(next) = rest.chars().next() {

@@ -33,8 +33,9 @@
 //! #         }
 //! #     }
 //!     fn invariants() -> Vec<Invariant> {
-//!         vec![Invariant::step::<Self>("never_decreases", "A node's value never decreases.", |before, after| {
-//!             if after.0 < before.0 { Err(format!("value decreased from {} to {}", before.0, after.0)) } else { Ok(()) }
+//!         let description = "A node's value never decreases.";
+//!         vec![Invariant::step("never_decreases", description, |state: &Self| state.0, |&before, after| {
+//!             if after.0 < before { Err(format!("value decreased from {before} to {}", after.0)) } else { Ok(()) }
 //!         })]
 //!     }
 //! }
@@ -94,6 +95,7 @@ pub type InvariantResult = Result<(), String>;
 
 type GlobalPredicate = dyn Fn(&[NodeLayer<'_>]) -> InvariantResult;
 type BinaryPredicate = dyn Fn(&dyn Any, &dyn Any) -> InvariantResult;
+type Projection = dyn Fn(&dyn Any) -> Option<Box<dyn Any>>;
 
 /// The type-erased predicate of an invariant.
 #[derive(Clone)]
@@ -102,8 +104,8 @@ enum Predicate {
     Global(Rc<GlobalPredicate>),
     /// A predicate over every pair of nodes that are up.
     Pairwise(Rc<BinaryPredicate>),
-    /// A predicate over one node's state before and after an event.
-    Step(Rc<BinaryPredicate>),
+    /// A projection of one node's state before an event, and a predicate over that value and the state after the event.
+    Step(Rc<Projection>, Rc<BinaryPredicate>),
 }
 
 /// A type-erased reference to a layer and its stable storage.
@@ -167,14 +169,23 @@ impl Invariant {
         Invariant::new::<P>(name, description, Predicate::Pairwise(erase_type(rule)))
     }
 
-    /// Creates an invariant over state transitions. `rule` receives a node's state before and after each event. States
-    /// are not compared across a crash and restart.
-    pub fn step<P: Protocol>(
+    /// Creates an invariant over state transitions. `project` extracts a value from a node's state before each event,
+    /// and `rule` receives that value and the state after the event. States are not compared across a crash and restart.
+    ///
+    /// Extract only what the rule needs. Cloning a growing state before every event makes a run quadratic.
+    pub fn step<P: Protocol, V: 'static>(
         name: &'static str,
         description: &'static str,
-        rule: impl Fn(&P, &P) -> InvariantResult + 'static,
+        project: impl Fn(&P) -> V + 'static,
+        rule: impl Fn(&V, &P) -> InvariantResult + 'static,
     ) -> Invariant {
-        Invariant::new::<P>(name, description, Predicate::Step(erase_type(rule)))
+        let project =
+            move |state: &dyn Any| Some(Box::new(project(state.downcast_ref()?)) as Box<dyn Any>);
+        Invariant::new::<P>(
+            name,
+            description,
+            Predicate::Step(Rc::new(project), erase_type(rule)),
+        )
     }
 
     fn new<P: Protocol>(
@@ -191,18 +202,29 @@ impl Invariant {
 
     /// Returns whether this is a step invariant.
     pub(crate) const fn is_step(&self) -> bool {
-        matches!(self.predicate, Predicate::Step(_))
+        matches!(self.predicate, Predicate::Step(..))
+    }
+
+    /// Returns the values that a step invariant needs from the layers of a node before an event.
+    pub(crate) fn project(&self, layers: &[NodeLayer<'_>]) -> Vec<Box<dyn Any>> {
+        match &self.predicate {
+            Predicate::Step(project, _) => layers
+                .iter()
+                .filter_map(|it| project(it.layer.state))
+                .collect(),
+            _ => Vec::new(),
+        }
     }
 
     /// Checks the invariant after an event on `node`. Global and pairwise invariants are checked against `all_layers`.
-    /// A step invariant compares `before` and `after`, which are the layers of `node` before and after the event.
+    /// A step invariant compares `before`, which comes from [`Invariant::project`], with `after`, the layers of `node`.
     ///
     /// If a node runs the layer more than once, each instance is checked separately. Returns `None` if this is a step
     /// invariant and there is no previous state to compare.
     pub(crate) fn check(
         &self,
         all_layers: &[NodeLayer<'_>],
-        (node, before, after): (NodeId, &[NodeLayer<'_>], &[NodeLayer<'_>]),
+        (node, before, after): (NodeId, &[Box<dyn Any>], &[NodeLayer<'_>]),
     ) -> Option<InvariantResult> {
         match &self.predicate {
             Predicate::Global(rule) => {
@@ -250,11 +272,11 @@ impl Invariant {
                 }
                 Some(Ok(()))
             }
-            Predicate::Step(_) if before.is_empty() => None,
-            Predicate::Step(rule) => {
-                let (before, after) = (self.matching_layers(before), self.matching_layers(after));
+            Predicate::Step(..) if before.is_empty() => None,
+            Predicate::Step(_, rule) => {
+                let after = self.matching_layers(after);
                 let pairs = before.iter().zip(after.iter());
-                let mut outcome = pairs.map(|(a, b)| rule(a.layer.state, b.layer.state));
+                let mut outcome = pairs.map(|(a, b)| rule(&**a, b.layer.state));
                 let result = outcome.find(Result::is_err).unwrap_or(Ok(()));
                 Some(result.map_err(|message| format!("node {}: {message}", node.0)))
             }
@@ -277,9 +299,9 @@ impl Invariant {
     }
 }
 
-/// Erases the layer type from a predicate over two states.
-fn erase_type<P: Protocol>(
-    rule: impl Fn(&P, &P) -> InvariantResult + 'static,
+/// Erases the argument types of a predicate.
+fn erase_type<A: 'static, B: 'static>(
+    rule: impl Fn(&A, &B) -> InvariantResult + 'static,
 ) -> Rc<BinaryPredicate> {
     Rc::new(
         move |a: &dyn Any, b: &dyn Any| match (a.downcast_ref(), b.downcast_ref()) {

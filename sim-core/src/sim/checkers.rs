@@ -1,5 +1,7 @@
 //! The property and invariant checkers of a run, and the violations that they have found.
 
+use std::any::Any;
+
 use crate::kernel::id::NodeId;
 use crate::kernel::invariant::{Invariant, NodeLayer};
 use crate::kernel::port::Port;
@@ -17,11 +19,15 @@ pub(super) struct Checkers<P: Port> {
     entries: Vec<CheckerEntry<P>>,
     /// Index of the first entry that collects metrics instead of checking a property.
     first_metric_index: usize,
+    /// Whether verdicts include [`PropertyVerdict::recovery_time`].
+    pub(super) measures_recovery: bool,
 }
 
 struct CheckerEntry<P: Port> {
     check: Check<P>,
     within: SimDuration,
+    /// The values that a step invariant extracted before the current event.
+    before: Vec<Box<dyn Any>>,
     violation: Option<(Moment, Violation)>,
 }
 
@@ -61,6 +67,7 @@ impl<P: Port> Checkers<P> {
         Checkers {
             entries: Vec::new(),
             first_metric_index: usize::MAX,
+            measures_recovery: true,
         }
     }
 
@@ -103,6 +110,7 @@ impl<P: Port> Checkers<P> {
         self.entries.push(CheckerEntry {
             check,
             within,
+            before: Vec::new(),
             violation: None,
         });
     }
@@ -111,11 +119,13 @@ impl<P: Port> Checkers<P> {
         let fork = |entry: &CheckerEntry<P>| CheckerEntry {
             check: entry.check.clone(),
             within: entry.within,
+            before: Vec::new(),
             violation: entry.violation.clone(),
         };
         Checkers {
             entries: self.entries.iter().map(fork).collect(),
             first_metric_index: self.first_metric_index,
+            measures_recovery: self.measures_recovery,
         }
     }
 
@@ -147,13 +157,22 @@ impl<P: Port> Checkers<P> {
         })
     }
 
-    /// Checks the invariants after an event at `node`. `all_layers` holds the layers of all nodes. `before` and `after`
-    /// hold the layers of `node` before and after the event.
+    /// Saves the values that the step invariants need from the layers of a node that is about to handle an event.
+    pub(super) fn begin_step(&mut self, layers: &[NodeLayer<'_>]) {
+        for entry in &mut self.entries {
+            if let (Check::Invariant { invariant, .. }, None) = (&entry.check, &entry.violation) {
+                entry.before = invariant.project(layers);
+            }
+        }
+    }
+
+    /// Checks the invariants after an event at `node`. `all_layers` holds the layers of all nodes. `after` holds the
+    /// layers of `node` if it has just handled an event, and is empty otherwise.
     pub(super) fn check_invariants(
         &mut self,
         moment: Moment,
         node: NodeId,
-        [mut all_layers, mut before, mut after]: [Vec<NodeLayer<'_>>; 3],
+        [mut all_layers, mut after]: [Vec<NodeLayer<'_>>; 2],
     ) {
         // Usually all invariants apply to the same layer. Filtering the layers once here avoids a search for each
         // invariant.
@@ -163,10 +182,15 @@ impl<P: Port> Checkers<P> {
                 Check::Property { .. } => false,
             })
         };
-        for layers in [&mut all_layers, &mut before, &mut after] {
+        for layers in [&mut all_layers, &mut after] {
             layers.retain(is_checked);
         }
         for entry in &mut self.entries {
+            let before = if after.is_empty() {
+                &[][..]
+            } else {
+                &entry.before
+            };
             if let (
                 Check::Invariant {
                     invariant,
@@ -174,7 +198,7 @@ impl<P: Port> Checkers<P> {
                 },
                 None,
             ) = (&mut entry.check, &entry.violation)
-                && let Some(result) = invariant.check(&all_layers, (node, &before, &after))
+                && let Some(result) = invariant.check(&all_layers, (node, before, &after))
             {
                 *evaluations += 1;
                 if let Err(message) = result {
@@ -199,6 +223,7 @@ impl<P: Port> Checkers<P> {
     }
 
     pub(super) fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
+        let measures_recovery = self.measures_recovery;
         let verdict = |entry: &mut CheckerEntry<P>| match entry.violation.take() {
             Some((moment, violation)) => PropertyVerdict {
                 result: CheckResult::Violated(violation),
@@ -211,14 +236,15 @@ impl<P: Port> Checkers<P> {
                     ..end.clone()
                 };
                 match &mut entry.check {
-                    Check::Property { property, .. } => {
+                    Check::Property { property, .. } if measures_recovery => {
                         PropertyVerdict::from_property(&mut **property, &end)
                     }
-                    Check::Invariant { evaluations, .. } => PropertyVerdict {
-                        result: CheckResult::held(*evaluations, "state"),
-                        violated_at: None,
-                        recovery_time: None,
-                    },
+                    Check::Property { property, .. } => {
+                        PropertyVerdict::at_end(property.finish(&end))
+                    }
+                    Check::Invariant { evaluations, .. } => {
+                        PropertyVerdict::at_end(CheckResult::held(*evaluations, "state"))
+                    }
                 }
             }
         };

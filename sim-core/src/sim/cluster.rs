@@ -228,11 +228,14 @@ pub trait Cluster {
     /// Passes an observation to the checkers.
     fn observe(&mut self, moment: Moment, observation: ErasedObservation);
 
-    /// Saves a node's state before an event, for invariants over state transitions.
-    fn save_previous_state(&mut self, node: NodeId);
+    /// Saves the values that invariants over state transitions need from a node's state before an event.
+    fn begin_step(&mut self, node: NodeId);
 
     /// Checks the invariants against the states of all nodes after an event at `node`.
     fn check_invariants(&mut self, moment: Moment, node: NodeId, is_up: &dyn Fn(NodeId) -> bool);
+
+    /// Omits [`PropertyVerdict::recovery_time`] from all later verdicts.
+    fn skip_recovery_times(&mut self);
 
     /// Returns the final verdicts. Each checker receives `end` with [`RunEnd::within`] set to its own time bound.
     fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict>;

@@ -153,6 +153,12 @@ impl AnyEngine<'_> {
         self.activity = activity;
     }
 
+    /// Omits [`recovery_time`](super::PropertyVerdict::recovery_time) from the verdicts. Measuring it evaluates each
+    /// liveness property about twenty more times.
+    pub fn skip_recovery_times(&mut self) {
+        self.cluster.skip_recovery_times();
+    }
+
     /// Returns the time and number of the latest event. After a panic, this is the event whose handler panicked.
     #[must_use]
     pub fn position(&self) -> Moment {

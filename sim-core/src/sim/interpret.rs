@@ -39,7 +39,7 @@ impl AnyEngine<'_> {
         if !self.checks_invariants {
             return self.interpret(node, input, cause);
         }
-        self.cluster.save_previous_state(node);
+        self.cluster.begin_step(node);
         self.interpret(node, input, cause);
         self.check_invariants(node, cause.event);
     }

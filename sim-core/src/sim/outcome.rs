@@ -262,6 +262,15 @@ pub struct PropertyVerdict {
 }
 
 impl PropertyVerdict {
+    /// Returns a verdict that was reached at the end of the run, without a recovery time.
+    pub(super) const fn at_end(result: CheckResult) -> PropertyVerdict {
+        PropertyVerdict {
+            result,
+            violated_at: None,
+            recovery_time: None,
+        }
+    }
+
     /// Computes the final verdict of a property that was not violated during the run.
     pub fn from_property<P: Port>(property: &mut dyn Property<P>, end: &RunEnd) -> PropertyVerdict {
         let result = property.finish(end);

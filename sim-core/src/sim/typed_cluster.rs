@@ -36,8 +36,8 @@ pub(super) struct TypedCluster<'p, P: Node> {
     values: Values<P>,
     jobs: Vec<JobRequest<Req<P::Offers>>>,
     checkers: Checkers<P::Offers>,
-    /// State of a node before the current event, for invariants over state transitions.
-    previous_state: Option<(NodeId, P)>,
+    /// The node that is handling an event, if there are invariants over state transitions.
+    stepping_node: Option<NodeId>,
 }
 
 /// The state of one node. [`TypedCluster::prefetch`] relies on the program being first and the counters last.
@@ -53,14 +53,13 @@ struct Process<P: Protocol> {
 }
 
 impl<P: Protocol> Process<P> {
-    /// Appends the layers of `program`, which is the current or a previous state of this node.
+    /// Appends the layers of the program.
     fn collect_layers<'a>(
         &'a self,
-        program: &'a P,
         (node, is_up): (NodeId, bool),
         layers: &mut Vec<NodeLayer<'a>>,
     ) {
-        program.visit_layers(&self.disk, &mut |layer| {
+        self.program.visit_layers(&self.disk, &mut |layer| {
             layers.push(NodeLayer { node, is_up, layer });
         });
     }
@@ -91,7 +90,7 @@ impl<'p, P: Node> TypedCluster<'p, P> {
             values: Values::new(),
             jobs: Vec::new(),
             checkers: Checkers::new(),
-            previous_state: None,
+            stepping_node: None,
         };
         cluster.build_all(nodes, memory);
         cluster
@@ -129,7 +128,7 @@ impl<'p, P: Node> TypedCluster<'p, P> {
             values: self.values.clone(),
             jobs: self.jobs.clone(),
             checkers: self.checkers.fork(),
-            previous_state: None,
+            stepping_node: None,
         }
     }
 
@@ -459,10 +458,12 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         self.checkers.observe(moment, &observation);
     }
 
-    fn save_previous_state(&mut self, node: NodeId) {
+    fn begin_step(&mut self, node: NodeId) {
         if self.checkers.has_unviolated_invariant(Invariant::is_step) {
-            let program = self.processes[node.index()].program.clone();
-            self.previous_state = Some((node, program));
+            let mut layers = Vec::new();
+            self.processes[node.index()].collect_layers((node, true), &mut layers);
+            self.checkers.begin_step(&layers);
+            self.stepping_node = Some(node);
         }
     }
 
@@ -476,22 +477,23 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
             all.reserve(4 * self.processes.len());
             for (index, process) in self.processes.iter().enumerate() {
                 let node = node_id(index);
-                process.collect_layers(&process.program, (node, is_up(node)), &mut all);
+                process.collect_layers((node, is_up(node)), &mut all);
             }
         }
-        // The previous state exists only if the node has just handled an event. Ignore a state that was saved for
-        // another node.
-        let previous = self
-            .previous_state
-            .take_if(|(saved_node, _)| *saved_node == node);
-        let process = &self.processes[node.index()];
-        let (mut layers_before, mut layers_after) = (Vec::new(), Vec::new());
-        if let Some((_, previous)) = &previous {
-            process.collect_layers(previous, (node, true), &mut layers_before);
-            process.collect_layers(&process.program, (node, true), &mut layers_after);
+        // The invariants are also checked when another node crashes during this node's step.
+        let mut after = Vec::new();
+        if self
+            .stepping_node
+            .take_if(|stepping| *stepping == node)
+            .is_some()
+        {
+            self.processes[node.index()].collect_layers((node, true), &mut after);
         }
-        self.checkers
-            .check_invariants(moment, node, [all, layers_before, layers_after]);
+        self.checkers.check_invariants(moment, node, [all, after]);
+    }
+
+    fn skip_recovery_times(&mut self) {
+        self.checkers.measures_recovery = false;
     }
 
     fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {

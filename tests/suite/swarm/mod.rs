@@ -73,6 +73,12 @@ fn search_every_protocol(runs: u64) {
                     "{failures:?}\n{}",
                     scenario_for_seed(search, trial.seed).resolved_text()
                 );
+                // A search edits the previous run's scenario in memory, whereas a reproduction parses it.
+                if trial.seed % 13 == 7 {
+                    let scenario = scenario_for_seed(search, trial.seed);
+                    let parsed = run(&scenario, RunOptions::default()).fingerprint;
+                    assert_eq!(trial.fingerprint, parsed, "{}", scenario.resolved_text());
+                }
                 total += 1;
                 inconclusive += u64::from(trial.inconclusive.is_some());
                 ControlFlow::Continue(())

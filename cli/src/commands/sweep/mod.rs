@@ -383,8 +383,11 @@ impl<'a> Sweep<'a> {
         let (mut failed_runs, mut rows) = (0, Vec::new());
         let mut failure = None;
         let mut on_row = |row: RunRow| {
-            failed_runs += usize::from(row.get("verdict").as_deref() != Some("pass"));
-            progress.set_message(&format!("{failed_runs} not passed"));
+            let has_passed = row.json("verdict") == Some("\"pass\"");
+            failed_runs += usize::from(!has_passed);
+            if !has_passed || rows.is_empty() {
+                progress.set_message(&format!("{failed_runs} not passed"));
+            }
             progress.increment();
             if let Err(conflict) = shard_file.append(&row) {
                 failure = Some(conflict);

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
 
-use super::log::RaftLog;
+use super::log::{LogPosition, RaftLog};
 use super::state::{Raft, Role};
 
 /// Returns all Raft invariants.
@@ -20,9 +20,10 @@ pub(super) fn invariants<C: Payload, Q: AtLeast<FairLoss>>() -> Vec<Invariant> {
             "At most one leader is elected in each term.",
             election_safety,
         ),
-        Invariant::step::<Raft<C, Q>>(
+        Invariant::step::<Raft<C, Q>, _>(
             "leader_append_only",
             "A leader never overwrites or deletes entries in its log.",
+            LeaderLog::of,
             leader_append_only,
         ),
         Invariant::pairwise::<Raft<C, Q>>(
@@ -45,16 +46,16 @@ pub(super) fn invariants<C: Payload, Q: AtLeast<FairLoss>>() -> Vec<Invariant> {
             "Every committed entry is persisted on a majority of servers.",
             committed_by_majority,
         ),
-        Invariant::step::<Raft<C, Q>>(
+        Invariant::step::<Raft<C, Q>, _>(
             "commit_index_monotonic",
             "A server's commit index never decreases.",
-            |before, after| {
-                check_never_decreases("the commit index", before.commit_index, after.commit_index)
-            },
+            |server| server.commit_index,
+            |before, after| check_never_decreases("the commit index", *before, after.commit_index),
         ),
-        Invariant::step::<Raft<C, Q>>(
+        Invariant::step::<Raft<C, Q>, _>(
             "match_index_monotonic",
             "A leader's match index for a follower never decreases.",
+            |server| LeaderLog::of(server).map(|log| (log, match_indexes(server))),
             match_index_never_decreases,
         ),
     ]
@@ -70,14 +71,52 @@ fn election_safety<C: Payload, Q: AtLeast<FairLoss>>(
     }
 }
 
-fn leader_append_only<C: Payload, Q>(before: &Raft<C, Q>, after: &Raft<C, Q>) -> InvariantResult {
-    let (old, new) = (&before.persistent.log, &after.persistent.log);
-    if !before.is_leader() || !after.is_leader() || before.current_term() != after.current_term() {
-        return Ok(());
+/// A constant-size summary of a leader's log.
+struct LeaderLog {
+    term: u64,
+    last_included_index: u64,
+    last: LogPosition,
+    checksum: Option<u64>,
+}
+
+impl LeaderLog {
+    /// Summarizes the log of a server, if it is a leader.
+    fn of<C: Payload, Q>(server: &Raft<C, Q>) -> Option<LeaderLog> {
+        let log = &server.persistent.log;
+        let (last_included_index, last) = (log.last_included().index, log.last());
+        server.is_leader().then(|| LeaderLog {
+            term: server.current_term(),
+            last_included_index,
+            last,
+            checksum: log.checksum(last_included_index, last.index),
+        })
     }
-    match first_difference(old, new, old.last().index) {
-        Some(index) => Err(format!("the leader overwrote or deleted entry {index}")),
-        None => Ok(()),
+
+    /// Returns whether `server` is still the leader of the same term.
+    fn continues_as<C, Q>(&self, server: &Raft<C, Q>) -> bool {
+        server.is_leader() && server.current_term() == self.term
+    }
+}
+
+fn leader_append_only<C: Payload, Q>(
+    before: &Option<LeaderLog>,
+    after: &Raft<C, Q>,
+) -> InvariantResult {
+    let Some(old) = before.as_ref().filter(|old| old.continues_as(after)) else {
+        return Ok(());
+    };
+    let (new, index) = (&after.persistent.log, old.last.index);
+    // Compaction removes entries that the checksum covered. In that case, compare only the last entry's term.
+    let is_kept = match new.last_included().index {
+        first if first > index => true,
+        first if first > old.last_included_index => new.position(index) == Some(old.last),
+        first => new.checksum(first, index) == old.checksum,
+    };
+    match is_kept {
+        true => Ok(()),
+        false => Err(format!(
+            "the leader overwrote or deleted one of the entries up to index {index}"
+        )),
     }
 }
 
@@ -194,25 +233,35 @@ fn last_committed_index<C, Q>(member: &Raft<C, Q>) -> u64 {
     member.commit_index.min(member.persistent.log.last().index)
 }
 
-fn match_index_never_decreases<C, Q>(before: &Raft<C, Q>, after: &Raft<C, Q>) -> InvariantResult {
-    let (Role::Leader(old), Role::Leader(new)) = (&before.role, &after.role) else {
+/// Returns a leader's match index for each peer.
+fn match_indexes<C, Q>(server: &Raft<C, Q>) -> Vec<(NodeId, u64)> {
+    let Role::Leader(leader) = &server.role else {
+        return Vec::new();
+    };
+    leader
+        .peers
+        .iter()
+        .map(|(node, peer)| (*node, peer.match_index))
+        .collect()
+}
+
+fn match_index_never_decreases<C, Q>(
+    before: &Option<(LeaderLog, Vec<(NodeId, u64)>)>,
+    after: &Raft<C, Q>,
+) -> InvariantResult {
+    let before = before.as_ref().filter(|(old, _)| old.continues_as(after));
+    let (Some((old, match_indexes)), Role::Leader(new)) = (before, &after.role) else {
         return Ok(());
     };
-    if before.persistent.current_term != after.persistent.current_term {
-        return Ok(());
-    }
-    for (node, peer) in &old.peers {
+    for (node, match_index) in match_indexes {
         // Skip a server that was removed and added again in this step, because it starts over with `match_index` 0.
-        let (log, first) = (
-            &after.persistent.log,
-            before.persistent.log.last().index + 1,
-        );
+        let (log, first) = (&after.persistent.log, old.last.index + 1);
         let was_always_member =
             (first..=log.last().index).all(|index| log.members_at(index).contains(node));
         if let Some(new_progress) = new.peers.get(node).filter(|_| was_always_member) {
             check_never_decreases(
                 format_args!("the match index of {node}"),
-                peer.match_index,
+                *match_index,
                 new_progress.match_index,
             )?;
         }
