@@ -13,7 +13,7 @@
 //!
 //! * Invariants over node states. Check indications with a property, or use `assert!`.
 //! * The `memory` metric. The state does not count toward the memory limit either.
-//! * `Sim::fork`, and step invariants of other layers on the same node. Both panic.
+//! * Exhaustive exploration, and step invariants of other layers on the same node.
 //! * The state in the trace viewer, unless [`StateMachine::describe_state`] describes it.
 
 mod context;

@@ -16,6 +16,7 @@ use crate::commands::check_history::CheckHistoryArgs;
 use crate::commands::compare::CompareArgs;
 use crate::commands::diff::DiffArgs;
 use crate::commands::explain::ExplainArgs;
+use crate::commands::explore::ExploreArgs;
 use crate::commands::export::ExportArgs;
 use crate::commands::list::ListArgs;
 use crate::commands::merge::MergeArgs;
@@ -191,6 +192,9 @@ enum Command {
     /// Search for failures over many seeds and random faults, and shrink each failure
     #[command(arg_required_else_help = true)]
     Check(CheckArgs),
+    /// Check every order of messages, timers and faults in a small scenario, within bounds
+    #[command(arg_required_else_help = true)]
+    Explore(ExploreArgs),
     /// Shrink a failing run to a minimal scenario that reproduces it
     Shrink(ShrinkArgs),
     /// Run a scenario over a parameter grid, and tabulate how its metrics grow
@@ -271,6 +275,10 @@ fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
         Command::Export(args) => (&args.runs, vec![&args.run]),
         Command::Diff(args) => (&args.runs_dir, vec![&args.first, &args.second]),
         Command::View(args) => (&args.runs, args.run.iter().map(String::as_str).collect()),
+        Command::Explore(args) => (
+            &args.runs_dir,
+            args.from.iter().map(|(run, _)| run.as_str()).collect(),
+        ),
         Command::Explain(args) => {
             let run = args
                 .query
@@ -290,6 +298,7 @@ fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<E
     match command {
         Command::Run(args) => commands::run::run(out, registry, args),
         Command::Check(args) => commands::check::check(out, registry, args),
+        Command::Explore(args) => commands::explore::explore(out, registry, args),
         Command::Shrink(args) => commands::shrink::shrink(out, registry, args),
         Command::Sweep(args) => commands::sweep::sweep(out, registry, args),
         Command::Merge(args) => commands::merge::merge(out, args),

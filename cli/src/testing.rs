@@ -14,6 +14,7 @@ use scenarios::run::{is_simulating, record_panic_location};
 pub use scenarios::testing::*;
 
 use crate::commands::check::{CheckArgs, check};
+use crate::commands::explore::{ExploreArgs, explore};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
@@ -43,6 +44,7 @@ pub struct Check {
     budget: Option<Duration>,
     options: Vec<OsString>,
     implies_chaos: bool,
+    is_exhaustive: bool,
 }
 
 #[derive(Parser)]
@@ -50,6 +52,13 @@ pub struct Check {
 struct Arguments {
     #[command(flatten)]
     check: CheckArgs,
+}
+
+#[derive(Parser)]
+#[command(no_binary_name = true, args_override_self = true, name = "explore")]
+struct ExploreArguments {
+    #[command(flatten)]
+    explore: ExploreArgs,
 }
 
 impl Check {
@@ -64,6 +73,7 @@ impl Check {
             budget: None,
             options: Vec::new(),
             implies_chaos: true,
+            is_exhaustive: false,
         }
     }
 
@@ -76,6 +86,13 @@ impl Check {
     /// Varies only the seed, and injects only the faults that the scenario or an option requests.
     pub const fn without_random_faults(mut self) -> Check {
         self.implies_chaos = false;
+        self
+    }
+
+    /// Explores every execution within bounds, like `stormglass explore`, instead of sampling runs. The options are then
+    /// those of that command, such as `["--crashes", "1"]`. A search that exceeds its budget does not pass.
+    pub const fn exhaustive(mut self) -> Check {
+        self.is_exhaustive = true;
         self
     }
 
@@ -115,18 +132,36 @@ impl Check {
         // A console is `Copy`, so it cannot own its buffer. Only the empty buffer is leaked.
         let buffer: &Mutex<String> = Box::leak(Box::default());
         let out = Console::capturing(buffer);
-        let result = self
-            .parse(expects_failure)
-            .and_then(|args| check(out, &self.registry, &args));
+        let result = match self.is_exhaustive {
+            true => self
+                .parse_explore(expects_failure)
+                .and_then(|args| explore(out, &self.registry, &args)),
+            false => self
+                .parse(expects_failure)
+                .and_then(|args| check(out, &self.registry, &args)),
+        };
         let exit = result.unwrap_or_else(|error| out.report(error));
         let mut report = buffer.lock().unwrap_or_else(PoisonError::into_inner);
         (exit, std::mem::take(&mut report))
     }
 
-    fn parse(&self, expects_failure: bool) -> Result<CheckArgs, Error> {
+    fn parse_options<T: Parser>(&self) -> Result<T, Error> {
         let arguments = [&self.scenario].into_iter().chain(&self.options);
-        let Arguments { check } = Arguments::try_parse_from(arguments)
-            .map_err(|error| Error::unlabeled(Exit::Usage, error.to_string()))?;
+        T::try_parse_from(arguments)
+            .map_err(|error| Error::unlabeled(Exit::Usage, error.to_string()))
+    }
+
+    fn parse_explore(&self, expects_failure: bool) -> Result<ExploreArgs, Error> {
+        let ExploreArguments { explore } = self.parse_options()?;
+        Ok(ExploreArgs {
+            time_limit: self.budget.map(Into::into).or(explore.time_limit),
+            expects_failure,
+            ..explore
+        })
+    }
+
+    fn parse(&self, expects_failure: bool) -> Result<CheckArgs, Error> {
+        let Arguments { check } = self.parse_options()?;
         let sets_seeds = |option: &OsString| option.to_string_lossy().starts_with("--seeds");
         if self.budget.is_some() && self.options.iter().any(sets_seeds) {
             return Err(Error::usage(

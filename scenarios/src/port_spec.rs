@@ -42,6 +42,10 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// to a single node.
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &[];
 
+    /// The properties whose verdict depends on the time between events, and not only on their order. `stormglass
+    /// explore` rejects them. The deadline of a liveness property does not count.
+    const TIMED_PROPERTIES: &'static [&'static str] = &[];
+
     /// Returns whether the port guarantees a property. Other properties can be asserted but may not hold.
     fn guarantees(_property: &str) -> bool {
         true

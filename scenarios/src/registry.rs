@@ -269,6 +269,10 @@ impl<R: RunnableSpec> ConfiguredProtocol for ConfiguredSpec<R> {
         R::Port::CROSS_NODE_PROPERTIES
     }
 
+    fn timed_properties(&self) -> &'static [&'static str] {
+        R::Port::TIMED_PROPERTIES
+    }
+
     fn metrics(&self) -> Vec<Metric> {
         protocol_metrics::<R>()
     }

@@ -13,6 +13,7 @@ mod detectors;
 mod dissemination;
 mod draws;
 mod examples;
+mod exhaustive;
 mod explanations;
 mod faults;
 mod golden;

@@ -7,6 +7,7 @@ pub(crate) mod check_history;
 pub(crate) mod compare;
 pub(crate) mod diff;
 pub(crate) mod explain;
+pub(crate) mod explore;
 pub(crate) mod export;
 pub(crate) mod list;
 pub(crate) mod merge;

@@ -5,8 +5,13 @@ use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
+use super::console::{ColorChoice, Console};
+
 /// Interval between progress lines when standard error is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Interval between updates of a status on a terminal.
+const STATUS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A progress indicator.
 pub struct Progress {
@@ -29,6 +34,35 @@ impl Progress {
     /// Creates an indicator for an unknown number of steps.
     pub fn unbounded(quiet: bool) -> Progress {
         Progress::with_total(None, quiet)
+    }
+
+    /// Creates an indicator that shows only the text from [`Progress::update_status`].
+    pub fn status(quiet: bool) -> Progress {
+        let progress = Progress::unbounded(quiet);
+        if let Ok(style) = ProgressStyle::with_template("[{elapsed_precise}] {msg}") {
+            progress.bar.set_style(style);
+        }
+        progress
+    }
+
+    /// Shows the current status, unless the previous one is recent.
+    pub fn update_status(&mut self, status: &dyn Fn() -> String) {
+        let interval = if self.prints_lines {
+            LINE_INTERVAL
+        } else {
+            STATUS_INTERVAL
+        };
+        if self.last_printed.elapsed() >= interval {
+            self.last_printed = Instant::now();
+            match self.prints_lines {
+                true => print_line(format!(
+                    "{}, {} s",
+                    status(),
+                    self.start_time.elapsed().as_secs()
+                )),
+                false => self.bar.set_message(status()),
+            }
+        }
     }
 
     fn with_total(total: Option<u64>, quiet: bool) -> Progress {
@@ -82,8 +116,7 @@ impl Progress {
                 }
                 None => format!("{message}{completed} runs, {seconds} s"),
             };
-            crate::output::console::Console::new(crate::output::console::ColorChoice::Never, false)
-                .eprintln(line);
+            print_line(line);
         }
     }
 
@@ -96,4 +129,8 @@ impl Progress {
     pub fn suspend(&self, print: impl FnOnce()) {
         self.bar.suspend(print);
     }
+}
+
+fn print_line(line: String) {
+    Console::new(ColorChoice::Never, false).eprintln(line);
 }

@@ -6,6 +6,7 @@ mod common;
 mod continuous_integration;
 mod contract;
 mod engines;
+mod explore;
 mod export;
 mod files;
 mod own_crate;

@@ -148,7 +148,7 @@ impl Rounds {
         if self.model != RoundModel::Immediate {
             return true;
         }
-        let slot = u128::from(fx.pick("moment", CONTACT_SLOTS));
+        let slot = u128::from(fx.jitter("moment", CONTACT_SLOTS));
         let half_period_ns = u128::from(self.period.as_nanos() / 2);
         let delay = u64::try_from(half_period_ns * slot / u128::from(CONTACT_SLOTS)).unwrap_or(0);
         fx.arm(RoundTimer::Contact, SimDuration::from_nanos(delay));

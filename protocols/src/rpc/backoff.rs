@@ -87,7 +87,7 @@ impl Backoff {
             }
         };
         let range = u128::from(upper.as_nanos() - lower.as_nanos());
-        let step = u128::from(fx.pick("jitter", JITTER_STEPS));
+        let step = u128::from(fx.jitter("jitter", JITTER_STEPS));
         let offset = u64::try_from(range * step / u128::from(JITTER_STEPS)).unwrap_or(u64::MAX);
         lower
             .saturating_add(SimDuration::from_nanos(offset))

@@ -4,7 +4,7 @@ use super::declare_churn::check_activation_limit;
 use super::declare_faults::parse_faults;
 use super::declare_links::parse_links;
 use super::declare_names::{define_groups, parse_names};
-use super::declare_network::{parse_network, parse_timing};
+use super::declare_network::{parse_interleaving, parse_network, parse_timing};
 use super::declare_services::{SERVICES, implied_node_count, parse_services, reject_protocol};
 use super::declare_sweep::parse_sweep;
 use super::declare_topology::{build_overlay, graph_node_count, parse_routing, parse_topology};
@@ -103,6 +103,8 @@ pub(super) fn parse_scenario(
     };
     let workload = parse_workload(f, protocol.as_mut(), has_services);
     let faults = parse_faults(f, protocol.as_deref());
+    spans.interleaving = f.span_if_present("interleaving");
+    let interleaving = parse_interleaving(f);
     let vocabulary = registry_entry
         .zip(protocol.as_ref())
         .map(|(entry, protocol)| AssertionVocabulary::new(entry.info().name, &**protocol));
@@ -144,6 +146,7 @@ pub(super) fn parse_scenario(
         links,
         workload,
         faults,
+        interleaving,
         expect,
         expect_violation: violations
             .into_iter()
@@ -156,7 +159,10 @@ pub(super) fn parse_scenario(
         spans,
         tree: RonValue::List(Vec::new()),
     };
-    warn_if_after_stop(f, &parsed, stop_span);
+    // An interleaving issues requests regardless of their times.
+    if parsed.interleaving.is_none() {
+        warn_if_after_stop(f, &parsed, stop_span);
+    }
     check_memory_limit(f, &parsed, stop_span);
     check_activation_limit(f, &parsed);
     Some(parsed)

@@ -13,10 +13,13 @@ use crate::syntax::file_form::file;
 use crate::syntax::forms::{Constructor, Form, Leaf, either, list, structure};
 use crate::syntax::message_text::{closest_match, sanitize_input};
 use crate::syntax::rate_form::rate;
-use crate::syntax::scalars::{flag, positive_time, probability, size, time, to_quoted_ron};
+use crate::syntax::scalars::{
+    flag, integer, positive_time, probability, size, time, to_quoted_ron,
+};
+use sim_core::kernel::id::NodeId;
 use sim_core::kernel::random::{Delay, Probability};
 use sim_core::kernel::time::SimDuration;
-use sim_core::sim::Loss;
+use sim_core::sim::{Interleaving, InterleavingStep, Loss, StepAction};
 use std::fmt::Display;
 use std::str::FromStr;
 
@@ -378,4 +381,48 @@ options! {
 pub(super) fn parse_timing(f: &mut Fields<'_>) -> Timing {
     let doc = "Timing model, which defines the assumptions about message delays";
     f.field("timing", TIMINGS.form().or("Asynchronous"), doc)
+}
+
+/// Parses the `interleaving` field. The planner sets its fault number.
+pub(super) fn parse_interleaving(f: &mut Fields<'_>) -> Option<Interleaving> {
+    let form = structure(|f| {
+        let doc = "Event after which the steps start. With 0, they start before the nodes boot.";
+        let after = f.field("after", integer(0..=u64::MAX).or(0), doc);
+        let step = script_entry(
+            "step",
+            InterleavingStep::new(StepAction::Boot, NodeId(0)),
+            "is not a valid step",
+            "for example, \"deliver 0->2: Ping\", \"fire 0: election timeout\" or \"crash 1\"",
+        );
+        let doc =
+            "Steps in order, such as \"deliver 0->2: Ping\". A step that is impossible is skipped.";
+        let steps = f.field("steps", list(step).required(), doc);
+        let (nodes, ids) = (
+            f.cluster_size(),
+            steps
+                .iter()
+                .flat_map(|it| it.sender().into_iter().chain([it.node])),
+        );
+        if let Some(node) = ids
+            .max()
+            .filter(|node| node.0 >= nodes && !f.is_describing())
+        {
+            let diagnostic = Diagnostic::error(
+                Code::S120,
+                f.span_of("steps"),
+                format!("node {} does not exist", node.0),
+            );
+            f.report_with_cluster_size(
+                diagnostic.label(format!("nodes are numbered 0 to {}", nodes - 1)),
+            );
+        }
+        Interleaving {
+            after,
+            steps,
+            fault: 0,
+        }
+    });
+    let doc = "Exact order of requests, deliveries, timer firings and faults, as written by `stormglass explore`. When it \
+        starts, all other faults end.";
+    f.optional("interleaving", form, doc)
 }

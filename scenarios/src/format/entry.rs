@@ -154,6 +154,10 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     fn cross_node_properties(&self) -> &'static [&'static str] {
         &[]
     }
+    /// Returns the names of the properties whose verdict depends on the time between events.
+    fn timed_properties(&self) -> &'static [&'static str] {
+        &[]
+    }
     /// Returns the metrics that are measured at the protocol's port, in addition to the generic metrics of every run.
     fn metrics(&self) -> Vec<Metric>;
     /// Returns the message kinds of the protocol followed by those of its links, or `None` if they are unknown.

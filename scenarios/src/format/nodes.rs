@@ -92,7 +92,7 @@ impl NodeSet {
     }
 
     /// Returns the length of [`NodeSet::resolve`]'s result without building it.
-    pub(super) fn size(&self, nodes: u32) -> u64 {
+    pub(crate) fn size(&self, nodes: u32) -> u64 {
         let sampled = |count: u32, except: &[u32]| {
             let excluded = except.partition_point(|node| *node < nodes) as u64;
             u64::from(count).min(u64::from(nodes).saturating_sub(excluded))

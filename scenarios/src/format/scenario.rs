@@ -22,7 +22,7 @@ use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::property::Metric;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimDuration;
-use sim_core::sim::Ramp;
+use sim_core::sim::{Interleaving, Ramp};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
@@ -69,6 +69,8 @@ pub struct Scenario {
     pub workload: Vec<WorkloadEntry>,
     /// The faults to inject.
     pub faults: Vec<FaultSpec>,
+    /// The steps that determine a part of the run, if any.
+    pub interleaving: Option<Interleaving>,
     /// The assertions to check.
     pub expect: Vec<Assertion>,
     /// The names of the properties that this scenario is expected to violate.
@@ -98,6 +100,8 @@ pub struct FieldSpans {
     pub duplicate: Option<SourceSpan>,
     /// The location of `network.corrupt`.
     pub corrupt: Option<SourceSpan>,
+    /// The location of `interleaving`.
+    pub interleaving: Option<SourceSpan>,
 }
 
 /// A file that is bundled with a scenario: its path relative to the scenario's directory, and its content.

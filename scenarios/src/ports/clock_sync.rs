@@ -8,6 +8,7 @@ use crate::format::{Fields, Variation};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
 impl PortSpec for ClockSync {
+    const TIMED_PROPERTIES: &'static [&'static str] = &["bounded_error"];
     const OPERATIONS: &'static [&'static str] = &["Synchronize"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Synchronize"])];
 

@@ -10,6 +10,7 @@ use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 impl PortSpec for Exclusion {
     const OPERATIONS: &'static [&'static str] = &["Enter", "Exit"];
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Enter", "Exit"])];
+    const TIMED_PROPERTIES: &'static [&'static str] = &["request_order"];
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["mutual_exclusion", "request_order"];
 
     fn read(operation: &mut Fields<'_>) -> Option<ExclusionRequest> {

@@ -150,6 +150,7 @@ impl PortSpec for Rpc<Services> {
         r#"Call(Guarded(value: "extra {n}", term: "300ms"))"#,
         "Call(ReadRegister)",
     ])];
+    const TIMED_PROPERTIES: &'static [&'static str] = &["deadline_respected"];
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &[
         "at_most_once_effect",
         "honest_outcome",

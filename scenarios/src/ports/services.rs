@@ -12,6 +12,7 @@ use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
 impl PortSpec for ServiceGraph {
     const OPERATIONS: &'static [&'static str] = &["Call"];
+    const TIMED_PROPERTIES: &'static [&'static str] = &["deadline_respected"];
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["at_most_once_effect"];
     const LABELED_METRICS: &'static [Metric] = METRICS;
 

@@ -58,7 +58,7 @@ pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode, keys: Key
 }
 
 /// Returns whether a message from a correct node can reach the protocol more than once.
-pub(super) fn may_duplicate(scenario: &Scenario) -> bool {
+pub(crate) fn may_duplicate(scenario: &Scenario) -> bool {
     let network = &scenario.network;
     let overrides = network
         .overrides
@@ -132,7 +132,7 @@ pub(super) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
 }
 
 /// Returns the assertions that need a property checker during the run, as (index, property name, deadline).
-pub(super) fn property_assertions(
+pub(crate) fn property_assertions(
     scenario: &Scenario,
 ) -> impl Iterator<Item = (usize, &str, SimDuration)> {
     let properties = scenario.protocol.properties();

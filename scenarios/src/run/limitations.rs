@@ -18,6 +18,9 @@ pub(super) fn real_time_limitations(scenario: &Scenario, separate_processes: boo
             "links: Assumed({guarantee}): messages that the real network loses are not retransmitted"
         ));
     }
+    if scenario.interleaving.is_some() {
+        messages.push("interleaving: the steps are followed only in simulation".to_owned());
+    }
     // Real-time runs take no metric snapshots.
     let needs_snapshots = |assertion: &&Assertion| match &assertion.kind {
         AssertionKind::Metric { window, .. } => window.bounds() != [None, None],

@@ -38,11 +38,13 @@ pub use crate::engine_builder::{EncodedObservation, Keys, RecordedObservation, S
 pub use assertions::{AssertionResult, AssertionStatus, ExplanationStep};
 pub use cluster::keys_from_seed;
 use cluster::{RecordingOptions, build_cluster, enable_recording};
+pub(crate) use cluster::{may_duplicate, property_assertions};
 pub use distributed::{PartRun, merge_parts};
 use plan::LatencyMode;
 pub use plan::PartitionLayout;
 pub use playback::{Playback, StateChange, StatusChange, playback};
 pub use replications::Replications;
+pub(crate) use simulate::explore_engine;
 pub use simulate::{ProtocolPanic, is_simulating, record_panic_location};
 use simulate::{SimulationResult, build_engine, isolated, rerun, simulate};
 use time_series::MetricSampler;

@@ -2,13 +2,18 @@
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
+use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, Location, PanicHookInfo, catch_unwind, resume_unwind};
 use std::sync::Mutex;
 use std::thread;
 
 use sim_core::kernel::interposer::SystemInputs;
 use sim_core::kernel::property::{CheckResult, Moment};
-use sim_core::sim::{AnyEngine, CurrentActivity, Setup, SimOutcome};
+use sim_core::kernel::time::SimDuration;
+use sim_core::sim::{
+    AnyEngine, Bounds, CurrentActivity, Exploration, ExplorationProgress, ExploreError, Setup,
+    SimOutcome,
+};
 
 use super::ExplanationStep;
 use super::cluster::{
@@ -156,6 +161,40 @@ pub(super) fn rerun(
         let sampler = MetricSampler::default();
         simulate(&mut engine, scenario, recording, None, sampler).outcome
     })
+}
+
+/// Simulates a scenario up to the event `from`, and explores it from there. The results are in the order of
+/// [`super::cluster::property_assertions`]. Returns `Err` with the number of the last event if the run ends earlier.
+pub(crate) fn explore_engine(
+    scenario: &Scenario,
+    from: u64,
+    bounds: Bounds,
+    progress: &mut dyn FnMut(ExplorationProgress) -> ControlFlow<()>,
+) -> Result<Result<Exploration, ExploreError>, u64> {
+    if scenario.protocol.is_opaque() {
+        return Ok(Err(ExploreError::OpaqueState));
+    }
+    let mut experiment = build_cluster(
+        scenario,
+        LatencyMode::Configured,
+        keys_from_seed(scenario.seed),
+    );
+    let monitors = &mut experiment.monitor_config;
+    monitors.metrics.clear();
+    for property in monitors
+        .properties
+        .iter_mut()
+        .filter(|it| it.within > SimDuration::ZERO)
+    {
+        property.within = SimDuration::MAX;
+    }
+    let mut engine = scenario.protocol.build_engine(experiment);
+    IS_SIMULATING.set(true);
+    let has_panicked = from > 0 && catch_unwind(AssertUnwindSafe(|| engine.run_to(from))).is_err();
+    let last_event = engine.position().event;
+    let result = (!has_panicked && last_event >= from).then(|| engine.explore(bounds, progress));
+    IS_SIMULATING.set(false);
+    result.ok_or(last_event)
 }
 
 /// Runs the scenario on the engine, publishing progress to `activity` and taking metric snapshots with the sampler.

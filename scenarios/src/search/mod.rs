@@ -11,6 +11,7 @@
 mod baseline;
 mod chaos;
 mod constraints;
+mod exhaustive;
 mod explicit_schedule;
 mod failure;
 mod generate;
@@ -32,6 +33,7 @@ use crate::syntax::resolved::RonValue;
 
 pub use crate::format::FaultFamily;
 pub use chaos::Chaos;
+pub use exhaustive::{ExploredScenario, ExploredStatus, default_bounds, explore};
 pub use failure::Failure;
 pub use runner::{Search, Trial};
 pub use seeds::SearchSeeds;

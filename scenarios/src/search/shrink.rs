@@ -55,7 +55,7 @@ pub struct MinimizedScenario {
     pub is_minimal: bool,
     /// The failure that the scenario reproduces.
     pub failure: Failure,
-    tree: RonValue,
+    pub(super) tree: RonValue,
 }
 
 impl MinimizedScenario {

@@ -124,7 +124,7 @@ impl Env {
                 *choice_count += 1;
                 draws.below(lane, u64::from(n)) as u32
             }
-            ChoiceSource::Scripted { .. } => self.choices.next_scripted(),
+            _ => self.choices.next_listed(label, n, false),
         };
         assert!(
             value < n,
@@ -132,6 +132,20 @@ impl Env {
         );
         self.choice_hash.write_word(u64::from(value));
         value
+    }
+
+    /// Like [`Env::pick`], but for a value that only scales the duration of a timer.
+    ///
+    /// # Panics
+    /// Panics under the same conditions as [`Env::pick`].
+    #[inline(always)]
+    pub fn jitter(&mut self, label: &'static str, n: u32) -> u32 {
+        match self.choices {
+            ChoiceSource::Enumerated { .. } if n > 1 => {
+                (n - 1) * self.choices.next_listed(label, 2, true)
+            }
+            _ => self.pick(label, n),
+        }
     }
 
     /// Returns a uniformly random integer in `0..n` for the adversary, without affecting the honest code's choices.
@@ -166,7 +180,12 @@ impl Env {
                 sampler.sample(draws, lane(label))
             }
             ChoiceSource::Scripted { .. } => {
-                SimDuration::from_micros(u64::from(self.choices.next_scripted()))
+                SimDuration::from_micros(u64::from(self.choices.next_listed(label, u32::MAX, true)))
+            }
+            ChoiceSource::Enumerated { .. } => {
+                let (min, max) = (sampler.min(), sampler.max());
+                let is_long = min < max && self.choices.next_listed(label, 2, true) == 1;
+                if is_long { max } else { min }
             }
         };
         self.choice_hash.write_word(duration.as_nanos());
@@ -190,7 +209,8 @@ impl Env {
                 *choice_count += 1;
                 draws.chance(lane(label), p)
             }
-            ChoiceSource::Scripted { .. } => self.choices.next_scripted() != 0,
+            ChoiceSource::Enumerated { .. } if p.is_never() || p.is_always() => p.is_always(),
+            _ => self.choices.next_listed(label, 2, false) != 0,
         };
         self.choice_hash.write_word(u64::from(value));
         value
@@ -214,6 +234,25 @@ pub enum ChoiceSource {
         /// The index of the next value.
         next: usize,
     },
+    /// One combination of choices in an exhaustive exploration. A sampled duration has two options: 0 for its minimum
+    /// and 1 for its maximum.
+    Enumerated {
+        /// The values, in order. Missing values are 0.
+        values: Vec<u32>,
+        /// The choices that have been made.
+        points: Vec<ChoicePoint>,
+    },
+}
+
+/// A random choice that a handler made in an exhaustive exploration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ChoicePoint {
+    /// The purpose of the choice.
+    pub label: &'static str,
+    /// The number of possible values.
+    pub options: u32,
+    /// Whether the choice selects a duration.
+    pub is_duration: bool,
 }
 
 impl ChoiceSource {
@@ -226,15 +265,35 @@ impl ChoiceSource {
         }
     }
 
-    fn next_scripted(&mut self) -> u32 {
-        let ChoiceSource::Scripted { values, next } = self else {
-            return 0;
-        };
-        let value = values
-            .get(*next)
-            .expect("the protocol made more random choices than were scripted");
-        *next += 1;
-        *value
+    /// Creates a source that returns the given values followed by zeros, and records each choice.
+    #[must_use]
+    pub fn enumerated(values: &[u32]) -> ChoiceSource {
+        ChoiceSource::Enumerated {
+            values: values.to_vec(),
+            points: Vec::new(),
+        }
+    }
+
+    #[cold]
+    fn next_listed(&mut self, label: &'static str, options: u32, is_duration: bool) -> u32 {
+        match self {
+            ChoiceSource::Keyed { .. } => unreachable!("keyed choices should be drawn"),
+            ChoiceSource::Scripted { values, next } => {
+                *next += 1;
+                let value = values.get(*next - 1);
+                *value.expect("the protocol made more random choices than were scripted")
+            }
+            ChoiceSource::Enumerated { values, points } => {
+                points.push(ChoicePoint {
+                    label,
+                    options,
+                    is_duration,
+                });
+                values
+                    .get(points.len() - 1)
+                    .map_or(0, |value| (*value).min(options - 1))
+            }
+        }
     }
 }
 

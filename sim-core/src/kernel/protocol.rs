@@ -301,6 +301,15 @@ pub trait Effects<P: Protocol>: Emit<P> {
         self.env().pick(label, n)
     }
 
+    /// Like [`Effects::pick`], but for a value that only scales the duration of a timer, such as a randomized timeout.
+    /// An exhaustive exploration fires timers in any order, so it tries only the smallest and the largest value.
+    ///
+    /// # Panics
+    /// Panics if `n` is 0.
+    fn jitter(&mut self, label: &'static str, n: u32) -> u32 {
+        self.env().jitter(label, n)
+    }
+
     /// Samples a duration, such as a service time, from a distribution.
     fn draw(&mut self, label: &'static str, sampler: &Sampler) -> SimDuration {
         self.env().draw(label, sampler)

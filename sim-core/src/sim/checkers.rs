@@ -1,6 +1,7 @@
 //! The property and invariant checkers of a run, and the violations that they have found.
 
 use std::any::Any;
+use std::hash::Hasher;
 
 use crate::kernel::id::NodeId;
 use crate::kernel::invariant::{Invariant, NodeLayer};
@@ -10,6 +11,7 @@ use crate::kernel::property::{
 };
 use crate::kernel::time::SimDuration;
 
+use super::cluster::SavedCheckers;
 use super::footprint::accounted_size;
 use super::outcome::PropertyVerdict;
 
@@ -21,6 +23,8 @@ pub(super) struct Checkers<P: Port> {
     first_metric_index: usize,
     /// Whether verdicts include [`PropertyVerdict::recovery_time`].
     pub(super) measures_recovery: bool,
+    /// Copies of the property checkers, saved by an exploration.
+    saved: Vec<Vec<Box<dyn Property<P>>>>,
 }
 
 struct CheckerEntry<P: Port> {
@@ -68,6 +72,7 @@ impl<P: Port> Checkers<P> {
             entries: Vec::new(),
             first_metric_index: usize::MAX,
             measures_recovery: true,
+            saved: Vec::new(),
         }
     }
 
@@ -126,6 +131,7 @@ impl<P: Port> Checkers<P> {
             entries: self.entries.iter().map(fork).collect(),
             first_metric_index: self.first_metric_index,
             measures_recovery: self.measures_recovery,
+            saved: Vec::new(),
         }
     }
 
@@ -208,6 +214,21 @@ impl<P: Port> Checkers<P> {
         }
     }
 
+    /// Returns the index of the first invariant for which `is_violated` returns true. Does not record the violation.
+    pub(super) fn find_invariant(&self, is_violated: &dyn Fn(&Invariant) -> bool) -> Option<u32> {
+        let is_match = |entry: &CheckerEntry<P>| matches!(&entry.check, Check::Invariant { invariant, .. } if is_violated(invariant));
+        (0..)
+            .zip(&self.entries)
+            .find_map(|(index, entry)| is_match(entry).then_some(index))
+    }
+
+    fn properties(&self) -> impl Iterator<Item = &dyn Property<P>> {
+        self.entries.iter().filter_map(|entry| match &entry.check {
+            Check::Property { property, .. } => Some(&**property),
+            Check::Invariant { .. } => None,
+        })
+    }
+
     /// Returns the metrics collected so far.
     pub(super) fn measure(&self, end: &RunEnd) -> Vec<Measurement> {
         let collectors = self.entries.iter().skip(self.first_metric_index);
@@ -249,5 +270,44 @@ impl<P: Port> Checkers<P> {
             }
         };
         self.entries.iter_mut().map(verdict).collect()
+    }
+}
+
+impl<P: Port> SavedCheckers for Checkers<P> {
+    fn save(&mut self) -> u32 {
+        self.saved
+            .push(self.properties().map(|it| it.fork()).collect());
+        u32::try_from(self.saved.len() - 1).expect("there should be fewer than 2^32 saved checkers")
+    }
+
+    fn load(&mut self, saved: u32) {
+        let mut copies = self.saved[saved as usize].iter();
+        for entry in &mut self.entries {
+            entry.violation = None;
+            match &mut entry.check {
+                Check::Property { property, .. } => {
+                    *property = copies
+                        .next()
+                        .expect("each property should have a copy")
+                        .fork()
+                }
+                // The explorer evaluates invariants on saved processes.
+                Check::Invariant { evaluations, .. } => *evaluations = 1,
+            }
+        }
+    }
+
+    fn hash_properties(&self, hasher: &mut dyn Hasher) {
+        self.properties().for_each(|it| it.hash_state(hasher));
+    }
+
+    fn first_violation(&self) -> Option<u32> {
+        (0..)
+            .zip(&self.entries)
+            .find_map(|(index, entry)| entry.violation.as_ref().map(|_| index))
+    }
+
+    fn has_state_invariants(&self) -> bool {
+        self.has_unviolated_invariant(|invariant| !invariant.is_step())
     }
 }

@@ -6,15 +6,16 @@
 //! the cluster. Running an event's handler takes a single call, [`Cluster::handle`].
 
 use std::fmt::Display;
+use std::hash::Hasher;
 
 use serde::Serialize;
 
-use crate::kernel::canonical::{Digest, StableHasher, digest};
+use crate::kernel::canonical::{Digest, digest};
 use crate::kernel::env::Env;
 use crate::kernel::id::NodeId;
 use crate::kernel::port::Group;
 use crate::kernel::property::{Measurement, Moment, RunEnd};
-use crate::kernel::time::{SimDuration, SimTime};
+use crate::kernel::time::{LocalTime, SimDuration, SimTime};
 use crate::kernel::wire;
 
 use super::outcome::PropertyVerdict;
@@ -35,6 +36,18 @@ pub enum ValueRef {
     Indication(u32),
     /// A write to stable storage.
     Write(u32),
+}
+
+impl ValueRef {
+    /// Returns the slot.
+    pub const fn slot(self) -> u32 {
+        let (ValueRef::Message(slot)
+        | ValueRef::Timer(slot)
+        | ValueRef::Request(slot)
+        | ValueRef::Indication(slot)
+        | ValueRef::Write(slot)) = self;
+        slot
+    }
 }
 
 /// A type-erased [`Event`](crate::kernel::protocol::Event).
@@ -112,6 +125,15 @@ pub struct HandlerContext {
     pub effects: Vec<ErasedEffect>,
 }
 
+impl HandlerContext {
+    /// Prepares the environment for a handler of `node`, whose clocks read `now`.
+    #[inline]
+    pub fn set_node_and_clock(&mut self, node: NodeId, now: SimTime) {
+        let local = LocalTime::from_nanos(i64::try_from(now.as_nanos()).unwrap_or(i64::MAX));
+        (self.env.me, self.env.now, self.env.monotonic) = (node, local, local);
+    }
+}
+
 /// A type-erased [`Observation`](crate::kernel::property::Observation).
 #[derive(Clone, Copy, Debug)]
 pub enum ErasedObservation {
@@ -159,6 +181,24 @@ impl<T: Display + Serialize> ErasedValue for T {
     }
 }
 
+/// The operations on checkers that an exhaustive exploration needs.
+pub trait SavedCheckers {
+    /// Saves a copy of the property checkers, and returns the ID of the copy.
+    fn save(&mut self) -> u32;
+
+    /// Replaces the property checkers with a saved copy, and clears all violations.
+    fn load(&mut self, saved: u32);
+
+    /// Hashes the states of the property checkers.
+    fn hash_properties(&self, hasher: &mut dyn Hasher);
+
+    /// Returns the index of the first checker that has reported a violation.
+    fn first_violation(&self) -> Option<u32>;
+
+    /// Returns whether there are any global or pairwise invariants.
+    fn has_state_invariants(&self) -> bool;
+}
+
 /// The engine's interface to the nodes of a run.
 pub trait Cluster {
     /// Runs a node's handler for one event and buffers its effects in the context.
@@ -177,8 +217,8 @@ pub trait Cluster {
     /// Rolls back a node's send counter by `count`, so that the next sends reuse the ordinals of the discarded sends.
     fn roll_back_sends(&mut self, node: NodeId, count: u32);
 
-    /// Clones a message and returns the slot of the clone.
-    fn clone_message(&mut self, slot: u32) -> u32;
+    /// Clones a value into a new slot.
+    fn clone_value(&mut self, value: ValueRef) -> ValueRef;
 
     /// Decodes a message and returns its slot, or `None` if the bytes are malformed.
     fn decode_message(&mut self, bytes: &[u8]) -> Option<u32>;
@@ -249,8 +289,30 @@ pub trait Cluster {
     /// Returns a human-readable dump of a node's program and disk. An empty disk is omitted.
     fn format_state(&self, node: NodeId) -> String;
 
+    /// Returns whether the programs cannot be cloned, compared or hashed.
+    fn is_opaque(&self) -> bool;
+
     /// Hashes a node's program and disk.
-    fn hash_process(&self, node: NodeId, hash: &mut StableHasher);
+    fn hash_process(&self, node: NodeId, hasher: &mut dyn Hasher);
+
+    /// Saves a copy of a node's program and disk, and returns the ID of the copy.
+    fn save_process(&mut self, node: NodeId) -> u32;
+
+    /// Replaces a node's program and disk with a saved copy.
+    fn load_process(&mut self, node: NodeId, saved: u32);
+
+    /// Returns whether a node's program and disk equal a saved copy.
+    fn equals_saved_process(&self, node: NodeId, saved: u32) -> bool;
+
+    /// Returns the index of a step invariant that the saved processes before and after a step of `node` violate.
+    fn check_saved_step(&self, node: NodeId, before_and_after: [u32; 2]) -> Option<u32>;
+
+    /// Returns the index of another invariant that is violated after a step of `node`. `processes` holds the saved
+    /// process of each node, and whether the node is up.
+    fn check_saved_state(&self, node: NodeId, processes: &[(u32, bool)]) -> Option<u32>;
+
+    /// Returns the checkers.
+    fn checkers(&mut self) -> &mut dyn SavedCheckers;
 
     /// Returns the number of occupied slots.
     fn occupied_slots(&self) -> usize;

@@ -30,6 +30,7 @@ use super::expiries::ScriptedTimers;
 use super::faults::Faults;
 use super::faults::fault::late_joiners;
 use super::idle::IdlePeriod;
+use super::interleaving::{InterleavingState, StepInputs};
 use super::interpret::EventCause;
 use super::net::NetworkState;
 use super::outcome::{Counters, StopReason};
@@ -58,8 +59,12 @@ pub struct Engine<'s, C: ?Sized> {
     pub(super) event_log: EventLog<'s>,
     pub(super) step: HandlerContext,
     pub(super) idle_period: IdlePeriod,
-    /// Whether any state invariant is being checked.
-    pub(super) checks_invariants: bool,
+    /// The interleaving that the run follows or will follow, if any.
+    pub(super) interleaving: Option<Box<InterleavingState>>,
+    /// The inputs of the current step of the interleaving.
+    pub(super) step_inputs: Option<Box<StepInputs>>,
+    /// Whether handlers take the slow path, because invariants are checked or an interleaving has started.
+    pub(super) inspects_handlers: bool,
     /// The last measured size of the node states and the overlay, in bytes. If the memory limit was hit during startup,
     /// the size is extrapolated to the whole cluster.
     pub(super) state_bytes: u64,
@@ -103,37 +108,17 @@ impl<'s, C> Engine<'s, C> {
                 effects: Vec::new(),
             },
             idle_period: IdlePeriod::default(),
-            checks_invariants: false,
+            interleaving: setup
+                .interleaving
+                .filter(|_| real_time.is_none())
+                .map(InterleavingState::new),
+            step_inputs: None,
+            inspects_handlers: false,
             state_bytes: 0,
             next_memory_check: FIRST_MEMORY_CHECK,
             real_time,
             activity: CurrentActivity::default(),
             run_state: RunState::Ready,
-            cluster,
-        }
-    }
-
-    /// Clones the engine, except for the trace recorder. The clone uses `cluster`, which must be a fork of
-    /// `self.cluster`.
-    pub(super) fn fork<'t>(&self, cluster: C) -> Engine<'t, C> {
-        Engine {
-            limits: self.limits,
-            scheduler: self.scheduler.clone(),
-            net: self.net.clone(),
-            processes: self.processes.clone(),
-            timers: self.timers.clone(),
-            expiries: self.expiries.clone(),
-            workload: self.workload.clone(),
-            faults: self.faults.clone(),
-            event_log: self.event_log.fork(),
-            step: self.step.clone(),
-            idle_period: self.idle_period,
-            checks_invariants: self.checks_invariants,
-            state_bytes: self.state_bytes,
-            next_memory_check: self.next_memory_check,
-            real_time: self.real_time.clone(),
-            activity: CurrentActivity::default(),
-            run_state: self.run_state,
             cluster,
         }
     }
@@ -209,6 +194,7 @@ impl AnyEngine<'_> {
             ScheduledEvent::Job(slot) => self.on_job_due(node, slot, at),
             ScheduledEvent::Fault(slot) => self.on_fault_due(slot, previous_time),
             ScheduledEvent::Resume => self.resume(node),
+            ScheduledEvent::Step => self.on_step_due(),
         }
     }
 

@@ -90,21 +90,6 @@ impl<'s> EventLog<'s> {
         }
     }
 
-    /// Returns a copy of the log without the recorder.
-    pub(super) fn fork<'t>(&self) -> EventLog<'t> {
-        EventLog {
-            number_offset: self.number_offset,
-            last_event: self.last_event,
-            last_message: self.last_message,
-            fingerprint: self.fingerprint,
-            counters: self.counters.clone(),
-            marks: self.marks.clone(),
-            faults: self.faults.clone(),
-            recorder: None,
-            gauges: self.gauges.clone(),
-        }
-    }
-
     /// Resets the log for a new run. Keeps the gauge settings and drops the recorder.
     pub(super) fn reset(&mut self, faults: u32) {
         let gauges = self.gauges.as_ref().map(Gauges::cleared);

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 
 use crate::kernel::canonical::{StableHasher, digest};
 use crate::kernel::id::NodeId;
-use crate::kernel::time::{LocalTime, SimDuration, SimTime};
+use crate::kernel::time::{SimDuration, SimTime};
 use crate::trace::TraceEventKind;
 
 use super::activity::Activity;
@@ -36,21 +36,27 @@ const HANDLER_VISIBLE_FLAGS: NodeFlags = NodeFlags::CLOCK
 impl AnyEngine<'_> {
     /// Processes an event at a node, then checks the invariants against the resulting program and disk state.
     pub(super) fn handle(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
-        if !self.checks_invariants {
+        if !self.inspects_handlers {
             return self.interpret(node, input, cause);
         }
         self.cluster.begin_step(node);
-        self.interpret(node, input, cause);
+        match self.step_inputs {
+            Some(_) => self.interpret_step(node, input, cause),
+            None => self.interpret(node, input, cause),
+        }
         self.check_invariants(node, cause.event);
     }
 
-    /// Sets up the environment, calls the handler and executes its effects in order.
-    #[inline]
-    fn interpret(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
-        let env = &mut self.step.env;
-        let now = i64::try_from(self.scheduler.now().as_nanos()).unwrap_or(i64::MAX);
-        let local = LocalTime::from_nanos(now);
-        (env.me, env.now, env.monotonic) = (node, local, local);
+    /// Sets up the environment and calls the handler, which buffers its effects. Clocks without faults read `now`.
+    #[inline(always)]
+    pub(super) fn call_handler(
+        &mut self,
+        node: NodeId,
+        input: ErasedEvent,
+        cause: EventCause,
+        now: SimTime,
+    ) {
+        self.step.set_node_and_clock(node, now);
         let has_visible_faults = self.processes.has_any_flag(node, HANDLER_VISIBLE_FLAGS);
         if has_visible_faults {
             self.expose_faults(node);
@@ -61,6 +67,12 @@ impl AnyEngine<'_> {
         if has_visible_faults {
             self.attribute_fault_effects(node, cause);
         }
+    }
+
+    /// Calls the handler and executes its effects in order.
+    #[inline]
+    fn interpret(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
+        self.call_handler(node, input, cause, self.scheduler.now());
         // Fast path: most handlers have no effects or send a single message.
         match self.step.effects[..] {
             [] => return,
@@ -131,7 +143,7 @@ impl AnyEngine<'_> {
     /// Executes one effect. For a write to a slow disk, returns `Err` with the time at which the write becomes durable.
     /// All later effects must wait until then.
     #[inline(always)]
-    fn execute_effect(
+    pub(super) fn execute_effect(
         &mut self,
         node: NodeId,
         effect: ErasedEffect,

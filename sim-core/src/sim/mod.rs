@@ -5,7 +5,7 @@
 //! results.
 //!
 //! The event loop is in `run.rs`, event dispatch in `engine.rs`, effect execution in `interpret.rs`, the network model
-//! in `net/`, and the event queue in `schedule/`.
+//! in `net/`, and the event queue in `schedule/`. [`AnyEngine::explore`] is a second, untimed driver in `explore/`.
 //!
 //! ```
 //! use std::fmt;
@@ -65,23 +65,25 @@ mod cluster;
 mod engine;
 mod event_log;
 mod expiries;
+mod explore;
 mod faults;
 mod footprint;
 mod gauges;
 mod idle;
 mod inspection;
+mod interleaving;
 mod interpret;
 mod net;
 mod outcome;
 mod processes;
 mod ramp;
 mod real_time;
+mod reset;
 mod run;
 mod schedule;
 mod setup;
 mod simulation;
 mod slab;
-mod state;
 mod timers;
 mod typed_cluster;
 mod workload;
@@ -89,11 +91,16 @@ mod workload;
 pub use activity::{Activity, CurrentActivity};
 pub use engine::{AnyEngine, Engine};
 pub use expiries::ScriptedTimers;
+pub use explore::{
+    Bounds, Counterexample, Evidence, Exploration, ExplorationEnd, ExplorationProgress,
+    ExploreError, PropertyCoverage, Violated,
+};
 pub use faults::fault::{
     Action, DiskFault, Fault, FaultDuration, NetworkPartition, NodeBitSet, Trigger,
 };
 pub use footprint::BYTES_PER_NODE;
 pub use gauges::GaugeStats;
+pub use interleaving::{Interleaving, InterleavingStep, StepAction};
 pub use net::link_trace::{LinkSample, LinkTrace, LinkTraceError};
 pub use net::model::{
     Bandwidth, ChannelFaultNumbers, ChannelModel, ChannelOverride, DelayedMessages, Distances,

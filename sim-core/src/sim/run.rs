@@ -94,6 +94,20 @@ impl AnyEngine<'_> {
             }
             RunState::Finished => panic!("the simulation has already finished"),
         }
+        if let Some(event) = self
+            .interleaving_start()
+            .filter(|event| *event <= breakpoint.event)
+        {
+            if self.event_log.last_event() < event {
+                self.event_loop(Breakpoint {
+                    event,
+                    ..breakpoint
+                });
+            }
+            if self.event_log.last_event() >= event && self.state_bytes <= self.limits.max_memory {
+                self.start_interleaving();
+            }
+        }
         self.run_state = match self.event_loop(breakpoint) {
             Some((stop_reason, idle_since)) => RunState::Stopped(stop_reason, idle_since),
             None => RunState::Running,
@@ -101,12 +115,19 @@ impl AnyEngine<'_> {
         self.run_state == RunState::Running
     }
 
+    /// Returns the event after which an interleaving will start.
+    fn interleaving_start(&self) -> Option<u64> {
+        self.interleaving.as_ref()?.start_event()
+    }
+
     /// Boots all nodes that are up. Stops early if their states exceed the memory limit.
     fn boot_all(&mut self) {
         self.activity.set(Activity::Engine);
         let nodes = self.processes.len();
         self.measure_state_size(self.cluster.built_count());
-        if self.cluster.built_count() < nodes || self.state_bytes > self.limits.max_memory {
+        let exceeds_memory =
+            self.cluster.built_count() < nodes || self.state_bytes > self.limits.max_memory;
+        if exceeds_memory || self.interleaving_start() == Some(0) {
             return;
         }
         self.begin_initial_faults();

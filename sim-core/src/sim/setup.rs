@@ -6,6 +6,7 @@ use crate::kernel::time::SimDuration;
 
 use super::expiries::ScriptedTimers;
 use super::faults::fault::{Fault, NodeBitSet};
+use super::interleaving::Interleaving;
 use super::net::model::NetworkModel;
 use super::ramp::Ramp;
 
@@ -30,6 +31,8 @@ pub struct Setup {
     pub timers_first: NodeBitSet,
     /// The scripted times at which timers may fire, or `None` if timers fire at their deadlines.
     pub expiries: Option<ScriptedTimers>,
+    /// The steps that determine a part of the run, if any.
+    pub interleaving: Option<Interleaving>,
 }
 
 impl Setup {
@@ -49,6 +52,7 @@ impl Setup {
             limits: Limits::default(),
             timers_first: NodeBitSet::default(),
             expiries: None,
+            interleaving: None,
         }
     }
 }

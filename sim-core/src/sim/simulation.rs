@@ -123,7 +123,7 @@ impl<'p, P: Node> Sim<'p, P> {
         let exists = self.engine.cluster.watch_invariant(name);
         // Invariants need the states of all nodes, so they are not checked if some nodes run in another instance.
         let local_nodes = self.instance().map(|instance| instance.local_nodes.len());
-        self.engine.checks_invariants |= exists
+        self.engine.inspects_handlers |= exists
             && local_nodes.is_none_or(|local_nodes| local_nodes == self.engine.processes.len());
         exists
     }
@@ -135,15 +135,6 @@ impl<'p, P: Node> Sim<'p, P> {
     #[must_use]
     pub fn node(&self, id: NodeId) -> &P {
         self.engine.cluster.program(id)
-    }
-
-    /// Clones the simulation in its current state. The two simulations continue independently and produce the same
-    /// outcome unless one of them is modified. The fork does not record a trace.
-    #[must_use]
-    pub fn fork(&self) -> Sim<'p, P> {
-        Sim {
-            engine: self.engine.fork(self.engine.cluster.fork()),
-        }
     }
 
     /// Erases the protocol type and returns the boxed engine.

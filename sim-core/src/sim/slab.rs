@@ -115,6 +115,13 @@ fn panic_vacant_slot() -> ! {
     panic!("accessed a vacant slot")
 }
 
+impl<T: Clone> Slab<T> {
+    /// Inserts a clone of the value in an occupied slot, and returns the slot of the clone.
+    pub(super) fn duplicate(&mut self, index: u32) -> u32 {
+        self.insert(self.get(index).clone())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,7 +3,7 @@
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
-use crate::kernel::canonical::{StableHasher, digest};
+use crate::kernel::canonical::digest;
 use crate::kernel::disk::{Boot, Disk};
 use crate::kernel::env::{ChoiceSource, Env};
 use crate::kernel::id::NodeId;
@@ -17,7 +17,7 @@ use crate::kernel::wire;
 use super::checkers::Checkers;
 use super::cluster::{
     Cluster, ErasedEffect, ErasedEvent, ErasedObservation, ErasedValue, HandlerContext,
-    Transmission, ValueRef,
+    SavedCheckers, Transmission, ValueRef,
 };
 use super::engine::node_id;
 use super::footprint::{SizeEstimator, accounted_size};
@@ -38,6 +38,8 @@ pub(super) struct TypedCluster<'p, P: Node> {
     checkers: Checkers<P::Offers>,
     /// The node that is handling an event, if there are invariants over state transitions.
     stepping_node: Option<NodeId>,
+    /// Copies of processes, saved by an exploration.
+    saved: Vec<Process<P>>,
 }
 
 /// The state of one node. [`TypedCluster::prefetch`] relies on the program being first and the counters last.
@@ -53,6 +55,16 @@ struct Process<P: Protocol> {
 }
 
 impl<P: Protocol> Process<P> {
+    /// Returns a copy of the program and the disk, with new counters.
+    fn copy(&self) -> Process<P> {
+        Process {
+            program: self.program.clone(),
+            disk: self.disk.clone(),
+            choices: 0,
+            sends: 0,
+        }
+    }
+
     /// Appends the layers of the program.
     fn collect_layers<'a>(
         &'a self,
@@ -75,7 +87,6 @@ struct Values<P: Node> {
 }
 
 /// The first request of a job, and the function that derives its repetitions.
-#[derive(Clone)]
 pub(super) struct JobRequest<R> {
     pub(super) request: R,
     pub(super) nth_request: fn(&R, u64) -> R,
@@ -91,6 +102,7 @@ impl<'p, P: Node> TypedCluster<'p, P> {
             jobs: Vec::new(),
             checkers: Checkers::new(),
             stepping_node: None,
+            saved: Vec::new(),
         };
         cluster.build_all(nodes, memory);
         cluster
@@ -111,24 +123,6 @@ impl<'p, P: Node> TypedCluster<'p, P> {
             if is_sampled && estimator.estimate(index + 1) > memory {
                 return;
             }
-        }
-    }
-
-    /// Returns an independent copy of all nodes and checkers.
-    pub(super) fn fork(&self) -> Self {
-        let fork = |process: &Process<P>| Process {
-            program: process.program.clone(),
-            disk: process.disk.clone(),
-            choices: process.choices,
-            sends: process.sends,
-        };
-        TypedCluster {
-            factory: Rc::clone(&self.factory),
-            processes: self.processes.iter().map(fork).collect(),
-            values: self.values.clone(),
-            jobs: self.jobs.clone(),
-            checkers: self.checkers.fork(),
-            stepping_node: None,
         }
     }
 
@@ -194,18 +188,6 @@ impl<P: Node> Values<P> {
         self.requests.clear();
         self.indications.clear();
         self.writes.clear();
-    }
-}
-
-impl<P: Node> Clone for Values<P> {
-    fn clone(&self) -> Self {
-        Values {
-            messages: self.messages.clone(),
-            timers: self.timers.clone(),
-            requests: self.requests.clone(),
-            indications: self.indications.clone(),
-            writes: self.writes.clone(),
-        }
     }
 }
 
@@ -352,9 +334,15 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         *sends = sends.wrapping_sub(count);
     }
 
-    fn clone_message(&mut self, slot: u32) -> u32 {
-        let copy = self.values.messages.get(slot).clone();
-        self.values.messages.insert(copy)
+    fn clone_value(&mut self, value: ValueRef) -> ValueRef {
+        let values = &mut self.values;
+        match value {
+            ValueRef::Message(slot) => ValueRef::Message(values.messages.duplicate(slot)),
+            ValueRef::Timer(slot) => ValueRef::Timer(values.timers.duplicate(slot)),
+            ValueRef::Request(slot) => ValueRef::Request(values.requests.duplicate(slot)),
+            ValueRef::Indication(slot) => ValueRef::Indication(values.indications.duplicate(slot)),
+            ValueRef::Write(slot) => ValueRef::Write(values.writes.duplicate(slot)),
+        }
     }
 
     fn decode_message(&mut self, bytes: &[u8]) -> Option<u32> {
@@ -516,11 +504,57 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         format!("{program:#?}\ndisk {disk:#?}")
     }
 
-    fn hash_process(&self, node: NodeId, hash: &mut StableHasher) {
+    fn is_opaque(&self) -> bool {
+        P::IS_OPAQUE
+    }
+
+    fn hash_process(&self, node: NodeId, mut hasher: &mut dyn Hasher) {
         let Process { program, disk, .. } = &self.processes[node.index()];
-        let mut hasher = StateHasher(*hash);
         (program, disk).hash(&mut hasher);
-        *hash = hasher.0;
+    }
+
+    fn save_process(&mut self, node: NodeId) -> u32 {
+        self.saved.push(self.processes[node.index()].copy());
+        u32::try_from(self.saved.len() - 1)
+            .expect("there should be fewer than 2^32 saved processes")
+    }
+
+    fn load_process(&mut self, node: NodeId, saved: u32) {
+        self.processes[node.index()] = self.saved[saved as usize].copy();
+    }
+
+    fn equals_saved_process(&self, node: NodeId, saved: u32) -> bool {
+        let (current, saved) = (&self.processes[node.index()], &self.saved[saved as usize]);
+        current.program == saved.program && current.disk == saved.disk
+    }
+
+    fn check_saved_step(&self, node: NodeId, before_and_after: [u32; 2]) -> Option<u32> {
+        let [before, after] = before_and_after.map(|saved| {
+            let mut layers = Vec::new();
+            self.saved[saved as usize].collect_layers((node, true), &mut layers);
+            layers
+        });
+        self.checkers.find_invariant(&|invariant| {
+            invariant.is_step()
+                && matches!(
+                    invariant.check(&[], (node, &invariant.project(&before), &after)),
+                    Some(Err(_))
+                )
+        })
+    }
+
+    fn check_saved_state(&self, node: NodeId, processes: &[(u32, bool)]) -> Option<u32> {
+        let mut all = Vec::new();
+        for (index, &(saved, is_up)) in processes.iter().enumerate() {
+            self.saved[saved as usize].collect_layers((node_id(index), is_up), &mut all);
+        }
+        self.checkers.find_invariant(&|invariant| {
+            matches!(invariant.check(&all, (node, &[], &[])), Some(Err(_)))
+        })
+    }
+
+    fn checkers(&mut self) -> &mut dyn SavedCheckers {
+        &mut self.checkers
     }
 
     fn occupied_slots(&self) -> usize {
@@ -543,30 +577,4 @@ fn restore_disk<D: Disk>(boot_state: &BootState) -> Option<D> {
         disk.apply(wire::decode(bytes)?);
     }
     Some(disk)
-}
-
-/// An adapter that feeds the `Hash` implementation of a program into a digest. The result is comparable only within one
-/// OS process, because `std` hashes lengths as `usize`.
-struct StateHasher(StableHasher);
-
-impl Hasher for StateHasher {
-    fn finish(&self) -> u64 {
-        self.0.finish()
-    }
-
-    fn write(&mut self, bytes: &[u8]) {
-        self.0.write_bytes(bytes);
-    }
-
-    fn write_u8(&mut self, n: u8) {
-        self.0.write_word(n.into());
-    }
-
-    fn write_u32(&mut self, n: u32) {
-        self.0.write_word(n.into());
-    }
-
-    fn write_u64(&mut self, n: u64) {
-        self.0.write_word(n);
-    }
 }

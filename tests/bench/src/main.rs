@@ -4,6 +4,8 @@
 //! absolute values: background load affects all measurements of a round about equally.
 
 mod bare;
+#[cfg(feature = "peers")]
+mod exploration;
 mod measure;
 #[cfg(feature = "peers")]
 mod peers;
@@ -60,12 +62,28 @@ enum Child {
         /// Workload parameters as JSON.
         load: String,
     },
+    /// Compare the exhaustive explorer with stateright.
+    #[cfg(feature = "peers")]
+    Explore,
+    /// Explore one model and print the measurement as JSON.
+    #[cfg(feature = "peers")]
+    #[command(hide = true)]
+    ExploreChild {
+        explorer: exploration::Explorer,
+        model: usize,
+    },
 }
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let result = match &arguments.child {
         Some(Child::Child { subject, load }) => child(*subject, load),
+        #[cfg(feature = "peers")]
+        Some(Child::Explore) => exploration::compare(),
+        #[cfg(feature = "peers")]
+        Some(Child::ExploreChild { explorer, model }) => {
+            print_sample(&exploration::child(*explorer, *model))
+        }
         None => parent(&arguments),
     };
     match result {
@@ -78,8 +96,11 @@ fn main() -> ExitCode {
 }
 
 fn child(subject: Subject, load: &str) -> Result<(), Box<dyn Error>> {
-    let sample = subject.run(serde_json::from_str(load)?);
-    println!("{}", serde_json::to_string(&sample)?);
+    print_sample(&subject.run(serde_json::from_str(load)?))
+}
+
+fn print_sample(sample: &Sample) -> Result<(), Box<dyn Error>> {
+    println!("{}", serde_json::to_string(sample)?);
     Ok(())
 }
 

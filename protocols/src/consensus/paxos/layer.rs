@@ -348,7 +348,7 @@ fn random_duration<P: Protocol>(
     fx: &mut impl Effects<P>,
 ) -> SimDuration {
     let range = u32::try_from(max.as_nanos() / 1000).unwrap_or(u32::MAX);
-    SimDuration::from_micros(u64::from(fx.pick(label, range.saturating_add(1))))
+    SimDuration::from_micros(u64::from(fx.jitter(label, range.saturating_add(1))))
 }
 
 impl ProtocolSpec for Settings {

@@ -34,7 +34,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         );
         let range = max.as_nanos().saturating_sub(min.as_nanos()) / 1000;
         let range = u32::try_from(range).unwrap_or(u32::MAX - 1);
-        let jitter = fx.pick("election timeout", range + 1);
+        let jitter = fx.jitter("election timeout", range + 1);
         let jitter = SimDuration::from_micros(u64::from(jitter));
         fx.arm(Timer::Election, min.saturating_add(jitter));
     }

@@ -10,7 +10,9 @@ use sim_core::kernel::canonical::StableHasher;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::random::{Delay, DrawKey, Purpose};
 use sim_core::kernel::time::SimDuration;
-use sim_core::sim::{self, Action, Limits, Repeat, ScriptedTimers, Setup, SimOutcome};
+use sim_core::sim::{
+    self, Action, Interleaving, InterleavingStep, Limits, Repeat, ScriptedTimers, Setup, SimOutcome,
+};
 
 use super::FaultReport;
 use crate::engine_builder::ScheduledJob;
@@ -26,12 +28,17 @@ pub(super) use partitions::partition_layouts;
 /// Returns the configuration of the run, excluding the protocol and the workload.
 pub(super) fn setup(scenario: &Scenario, faults: Vec<sim::Fault>, latency: LatencyMode) -> Setup {
     let stop = scenario.stop;
+    let fault_count = to_u32(scenario.faults.len()) + network::fault_count(scenario);
     Setup {
         nodes: scenario.nodes,
         seed: scenario.seed,
         network: network::network(scenario, latency),
         faults,
-        fault_count: to_u32(scenario.faults.len()) + network::fault_count(scenario),
+        fault_count: fault_count + u32::from(scenario.interleaving.is_some()),
+        interleaving: scenario.interleaving.clone().map(|it| Interleaving {
+            fault: fault_count,
+            ..it
+        }),
         limits: Limits {
             max_time: stop.at,
             stop_when_quiescent: stop.when == StopWhen::Quiescent,
@@ -140,8 +147,23 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
             span: Some(fault.span),
         })
     });
+    let interleaving = scenario.interleaving.as_ref().map(|interleaving| {
+        interleaving
+            .steps
+            .iter()
+            .any(InterleavingStep::is_fault)
+            .then(|| FaultReport {
+                id: "interleaving".to_owned(),
+                description: "crashes nodes, and loses and duplicates messages, as listed"
+                    .to_owned(),
+                fired: 0,
+                is_optional: true,
+                span: scenario.spans.interleaving,
+            })
+    });
     let mut all: Vec<_> = scenario_faults
         .chain(network::fault_reports(scenario))
+        .chain(interleaving)
         .collect();
     for fault in all.iter_mut().flatten() {
         fault.description = scenario.names.substitute(&fault.description);

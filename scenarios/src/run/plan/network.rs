@@ -212,6 +212,7 @@ pub(in crate::run) fn has_uniform_latency(scenario: &Scenario) -> bool {
     };
     matches!(network.latency, Delay::Fixed(_))
         && network.delivery_script.is_none()
+        && scenario.interleaving.is_none()
         && network.delayed_messages.is_empty()
         && matches!(distances(scenario), Distances::None)
         && is_same(&network.default_channel)

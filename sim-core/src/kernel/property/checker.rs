@@ -7,7 +7,8 @@ use crate::kernel::port::Port;
 
 /// An online checker for one property of the port `P`.
 ///
-/// A checker must implement `Clone`, so that a run can be forked, and `Hash`, so that its memory use can be measured.
+/// A checker must implement `Clone`, so that it can be reset and explored, and `Hash`, which measures its memory use. An
+/// exhaustive exploration treats checkers that hash the same bytes as equal, so derive `Hash` or cover the whole state.
 pub trait Property<P: Port>: Fork<P> {
     /// Processes one observation.
     ///

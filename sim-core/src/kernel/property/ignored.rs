@@ -8,6 +8,7 @@ use std::ops::{Deref, DerefMut};
 /// Wrap the event numbers and times that a checker needs only for reports and deadlines. Two
 /// schedules that reach the same logical state then produce equal checkers. Do not wrap a value
 /// that affects a verdict in any other way, such as a moment that is compared with another moment.
+/// Comparisons with the moment of a join are allowed, because no node joins during an exploration.
 ///
 /// The memory limit counts the inline size of the value, but not the heap memory that it owns.
 ///

@@ -177,8 +177,9 @@ pub(super) const UNIT_MIN: f64 = UNIT_STEP / 2.0;
 /// The largest value of [`Draws::unit`], 1 - 2⁻⁵³.
 pub(super) const UNIT_MAX: f64 = 1.0 - UNIT_MIN;
 
+/// Returns the SplitMix64 finalizer of `x`, a bijection in which every input bit affects every output bit.
 #[inline]
-fn mix(x: u64) -> u64 {
+pub(crate) fn mix(x: u64) -> u64 {
     let x = (x ^ (x >> 30)).wrapping_mul(MIX_1);
     let x = (x ^ (x >> 27)).wrapping_mul(MIX_2);
     x ^ (x >> 31)

@@ -42,6 +42,7 @@ mod statistics;
 
 pub use delay::{Delay, DelayError, Sampler};
 pub use delay_filter::DelayFilter;
+pub(crate) use keyed::mix;
 pub use keyed::{DrawKey, Draws, Purpose};
 pub use normal::normal_quantile;
 pub use probability::{Probability, ProbabilityError};

@@ -7,7 +7,6 @@ mod triggers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::canonical::StableHasher;
 use crate::kernel::id::NodeId;
 use crate::kernel::property::Disruptions;
 use crate::kernel::time::{SimDuration, SimTime};
@@ -181,16 +180,12 @@ impl Faults {
         delays.max().unwrap_or(SimDuration::ZERO)
     }
 
-    /// Hashes the active partitions and the pending triggers.
-    pub(crate) fn hash(&self, hash: &mut StableHasher) {
-        for (index, blocking) in &self.partitions {
-            hash.write_word(u64::from(*index) << 1 | u64::from(*blocking));
-        }
-        hash.write_bytes(format!("{:?}", self.triggers).as_bytes());
-        if !self.mark_targets.is_empty() {
-            // Resolving a target modifies `definitions`, so the definitions are part of the state.
-            hash.write_bytes(format!("{:?}{:?}", self.mark_targets, self.definitions).as_bytes());
-        }
+    /// Heals all partitions and cancels all triggers. The caller must discard the scheduled phases.
+    pub(crate) fn end_all(&mut self) {
+        self.triggers = Triggers::default();
+        self.partitions.clear();
+        self.dormant_faults.clear();
+        (self.scheduled_flaps, self.outlasts_run) = (0, false);
     }
 
     /// Returns whether any fault selects its target by a mark.

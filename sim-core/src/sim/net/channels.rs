@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::kernel::canonical::StableHasher;
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimTime;
 
@@ -129,23 +128,6 @@ impl Channels {
         let departure = SimTime::from_nanos(channel.busy_until);
         self.frame_departure = Some(departure);
         Some(departure)
-    }
-
-    /// Hashes the state that can affect events after `now`.
-    pub(super) fn hash(&self, now: SimTime, hash: &mut StableHasher) {
-        for ((from, to), channel) in &self.channels {
-            let remaining = |at: u64| at.saturating_sub(now.as_nanos());
-            let (busy_ns, last) = (
-                remaining(channel.busy_until),
-                remaining(channel.last_arrival),
-            );
-            if busy_ns > 0 || last > 0 || channel.in_bad_state {
-                hash.write_word(u64::from(from.0) << 32 | u64::from(to.0));
-                hash.write_word(busy_ns);
-                hash.write_word(last);
-                hash.write_word(channel.in_bad_state.into());
-            }
-        }
     }
 
     /// Returns the arrival time on a FIFO channel, which is the later of `at` and the previous arrival.

@@ -14,21 +14,13 @@ use crate::sim::event_log::EventKind;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HeldMessage {
     from: NodeId,
-    pub(super) to: NodeId,
+    to: NodeId,
     /// Slot of the message.
-    pub(super) slot: u32,
+    slot: u32,
     /// The network delay after release, and the additional delay from a Byzantine sender.
     delay: [SimDuration; 2],
     /// Whether the copy has a scripted delay. Such a delay suspends deadlines until the copy arrives.
     is_delayed: bool,
-}
-
-impl HeldMessage {
-    /// Returns the total delay after release.
-    pub(super) fn total_delay(&self) -> SimDuration {
-        let [network_delay, sender_delay] = self.delay.map(SimDuration::as_nanos);
-        SimDuration::from_nanos(network_delay.saturating_add(sender_delay))
-    }
 }
 
 impl AnyEngine<'_> {

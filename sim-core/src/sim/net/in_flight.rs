@@ -204,20 +204,21 @@ impl InFlight {
         self.messages.get(slot)
     }
 
-    /// Returns the claimed sender, the actual sender and the payload of a scheduled message.
-    pub(crate) fn message(&self, scheduled: ScheduledEvent) -> (NodeId, NodeId, ValueRef) {
+    /// Adds one to the copies of a message that will arrive.
+    pub(crate) fn add_copy(&mut self, slot: u32) {
+        self.messages.get_mut(slot).remaining += 1;
+        self.copies += 1;
+    }
+
+    /// Returns the sender and the payload of a scheduled message.
+    pub(crate) fn message(&self, scheduled: ScheduledEvent) -> (NodeId, ValueRef) {
         match scheduled {
             ScheduledEvent::Unicast(slot) => {
-                let from = self.unicasts[slot as usize].from;
-                (from, from, ValueRef::Message(slot))
+                (self.unicasts[slot as usize].from, ValueRef::Message(slot))
             }
             ScheduledEvent::Message(slot) => {
                 let message = self.messages.get(slot);
-                (
-                    message.from,
-                    message.sender,
-                    ValueRef::Message(message.body),
-                )
+                (message.sender, ValueRef::Message(message.body))
             }
             _ => unreachable!("the scheduled event should be a message"),
         }

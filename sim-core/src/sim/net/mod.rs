@@ -14,10 +14,8 @@ mod transit;
 
 use std::rc::Rc;
 
-use crate::kernel::canonical::StableHasher;
 use crate::kernel::id::NodeId;
 use crate::kernel::random::{DrawKey, Purpose};
-use crate::kernel::time::{SimDuration, SimTime};
 
 use crate::sim::cluster::ValueRef;
 use crate::sim::faults::fault::{Action, Fault};
@@ -47,7 +45,7 @@ pub(crate) struct NetworkState {
     is_uniform: bool,
     /// Whether the network is uniform and only delays messages. Always `false` in real-time mode.
     only_delays: bool,
-    /// Whether unicasts can be stored in compact form. Requires `only_delays` and no omission faults.
+    /// Whether unicasts can be stored in compact form. Requires `only_delays`, no omission faults and no interleaving.
     compact_unicasts: bool,
 }
 
@@ -69,7 +67,9 @@ impl NetworkState {
         NetworkState {
             is_uniform: setup.network.is_uniform(),
             only_delays,
-            compact_unicasts: only_delays && !setup.faults.iter().any(is_omission),
+            compact_unicasts: only_delays
+                && setup.interleaving.is_none()
+                && !setup.faults.iter().any(is_omission),
             model: Rc::new(setup.network.clone()),
             in_flight: InFlight::new(),
             channels: Channels::default(),
@@ -133,32 +133,8 @@ impl NetworkState {
         self.in_flight.prefetch(upcoming)
     }
 
-    /// Returns the claimed sender, the actual sender and the payload of a scheduled message.
-    pub(crate) fn message(&self, scheduled: ScheduledEvent) -> (NodeId, NodeId, ValueRef) {
+    /// Returns the sender and the payload of a scheduled message.
+    pub(crate) fn message(&self, scheduled: ScheduledEvent) -> (NodeId, ValueRef) {
         self.in_flight.message(scheduled)
-    }
-
-    /// Iterates over the held messages, each with its receiver and its delay after release.
-    pub(crate) fn held_messages(
-        &self,
-    ) -> impl Iterator<Item = (ScheduledEvent, NodeId, SimDuration)> {
-        let message = |held: &HeldMessage| {
-            (
-                ScheduledEvent::Message(held.slot),
-                held.to,
-                held.total_delay(),
-            )
-        };
-        self.held.iter().map(message)
-    }
-
-    /// Hashes the channel state, with times relative to `now`.
-    pub(crate) fn hash_channels(&self, now: SimTime, hash: &mut StableHasher) {
-        self.channels.hash(now, hash);
-        // A link trace varies over time, so the absolute time is part of the state.
-        if self.model.is_recorded() {
-            hash.write_word(now.as_nanos());
-        }
-        self.send_counts.hash(hash);
     }
 }

@@ -100,14 +100,6 @@ impl NetworkModel {
         matching.map_or(&self.default_channel, |entry| &entry.model)
     }
 
-    /// Returns whether any channel replays a link trace.
-    pub(crate) fn is_recorded(&self) -> bool {
-        let models = self.overrides.iter().map(|entry| &entry.model);
-        models
-            .chain([&self.default_channel])
-            .any(|model| model.recorded.is_some())
-    }
-
     /// Returns whether the model is stateless and the same for all channels.
     pub(crate) fn is_uniform(&self) -> bool {
         self.overlay.is_complete()

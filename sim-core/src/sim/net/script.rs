@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::kernel::canonical::StableHasher;
 use crate::kernel::id::NodeId;
 use crate::kernel::time::SimDuration;
 
@@ -54,14 +53,5 @@ impl SendCounts {
         *number += 1;
         let times = entries.and_then(|entries| entries.get(number));
         times.map_or(&[], Vec::as_slice)
-    }
-
-    /// Hashes the counters, which determine the script entries of future copies.
-    pub(super) fn hash(&self, hash: &mut StableHasher) {
-        for ((from, to, kind), number) in &self.0 {
-            hash.write_word(u64::from(from.0) << 32 | u64::from(to.0));
-            hash.write_bytes(kind.as_bytes());
-            hash.write_word(*number);
-        }
     }
 }

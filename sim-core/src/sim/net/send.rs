@@ -102,7 +102,10 @@ impl AnyEngine<'_> {
                 return self.send(from, transmission, &receivers, cause);
             };
             let first = receivers.split_front(copies_before_fault);
-            let body = self.cluster.clone_message(transmission.body);
+            let body = self
+                .cluster
+                .clone_value(ValueRef::Message(transmission.body))
+                .slot();
             self.send(
                 from,
                 &Transmission {
@@ -121,7 +124,7 @@ impl AnyEngine<'_> {
     }
 
     /// Sends a copy to each of the receivers.
-    fn send(
+    pub(crate) fn send(
         &mut self,
         from: NodeId,
         transmission: &Transmission,
@@ -166,6 +169,7 @@ impl AnyEngine<'_> {
             && !is_affected
             && receiver_exists;
         let arrivals = match receivers.id_ranges() {
+            _ if self.step_inputs.is_some() => self.transmit_unchanged(from, receivers, slot),
             Some(ranges) if is_uniform && self.net.only_delays => {
                 let key = self.net.keys.delay;
                 let draws = key.at(u64::from(from.0), u64::from(ordinal));

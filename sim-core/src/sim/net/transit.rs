@@ -124,6 +124,42 @@ impl AnyEngine<'_> {
         arrivals
     }
 
+    /// Transmits all copies of a message without loss or delay, because an interleaving decides their fate. Returns the
+    /// number of scheduled arrivals.
+    #[cold]
+    pub(crate) fn transmit_unchanged(
+        &mut self,
+        from: NodeId,
+        receivers: &Receivers,
+        slot: u32,
+    ) -> u32 {
+        let mut arrivals = 0;
+        for to in receivers.iter() {
+            if to == from || self.net.model.overlay.neighbor_index(from, to).is_some() {
+                arrivals += self.schedule_local_arrival(to, self.scheduler.now(), slot);
+            } else {
+                self.drop_copy(to, slot, DropReason::NoChannel);
+            }
+        }
+        arrivals
+    }
+
+    /// Loses a copy that has been removed from the queue.
+    pub(crate) fn lose_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: u32) {
+        let slot = envelope_slot(copy);
+        self.drop_copy(to, slot, DropReason::Lost(fault));
+        let copy = self.net.in_flight.arrive(slot, to, &self.net.model.overlay);
+        if copy.is_last_copy {
+            self.cluster.free(ValueRef::Message(copy.body));
+        }
+    }
+
+    /// Lets a copy arrive one more time. The caller schedules the arrival.
+    pub(crate) fn duplicate_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: u32) {
+        self.record_duplicate(to, envelope_slot(copy), fault);
+        self.net.in_flight.add_copy(envelope_slot(copy));
+    }
+
     /// Transmits one copy. Returns the number of arrivals that were scheduled, or the reason that the copy was dropped.
     fn transmit_copy(&mut self, network: &NetworkModel, copy: Transit) -> Result<u32, DropReason> {
         let Transit {
@@ -468,5 +504,12 @@ impl AnyEngine<'_> {
         self.trace_event(event, cause, node, |text| {
             make_kind(msg, text(ValueRef::Message(body)))
         });
+    }
+}
+
+fn envelope_slot(copy: ScheduledEvent) -> u32 {
+    match copy {
+        ScheduledEvent::Message(slot) => slot,
+        _ => unreachable!("a run with an interleaving should have no compact unicasts"),
     }
 }

@@ -125,7 +125,7 @@ impl AnyEngine<'_> {
                 Work::Writing(effects, cause, until) if until <= now => {
                     self.processes.pending_inputs -= 1;
                     self.resume_effects(node, effects, cause);
-                    if self.checks_invariants {
+                    if self.inspects_handlers {
                         self.check_invariants(node, cause.event);
                     }
                 }

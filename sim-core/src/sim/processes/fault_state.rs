@@ -39,6 +39,15 @@ impl NodeFlags {
     pub(crate) const BROWNOUT: NodeFlags = NodeFlags(1 << 9);
     /// An eavesdropper captures messages that the node sends.
     pub(crate) const TAPPED: NodeFlags = NodeFlags(1 << 10);
+    /// The flags of the faults that change how a node handles events.
+    pub(crate) const ALTERS_STEPS: NodeFlags = NodeFlags::BUSY
+        .with(NodeFlags::SLOW)
+        .with(NodeFlags::OMITS)
+        .with(NodeFlags::CLOCK)
+        .with(NodeFlags::DISK)
+        .with(NodeFlags::BYZANTINE)
+        .with(NodeFlags::BYZANTINE_SENDS)
+        .with(NodeFlags::BROWNOUT);
 
     #[inline]
     pub(crate) const fn intersects(self, other: NodeFlags) -> bool {

@@ -38,7 +38,7 @@ impl AnyEngine<'_> {
         if let Some(gauges) = self.event_log.gauges() {
             gauges.remove_node(node, now);
         }
-        if self.checks_invariants {
+        if self.inspects_handlers {
             self.check_invariants(node, event);
         }
         self.discard_work(node);

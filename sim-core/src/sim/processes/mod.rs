@@ -111,11 +111,6 @@ impl Processes {
         !self.has_any_flag(node, NodeFlags::DOWN)
     }
 
-    /// Returns the raw flag bits of a node.
-    pub(crate) fn flag_bits(&self, node: NodeId) -> u16 {
-        self.flags[node.index()].bits()
-    }
-
     /// Sets or clears a flag.
     pub(crate) fn set_flag(&mut self, node: NodeId, flag: NodeFlags, enabled: bool) {
         let flags = &mut self.flags[node.index()];

@@ -27,6 +27,8 @@ pub enum ScheduledEvent {
     Fault(u32),
     /// A busy node checks whether its current work is complete.
     Resume,
+    /// The next step of an interleaving is due.
+    Step,
 }
 
 /// Number of bits of a handle that hold the slot.
@@ -43,6 +45,7 @@ impl ScheduledEvent {
             ScheduledEvent::Job(slot) => (3, slot),
             ScheduledEvent::Fault(slot) => (4, slot),
             ScheduledEvent::Resume => (5, 0),
+            ScheduledEvent::Step => (6, 0),
         };
         assert!(
             slot < 1 << SLOT_BITS,
@@ -60,7 +63,8 @@ impl ScheduledEvent {
             2 => ScheduledEvent::Timer(slot),
             3 => ScheduledEvent::Job(slot),
             4 => ScheduledEvent::Fault(slot),
-            _ => ScheduledEvent::Resume,
+            5 => ScheduledEvent::Resume,
+            _ => ScheduledEvent::Step,
         }
     }
 }
@@ -190,6 +194,7 @@ mod tests {
                 ScheduledEvent::Job(slot),
                 ScheduledEvent::Fault(slot),
                 ScheduledEvent::Resume,
+                ScheduledEvent::Step,
             ] {
                 assert_eq!(ScheduledEvent::from_handle(event.to_handle()), event);
             }

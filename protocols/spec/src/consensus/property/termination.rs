@@ -31,7 +31,7 @@ pub struct Termination {
     nodes: u32,
     trigger: TerminationTrigger,
     failures: FailurePattern,
-    proposed: BTreeMap<NodeId, Moment>,
+    proposed: BTreeMap<NodeId, Ignored<Moment>>,
     decided: BTreeMap<NodeId, Ignored<SimTime>>,
 }
 
@@ -53,11 +53,11 @@ impl Termination {
         let mut correct = self.failures.correct(self.nodes);
         match self.trigger {
             TerminationTrigger::OnceOneProposed => correct
-                .filter_map(|node| self.proposed.get(&node).copied())
+                .filter_map(|node| self.proposed.get(&node).map(|at| at.0))
                 .min(),
             TerminationTrigger::OnceAllProposed => correct
                 .try_fold(None, |last, node| {
-                    let proposed = self.proposed.get(&node).copied()?;
+                    let proposed = self.proposed.get(&node).map(|at| at.0)?;
                     Some(last.max(Some(proposed)))
                 })
                 .flatten(),
@@ -76,7 +76,7 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
         self.failures.observe(moment, observation);
         match observation {
             Observation::Requested(node, _) => {
-                self.proposed.entry(*node).or_insert(moment);
+                self.proposed.entry(*node).or_insert(Ignored(moment));
             }
             Observation::Indicated(node, _) => {
                 self.decided.entry(*node).or_insert(Ignored(moment.at));
@@ -96,7 +96,7 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
         let mut summary = ObligationSummary::default();
         for node in self.failures.correct(self.nodes) {
             // A process that joined later must decide only if it has proposed.
-            let own = self.proposed.get(&node).copied();
+            let own = self.proposed.get(&node).map(|at| at.0);
             let mut start = [Some(since), own].into_iter().flatten();
             let is_member_since = |start: &_| self.failures.is_member_since(node, *start);
             let Some(since) = start.find(is_member_since) else {

@@ -404,7 +404,7 @@ fn retransmit<M: Payload, P: ArqLayer<M>>(
                     Some(last_ack_at) if last_ack_at >= pending.last_sent_at => 0,
                     _ => pending.backoffs.saturating_add(1),
                 };
-                let step = fx.pick("retransmission", JITTER_STEPS);
+                let step = fx.jitter("retransmission", JITTER_STEPS);
                 with_jitter(rtt.rto_with_backoff(pending.backoffs), step)
             }
         };

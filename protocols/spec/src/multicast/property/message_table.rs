@@ -38,7 +38,7 @@ pub(super) struct MessageRecord {
     pub(super) broadcast_count: u32,
     pub(super) last_broadcast: Option<Ignored<Moment>>,
     /// One entry per broadcast, if the table is timed. The k-th delivery at a process belongs to the k-th broadcast.
-    timings: Vec<Timing>,
+    timings: Vec<Ignored<Timing>>,
     /// The number of deliveries at all processes, excluding duplicates.
     pub(super) delivered: u64,
     counts: DeliveryCounts,
@@ -48,7 +48,7 @@ pub(super) struct MessageRecord {
 }
 
 /// The time of one broadcast and the times of its deliveries. Identical broadcasts have separate timings.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Timing {
     pub(super) broadcast: Option<Moment>,
     /// The first deliveries.
@@ -281,7 +281,7 @@ impl MessageRecord {
         if self.timings.len() < number {
             self.timings
                 .reserve_exact(usize::from(self.timings.is_empty()));
-            self.timings.resize_with(number, Timing::default);
+            self.timings.resize_with(number, Ignored::default);
         }
         &mut self.timings[number - 1]
     }

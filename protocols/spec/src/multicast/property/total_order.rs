@@ -14,7 +14,7 @@ use core::mem;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+    CheckResult, FailurePattern, Ignored, Moment, Observation, Property, RunEnd, Violation,
 };
 use sim_core::kernel::summary::summary;
 
@@ -60,7 +60,7 @@ struct DeliveryLog<P> {
     /// For each other process, the position in this log of the last message that both processes have delivered.
     shared: Vec<u64>,
     /// The most recent deliveries, each with its moment.
-    recent: VecDeque<(Moment, (NodeId, P))>,
+    recent: VecDeque<(Ignored<Moment>, (NodeId, P))>,
 }
 
 /// A pair of messages that two processes delivered in opposite orders.
@@ -101,7 +101,7 @@ impl<P: Payload> TotalOrderChecker<P> {
         let key = (origin, payload.clone());
         let copy = self.unstable.get_mut(&key)?.next(node, self.nodes)?;
         self.deliveries += 1;
-        let position = self.orders[node.index()].push((moment, key.clone()), self.nodes);
+        let position = self.orders[node.index()].push((Ignored(moment), key.clone()), self.nodes);
         copy[node.index()] = position;
         let (failures, orders) = (&self.failures, &mut self.orders);
         for (other, other_position) in (0..).map(NodeId).zip(copy.iter().copied()) {
@@ -118,7 +118,7 @@ impl<P: Payload> TotalOrderChecker<P> {
                 let recent = orders[node.index()].recent.iter().rev();
                 let delivered_at = recent
                     .filter(|(_, message)| Some(message) == last.as_ref())
-                    .map(|(at, _)| *at);
+                    .map(|(at, _)| at.0);
                 return Some(OrderConflict {
                     other,
                     delivered_at: delivered_at.last(),
@@ -166,7 +166,7 @@ impl UnstableMessage {
 
 impl<P: Payload> DeliveryLog<P> {
     /// Appends a delivery and returns its position.
-    fn push(&mut self, message: (Moment, (NodeId, P)), nodes: u32) -> u64 {
+    fn push(&mut self, message: (Ignored<Moment>, (NodeId, P)), nodes: u32) -> u64 {
         self.length += 1;
         self.shared.resize(nodes as usize, 0);
         if self.recent.len() == MAX_RECENT_DELIVERIES {
@@ -177,7 +177,7 @@ impl<P: Payload> DeliveryLog<P> {
     }
 
     /// Returns the delivery at `position`, or `None` if it is no longer among the recent deliveries.
-    fn at(&self, position: u64) -> Option<&(Moment, (NodeId, P))> {
+    fn at(&self, position: u64) -> Option<&(Ignored<Moment>, (NodeId, P))> {
         let back = usize::try_from(self.length - position).ok()?;
         self.recent.iter().rev().nth(back)
     }

@@ -11,7 +11,9 @@ use core::marker::PhantomData;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::time::LocalTime;
 
 use super::calls::{OperationEvent, OperationTracker};
@@ -78,8 +80,8 @@ pub struct Linearizability<V: Payload> {
     checker: OfCalls<SequentialRegister<V>>,
     /// The last completed write. When a read is invoked, this field is copied into `written_before_read`. If that read
     /// causes a violation, the report cites the copied write as the conflicting event.
-    last_write: Option<CompletedWrite<V>>,
-    written_before_read: BTreeMap<(NodeId, u32), CompletedWrite<V>>,
+    last_write: Ignored<Option<CompletedWrite<V>>>,
+    written_before_read: Ignored<BTreeMap<(NodeId, u32), CompletedWrite<V>>>,
 }
 
 /// The completion time and the value of a write.
@@ -98,8 +100,8 @@ impl<V: Payload> Linearizability<V> {
         Linearizability {
             calls: OperationTracker::new(),
             checker: OfCalls::new(),
-            last_write: None,
-            written_before_read: BTreeMap::new(),
+            last_write: Ignored(None),
+            written_before_read: Ignored(BTreeMap::new()),
         }
     }
 
@@ -143,7 +145,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
         let (event, missed) = match operation_event {
             OperationEvent::Begun(call) => {
                 if let (RegisterOperation::Read, Some(written)) =
-                    (&call.operation, &self.last_write)
+                    (&call.operation, &*self.last_write)
                 {
                     self.written_before_read
                         .insert((node, call.number), written.clone());
@@ -159,7 +161,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
                 let prior_write = self.written_before_read.remove(&(node, call.number));
                 let missed = match reply {
                     Reply::Wrote(value) => {
-                        self.last_write = Some((moment, value.clone()));
+                        *self.last_write = Some((moment, value.clone()));
                         None
                     }
                     Reply::Value(content) => {

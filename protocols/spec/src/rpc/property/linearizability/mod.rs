@@ -9,7 +9,9 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use sim_core::kernel::property::{
+    CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 use sim_core::kernel::summary::{pluralize, summary};
 
 use super::observer::{Observer, Occurrence, RpcObservation};
@@ -86,7 +88,7 @@ struct Call {
     key: IdempotencyKey,
     in_flight: bool,
     /// The time at which the call ended. Until the call ends, this is its start time.
-    last: Moment,
+    last: Ignored<Moment>,
 }
 
 impl<S: Service> Default for Linearizability<S> {
@@ -127,7 +129,7 @@ impl<S: Service> Linearizability<S> {
         object.calls.push(Call {
             key,
             in_flight,
-            last: moment,
+            last: Ignored(moment),
         });
         object.history.push(Operation {
             request: request.clone(),
@@ -162,7 +164,7 @@ impl<S: Service> Linearizability<S> {
         if !core::mem::replace(&mut call.in_flight, false) {
             return Ok(());
         }
-        call.last = moment;
+        *call.last = moment;
         object.in_flight -= 1;
         object.history[index].response = response;
         self.compact(object_id)
@@ -324,7 +326,7 @@ impl<S: Service> Object<S> {
         };
         let (node, request) = (key.client.0, summary(&operation.request));
         let message = format!("node {node} received {received} for {key} {request}, {reason}");
-        Violation::new(last, &[key.client], message)
+        Violation::new(*last, &[key.client], message)
     }
 
     /// Returns the number of stored entries, as a measure of memory use.

@@ -1,4 +1,4 @@
-//! Tests for pausing, forking, resetting and hashing a run.
+//! Tests for pausing and resetting a run.
 
 use std::fmt;
 
@@ -189,7 +189,7 @@ fn debug_text(outcome: &SimOutcome) -> String {
 }
 
 #[test]
-fn fork_and_original_match_uninterrupted_run() {
+fn paused_run_matches_uninterrupted_run() {
     for faults in [vec![], faults()] {
         let expected = sim(setup(1, faults.clone())).run();
         assert!(expected.counters.indications > 20, "{expected:?}");
@@ -197,13 +197,6 @@ fn fork_and_original_match_uninterrupted_run() {
         for event in (0..expected.events - 10).step_by(7) {
             let mut first = sim(setup(1, faults.clone()));
             assert!(first.run_to(event));
-            let mut second = first.fork();
-            assert_eq!(first.state_hash(), second.state_hash());
-            assert_eq!(
-                debug_text(&second.run()),
-                debug_text(&expected),
-                "forked at {event}"
-            );
             assert_eq!(
                 debug_text(&first.run()),
                 debug_text(&expected),
@@ -224,51 +217,14 @@ fn reset_engine_matches_new_engine() {
     }
 }
 
-/// An odd payload only triggers a mark, so sending it leaves the state unchanged.
-#[test]
-fn state_hash_ignores_history() {
-    let hash_after = |payloads: &[u32]| {
-        let mut sim = Sim::new(setup(1, vec![]), |_| AllEffects::default());
-        for payload in payloads {
-            sim.request(SimDuration::ZERO, NodeId(0), Payload(*payload));
-        }
-        sim.run();
-        sim.state_hash()
-    };
-    assert_eq!(hash_after(&[]), hash_after(&[1]));
-    assert_eq!(hash_after(&[]), hash_after(&[3, 5, 5]));
-    assert_ne!(hash_after(&[]), hash_after(&[2]));
-}
-
-/// The state includes the messages in flight and their remaining delays.
-#[test]
-fn state_hash_includes_messages_in_flight() {
-    let mut sim = Sim::new(setup(1, vec![]), |_| AllEffects::default());
-    sim.request(SimDuration::from_millis(1), NodeId(0), Payload(1));
-    let mut hashes = vec![];
-    for event in 0.. {
-        if !sim.run_to(event) {
-            break;
-        }
-        hashes.push(sim.state_hash());
-    }
-    hashes.dedup();
-    assert_eq!(
-        hashes.len(),
-        1 + NODES as usize,
-        "each delivery should lead to a new state"
-    );
-}
-
-/// A quiescent run, or a fork of it, resumes when a job is added.
+/// A quiescent run resumes when a job is added.
 #[test]
 fn quiescent_run_resumes_on_new_job() {
     let mut sim = Sim::new(setup(1, vec![]), |_| AllEffects::default());
     sim.request(SimDuration::ZERO, NodeId(0), Payload(2));
     assert!(!sim.run_to(u64::MAX), "the run should finish");
-    let mut fork = sim.fork();
     // The first request is in the past, so it is skipped and only the later two are issued.
-    fork.add_job(Job {
+    sim.add_job(Job {
         at: SimDuration::ZERO,
         repeat: Some(Repeat::periodic(
             SimDuration::from_millis(100),
@@ -278,22 +234,7 @@ fn quiescent_run_resumes_on_new_job() {
         request: Payload(2),
         nth_request: |payload, _| *payload,
     });
-    assert_eq!(sim.run().counters.requests, 1);
-    assert_eq!(fork.run().counters.requests, 3);
-}
-
-/// A run that hits its time limit leaves a partition flapping after its last event.
-#[test]
-fn finished_run_can_be_hashed() {
-    let mut flapping = faults();
-    flapping.retain(|fault| matches!(fault.action, Action::Partition { .. }));
-    flapping[0].duration = FaultDuration::Forever;
-    let mut setup = setup(1, flapping);
-    (setup.limits.stop_when_quiescent, setup.limits.max_time) =
-        (false, SimDuration::from_millis(200));
-    let mut sim = Sim::new(setup, |_| AllEffects::default());
-    sim.run();
-    assert_eq!(sim.state_hash(), sim.fork().state_hash());
+    assert_eq!(sim.run().counters.requests, 3);
 }
 
 #[test]

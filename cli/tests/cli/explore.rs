@@ -1,0 +1,153 @@
+//! Tests of `stormglass explore`.
+
+use std::fs;
+
+use stormglass::protocols::broadcast::EagerSettings;
+use stormglass::testing::Check;
+
+use crate::common::{library_path, repository_root, run_combined, temp_dir};
+
+fn explore(arguments: &str) -> (String, Option<i32>) {
+    let arguments: Vec<&str> = ["explore"]
+        .into_iter()
+        .chain(arguments.split(' '))
+        .collect();
+    run_combined(temp_dir().path(), &arguments)
+}
+
+/// Checks the rows of the guide's table. A complete exploration is skipped if it has more than `max_states` states.
+fn check_documented_results(max_states: u64) {
+    let page = fs::read_to_string(repository_root().join("docs/exhaustive.md"))
+        .expect("the guide should be readable");
+    let rows: Vec<&str> = page
+        .lines()
+        .filter(|line| line.contains("| `small-"))
+        .collect();
+    assert_eq!(rows.len(), 9);
+    for row in rows {
+        let cells: Vec<&str> = row
+            .split('|')
+            .map(|cell| cell.trim().trim_matches('`'))
+            .collect();
+        let [_, _, arguments, states, result, change, steps, _] = cells[..] else {
+            panic!("unexpected row: {row}");
+        };
+        let states: u64 = states
+            .replace(',', "")
+            .parse()
+            .expect("the state count should be a number");
+        if states <= max_states {
+            let (report, code) = explore(arguments);
+            assert_eq!(code, Some(0), "{report}");
+            assert!(
+                report.contains(&format!("explored   {states} states")),
+                "{report}"
+            );
+            assert!(
+                report.contains(&format!("\n{}   ", result.to_uppercase())),
+                "{report}"
+            );
+        }
+        let (report, code) = explore(&format!("{arguments} --set {change}"));
+        assert_eq!(code, Some(1), "{report}");
+        assert!(
+            report.contains(&format!("counterexample has {steps} step")),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn small_documented_results_are_correct() {
+    check_documented_results(100_000);
+}
+
+#[test]
+#[ignore = "release suite: explores millions of states"]
+fn all_documented_results_are_correct() {
+    check_documented_results(u64::MAX);
+}
+
+#[test]
+fn reaching_a_limit_is_inconclusive() {
+    for (limit, reason) in [
+        ("--memory 2MiB", "memory limit"),
+        ("--for 1ms", "time limit"),
+    ] {
+        let (report, code) = explore(&format!("small-paxos {limit}"));
+        assert_eq!(code, Some(3), "{report}");
+        assert!(
+            report.contains(reason) && !report.contains("proven"),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn unsupported_features_are_rejected_by_name() {
+    for (arguments, expected) in [
+        (
+            "small-rpc --set expect=[\"always\\u{20}deadline_respected\"]",
+            "`deadline_respected` is a timing property",
+        ),
+        (
+            "small-eager --set faults=[Omission(node:0,send:0.5)]",
+            "`Omission` faults are not explored",
+        ),
+        ("small-eager --losses 1", "neither lose nor duplicate"),
+        ("small-eager --restarts 1", "only crashed nodes restart"),
+        ("small-eager --set nodes=65", "more than 64 nodes"),
+    ] {
+        let (report, code) = explore(arguments);
+        assert_eq!(code, Some(2), "{report}");
+        assert!(report.contains(expected), "{report}");
+    }
+}
+
+/// Liveness needs the unreduced state space, in which losses are explicit steps.
+#[test]
+fn lost_message_violates_liveness() {
+    let arguments = "small-eager --set nodes=2 --set links=Weaker(FairLoss)";
+    assert_eq!(explore(arguments).1, Some(0));
+    let (report, code) = explore(&format!("{arguments} --losses 1"));
+    assert_eq!(code, Some(1), "{report}");
+    assert!(
+        report.contains("\"drop 0->1: ") && report.contains("was lost"),
+        "{report}"
+    );
+}
+
+/// The counterexample includes the first part of the run, and passes once the bug is removed.
+#[test]
+fn counterexample_from_a_saved_run_is_a_regression_test() {
+    let directory = temp_dir();
+    let run =
+        |arguments: &str| run_combined(directory.path(), &arguments.split(' ').collect::<Vec<_>>());
+    assert_eq!(
+        run("run small-raft --set protocol.bug=KeepsVoteInMemory").1,
+        Some(0)
+    );
+    let (report, code) = run("explore --from latest#5 --crashes 1 --restarts 1");
+    assert_eq!(code, Some(1), "{report}");
+    assert!(report.contains("after: "), "{report}");
+    let saved = "run small-raft.failures/single-leader.ron";
+    assert_eq!(run(saved).1, Some(1));
+    assert_eq!(run(&format!("{saved} --without protocol.bug")).1, Some(0));
+}
+
+#[test]
+fn check_explores_from_a_test() {
+    let check = || {
+        let check = Check::new::<EagerSettings>(library_path("exhaustive/small-eager.ron"));
+        check
+            .exhaustive()
+            .options(["--crashes", "1", "--set", "nodes=3"])
+    };
+    assert!(check().assert_passes().contains("PROVEN"));
+    assert!(
+        check()
+            .options(["--set", "protocol.relay=false"])
+            .assert_fails()
+            .contains("crash-after")
+    );
+}

@@ -1,0 +1,51 @@
+//! Resetting the state of a run.
+
+use std::rc::Rc;
+
+use super::engine::{AnyEngine, environment};
+use super::faults::Faults;
+use super::idle::IdlePeriod;
+use super::interleaving::InterleavingState;
+use super::processes::Processes;
+use super::run::{FIRST_MEMORY_CHECK, RunState};
+use super::setup::Setup;
+
+impl AnyEngine<'_> {
+    /// Resets the engine for a new run with a different setup, such as another seed or other faults. The number of
+    /// nodes must be the same. The programs are rebuilt, while the workload and the properties are kept. Allocations
+    /// are reused, which is faster than creating a new engine. The recorder is dropped.
+    ///
+    /// # Panics
+    /// Panics if a fault in `setup` refers to an unknown node or fault number, if the number of nodes differs, or if
+    /// the engine is in real-time mode.
+    pub fn reset(&mut self, setup: Setup) {
+        assert!(self.real_time.is_none(), "a real-time run cannot be reset");
+        assert!(
+            setup.nodes as usize == self.processes.len(),
+            "a reset cannot change the number of nodes"
+        );
+        self.cluster.reset(setup.nodes, setup.limits.max_memory);
+        self.state_bytes = 0;
+        self.idle_period = IdlePeriod::default();
+        self.next_memory_check = FIRST_MEMORY_CHECK;
+        self.limits = setup.limits;
+        self.run_state = RunState::Ready;
+        self.net.reset(&setup);
+        self.scheduler.reset(self.net.model());
+        self.processes = Processes::new(setup.nodes, setup.seed, setup.timers_first.clone());
+        self.timers.clear();
+        self.expiries = setup.expiries.clone().map(Rc::new);
+        self.interleaving = setup.interleaving.clone().map(InterleavingState::new);
+        self.step_inputs = None;
+        self.workload.reset(setup.seed);
+        self.event_log.reset(setup.fault_count);
+        self.step.env = environment(&setup, setup.seed);
+        self.step.effects.clear();
+        self.faults = Faults::new(setup.faults, setup.fault_count, self.net.model().gst());
+        self.schedule_faults();
+        (0..self.workload.len()).for_each(|slot| self.start_job(slot));
+    }
+}
+
+#[cfg(test)]
+mod tests;
