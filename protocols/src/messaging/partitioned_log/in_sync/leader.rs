@@ -25,6 +25,8 @@ pub(super) struct LeaderState<Q: AtLeast<FairLoss>> {
     followers: BTreeMap<NodeId, FollowerState>,
     /// ISR that the leader has proposed and the controller has not confirmed yet.
     proposed_isr: Option<Vec<NodeId>>,
+    /// Length of the journal when this node became leader.
+    epoch_start_index: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -68,6 +70,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
             broker: HostedBroker::new(settings.broker.clone(), confirms, journal.len()),
             followers: others.map(|peer| (peer, follower.clone())).collect(),
             proposed_isr: None,
+            epoch_start_index: journal.len(),
         };
         let boot = Boot {
             disk: journal.build_store(),
@@ -171,8 +174,10 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
             follower.leader_end_at_last_fetch,
         ) = (fetch_index, true, journal.len());
         let in_sync = &journal.leader_and_isr.in_sync;
-        if fetch_index >= high_watermark && self.proposed_isr.is_none() && !in_sync.contains(&from)
-        {
+        // A new leader underestimates the high watermark until every in-sync replica has fetched, so any change of an
+        // earlier epoch may be committed (KAFKA-7128).
+        let has_committed_changes = fetch_index >= high_watermark.max(self.epoch_start_index);
+        if has_committed_changes && self.proposed_isr.is_none() && !in_sync.contains(&from) {
             let mut expanded_isr = [&in_sync[..], &[from]].concat();
             expanded_isr.sort();
             self.propose_isr(expanded_isr, journal, settings, fx);
