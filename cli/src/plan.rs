@@ -12,6 +12,7 @@ use crate::args::OverrideArgs;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
+use crate::output::ci::{CiArgs, Location, TestCase};
 use crate::output::console::Console;
 use crate::shell::program_name;
 
@@ -92,8 +93,19 @@ pub fn plan_runs(
     files: &[PathBuf],
     override_args: &OverrideArgs,
 ) -> Result<(Sources, Vec<PlannedRun>), Error> {
+    plan_runs_in_ci(out, registry, files, override_args, &CiArgs::default())
+}
+
+/// Like [`plan_runs`], but also writes the errors in the scenarios to the CI reports.
+pub fn plan_runs_in_ci(
+    out: Console,
+    registry: &Registry,
+    files: &[PathBuf],
+    override_args: &OverrideArgs,
+    ci: &CiArgs,
+) -> Result<(Sources, Vec<PlannedRun>), Error> {
     let mut sources = files::library_sources(registry);
-    let (mut planned, mut errors) = (Vec::new(), 0_usize);
+    let (mut planned, mut errors) = (Vec::new(), Vec::new());
     let paths = files::find_scenario_files(registry, files)?;
     let overrides = register_overrides(&mut sources, override_args);
     let mut reported = Vec::new();
@@ -101,9 +113,9 @@ pub fn plan_runs(
         let text = match files::read_scenario(registry, &path) {
             Ok(text) => text,
             Err(error) if error.exit == Exit::Usage => {
+                errors.push(TestCase::invalid(&path, None, error.message.clone()));
                 out.report(error);
                 out.eprintln("");
-                errors += 1;
                 continue;
             }
             Err(error) => return Err(error),
@@ -126,7 +138,10 @@ pub fn plan_runs(
                 // The same error appears in every variant of a file.
                 if !reported.contains(&diagnostic) {
                     print_diagnostic(out, sources, &diagnostic);
-                    errors += usize::from(diagnostic.severity == Severity::Error);
+                    if diagnostic.severity == Severity::Error {
+                        let location = Location::of(sources, diagnostic.span);
+                        errors.push(TestCase::invalid(&path, location, diagnostic.title.clone()));
+                    }
                     reported.push(diagnostic);
                 }
             }
@@ -150,8 +165,9 @@ pub fn plan_runs(
             }
         }
     }
-    if errors > 0 {
-        return Err(nothing_was_run(errors));
+    if !errors.is_empty() {
+        ci.publish(out, &errors)?;
+        return Err(nothing_was_run(errors.len()));
     }
     let scenarios = planned.iter().map(|planned| &planned.scenario);
     for scenario in scenarios.filter(|scenario| scenario.expect.is_empty()) {

@@ -33,7 +33,8 @@ use crate::runner::minimize::{failures_dir, print_and_run, save_and_run};
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Each bound limits one execution, over all nodes. The bounds replace the scenario's faults and all
-of its times. With --from, the default for each bound except --timers is 0.")]
+of its times. With --from, the default for each bound except --timers is 0, and the scenario
+cannot be changed: pass --set to `run` instead. `expect_violation` is ignored.")]
 pub struct ExploreArgs {
     /// A scenario file
     #[arg(value_name = "FILE", required_unless_present = "from")]
@@ -241,7 +242,7 @@ fn format_header(
         format!("{count} {}", if count == 1 { one } else { many })
     };
     let losses = match exploration.is_reduced && !scenario.links.is_assumed() {
-        true => "any number of losses".to_owned(),
+        true => "any number of losses (at no extra cost)".to_owned(),
         false => count(bounds.losses, "loss", "losses"),
     };
     let unused_timers =
@@ -339,13 +340,13 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
                 .map(|step| format!("\n  {step}"))
                 .collect();
             inconclusive(format!(
-                "the simulator did not reproduce this counterexample; a checker may depend on time{steps}"
+                "the simulator did not reproduce this counterexample; it may need stopped clocks, or a checker may depend on time{steps}"
             ))
         }
         (ExplorationEnd::Stopped, _) => {
             let steps = pluralize(exploration.progress.depth.into(), "step");
             inconclusive(format!(
-                "{stop_reason}; all executions of up to {steps} are safe (reduce the bounds or the workload)"
+                "{stop_reason}; all executions of up to {steps} are safe (reduce the nodes, the bounds or the workload)"
             ))
         }
         (_, Verdict::Pass) if has(|it| matches!(it, ExploredStatus::Searched(_))) => (

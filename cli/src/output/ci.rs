@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quick_xml::Writer;
@@ -35,6 +35,19 @@ pub struct TestCase {
     pub annotations: Vec<Annotation>,
     /// The text report.
     pub report: String,
+}
+
+impl TestCase {
+    /// Returns the result of a file that could not be read or has an error.
+    pub fn invalid(file: &Path, location: Option<Location>, message: String) -> TestCase {
+        TestCase {
+            name: file.display().to_string(),
+            file: file.display().to_string(),
+            exit: Exit::Usage,
+            report: message.clone(),
+            annotations: vec![Annotation { location, message }],
+        }
+    }
 }
 
 /// A one-line message about a scenario.

@@ -151,3 +151,39 @@ fn check_explores_from_a_test() {
             .contains("crash-after")
     );
 }
+
+/// Explores a scenario with two nodes and the given fields.
+fn explore_fields(fields: &str) -> (String, Option<i32>) {
+    let dir = temp_dir();
+    let text = format!("(name: \"s\", nodes: 2, {fields})");
+    fs::write(dir.path().join("s.ron"), text).expect("the directory should be writable");
+    run_combined(dir.path(), &["explore", "s.ron"])
+}
+
+#[test]
+fn proof_is_not_claimed_for_more_than_was_explored() {
+    let multicast = r#"protocol: EagerMulticast, expect: ["always no_duplication"]"#;
+    let workload = |node| format!(r#"workload: [(at: "1ms", node: {node}, do: Multicast("a"))]"#);
+    let (text, code) = explore_fields(&format!("{multicast}, {}", workload("Random(count: 1)")));
+    assert!(
+        code == Some(0) && text.contains("SEARCHED") && text.contains("the workload is random"),
+        "{text}"
+    );
+    for fault in ["Chaos()", "Eavesdrop(from: 0, to: 1)"] {
+        let (text, code) = explore_fields(&format!(
+            "{multicast}, {}, faults: [{fault}]",
+            workload("0")
+        ));
+        assert!(code == Some(2) && text.contains("cannot explore"), "{text}");
+    }
+}
+
+/// With synchronized clocks, a causally later write has a higher timestamp.
+#[test]
+fn counterexample_that_needs_stopped_clocks_is_not_a_failure() {
+    let (text, code) = explore_fields(
+        r#"protocol: LastWriterWins, links: FairLoss, expect: ["always no_lost_update"],
+        workload: [(at: "1ms", node: 0, do: Write("a")), (at: "5ms", node: 1, do: Write("b"))]"#,
+    );
+    assert!(code == Some(3) && text.contains("stopped clocks"), "{text}");
+}

@@ -9,6 +9,7 @@ mod engines;
 mod explore;
 mod export;
 mod files;
+mod invalid_in_ci;
 mod own_crate;
 mod pictures;
 mod sweep;

@@ -180,9 +180,16 @@ pub(super) fn evaluate(
                                 .to_owned();
                         return result;
                     };
+                    let [from, until] = window.bounds();
+                    if outcome.stop_reason == StopReason::Time
+                        && from.is_some_and(|at| SimTime::ZERO.after(at) >= outcome.end_time)
+                    {
+                        let mut result = empty_result(assertion, "metric", &expr.metric);
+                        result.detail = "not checked: the window starts after `stop.at`".to_owned();
+                        return result;
+                    }
                     let value = metrics.evaluate(expr);
                     // Cutting the run short does not affect a window that has already ended.
-                    let [_, until] = window.bounds();
                     let has_window_ended =
                         until.is_some_and(|at| SimTime::ZERO.after(at) <= outcome.end_time);
                     let truncation = Truncation::detect(scenario, outcome.stop_reason)

@@ -13,7 +13,8 @@ use super::ScenarioLoader;
 use super::failure::Failure;
 use super::shrink::{MinimizedScenario, run_without_explanations};
 use crate::format::{
-    Assertion, AssertionKind, Code, Diagnostic, DiskAfterCrash, FaultKind, Scenario, SourceSpan,
+    Assertion, AssertionKind, Code, Diagnostic, DiskAfterCrash, FaultKind, RequestInterval,
+    RequestSchedule, Scenario, SourceSpan,
 };
 use crate::run::{Verdict, explore_engine, may_duplicate, property_assertions};
 use crate::syntax::resolved::RonValue;
@@ -79,8 +80,9 @@ pub fn default_bounds(scenario: &Scenario) -> Bounds {
         .faults
         .iter()
         .any(|fault| fault.kind.traits().is_partition);
-    let may_lose =
-        has_partition && !scenario.links.is_assumed() || channels().any(|it| !it.loss.is_never());
+    let may_lose = has_partition && !scenario.links.is_assumed()
+        || channels().any(|it| !it.loss.is_never())
+        || may_corrupt(scenario);
     Bounds {
         crashes: count(false),
         restarts: count(true),
@@ -88,6 +90,26 @@ pub fn default_bounds(scenario: &Scenario) -> Bounds {
         duplicates: channels().any(|it| !it.duplicate.is_never()).into(),
         timers: DEFAULT_TIMER_FIRINGS,
     }
+}
+
+/// Returns whether the network corrupts messages. With a checksum, it then drops them.
+fn may_corrupt(Scenario { network, .. }: &Scenario) -> bool {
+    let overrides = network.overrides.iter().filter_map(|it| it.changes.corrupt);
+    overrides.chain([network.corrupt]).any(|p| !p.is_never())
+}
+
+/// Returns whether the seed determines which requests are issued, and not only when.
+fn has_random_workload(scenario: &Scenario) -> bool {
+    scenario.workload.iter().any(|job| {
+        job.node.static_ranges(scenario.nodes).is_none()
+            || matches!(
+                job.schedule,
+                RequestSchedule::Repeated {
+                    every: RequestInterval::Random(_) | RequestInterval::Poisson(_),
+                    ..
+                }
+            )
+    })
 }
 
 /// Explores every execution of a scenario within `bounds`, starting after event `from` of its simulated run. If `from`
@@ -193,13 +215,7 @@ fn check_support(
             ));
         }
     }
-    let network = &scenario.network;
-    let mut corruption = network
-        .overrides
-        .iter()
-        .filter_map(|it| it.changes.corrupt)
-        .chain([network.corrupt]);
-    if !network.checksum && corruption.any(|p| !p.is_never()) {
+    if !scenario.network.checksum && may_corrupt(scenario) {
         let span = scenario.spans.corrupt.unwrap_or(span);
         return Err(unsupported(
             span,
@@ -210,8 +226,8 @@ fn check_support(
     if scenario.interleaving.is_some() {
         return Err(unsupported(
             span,
-            "it already has an `interleaving`",
-            "explore the original scenario",
+            "it is a counterexample",
+            "explore the original scenario; for `--from`, pass the directory of its run instead of `latest`",
         ));
     }
     if scenario.links.is_assumed() && (bounds.losses > 0 || bounds.duplicates > 0) {
@@ -235,13 +251,16 @@ fn check_support(
     for fault in scenario.faults.iter().filter(|_| from == 0) {
         let is_covered = match &fault.kind {
             FaultKind::Crash { disk, .. } => *disk == DiskAfterCrash::Durable,
-            FaultKind::Chaos { .. } | FaultKind::Eavesdrop { .. } => true,
             // Every order of steps is explored, which includes all delays.
             kind => kind.traits().delays_receipt || kind.traits().is_partition,
         };
         if !is_covered {
             let reason = match &fault.kind {
                 FaultKind::Crash { .. } => "the loss of a disk is not explored".to_owned(),
+                FaultKind::Chaos { .. } => {
+                    "`Chaos` is for `check`; set the bounds with `--crashes` and `--losses`"
+                        .to_owned()
+                }
                 kind => format!("`{}` faults are not explored", kind.name()),
             };
             let help = format!(
@@ -281,7 +300,9 @@ fn evaluate(
                 checked.iter().position(|it| *it == assertion),
             ) {
                 (Some(reason), _) => ExploredStatus::Skipped(reason),
-                (None, None) => ExploredStatus::Skipped("it needs a simulated run"),
+                (None, None) => ExploredStatus::Inconclusive(
+                    "it can be checked only in a simulated run".to_owned(),
+                ),
                 _ if violated == Some(assertion) && counterexample.is_some() => {
                     ExploredStatus::Violated
                 }
@@ -292,7 +313,15 @@ fn evaluate(
                     "no violation before the exploration stopped".to_owned(),
                 ),
                 (None, Some(position)) => {
-                    status(&exploration, assertion, &exploration.coverage[position])
+                    match status(&exploration, assertion, &exploration.coverage[position]) {
+                        ExploredStatus::Proven if has_random_workload(scenario) => {
+                            ExploredStatus::Searched(format!(
+                                "the workload is random, and only seed {} was used",
+                                scenario.seed
+                            ))
+                        }
+                        status => status,
+                    }
                 }
             };
             (assertion.text.clone(), status)

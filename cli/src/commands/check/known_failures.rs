@@ -21,12 +21,11 @@ impl ScenarioCheck<'_> {
         let file = sources.add(path, text);
         let saved_scenario = read(&sources, file, &Overrides::default(), registry).scenario?;
         let protocol = &self.planned_run.scenario.protocol_text;
-        if saved_scenario.protocol_text.split('(').next() != protocol.split('(').next() {
-            return Some(saved_scenario);
-        }
         let mut sets = vec![format!("protocol={protocol}")];
         // Keep the settings that `--vary-settings` sampled, because the failure may not occur without them.
-        sets.extend(saved_scenario.sampled_settings(&self.planned_run.scenario));
+        if saved_scenario.protocol_text.split('(').next() == protocol.split('(').next() {
+            sets.extend(saved_scenario.sampled_settings(&self.planned_run.scenario));
+        }
         let overrides = Overrides {
             sets: sets
                 .into_iter()

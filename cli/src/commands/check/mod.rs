@@ -37,7 +37,7 @@ use crate::output::ci::{CiArgs, Location};
 use crate::output::console::{Console, Style};
 use crate::output::progress::Progress;
 use crate::output::run_report::NONDETERMINISM_CAUSES;
-use crate::plan::{PlannedRun, plan_runs};
+use crate::plan::{PlannedRun, plan_runs_in_ci};
 use crate::runner::minimize::{failures_dir, minimize, print_and_run, save_and_run};
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
 use crate::saved::search::{FoundFailure, Minimized, SCHEMA, ScenarioResult, SearchResults};
@@ -192,7 +192,8 @@ fn parse_seeds(text: &str) -> Result<SearchSeeds, String> {
 
 /// Runs the search for each scenario.
 pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit, Error> {
-    let (sources, planned) = plan_runs(out, registry, &args.files, &args.overriding)?;
+    let (sources, planned) =
+        plan_runs_in_ci(out, registry, &args.files, &args.overriding, &args.ci)?;
     if planned.is_empty() {
         return Err(files::nothing_to_check(&args.files));
     }

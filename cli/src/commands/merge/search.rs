@@ -9,6 +9,7 @@ use std::path::Path;
 use scenarios::storage::run_directory::write_atomically;
 use scenarios::sweep::ShardError;
 use serde::Deserialize;
+use sim_core::kernel::summary::pluralize;
 
 use super::MergeArgs;
 use crate::error::Error;
@@ -69,6 +70,16 @@ pub(super) fn merge(
             .scenarios
             .iter()
             .for_each(|result| out.print(&result.report));
+        let (total, results) = (merged.scenarios.len(), merged.scenarios.iter());
+        let passed = results
+            .filter(|result| result.verdict == Exit::Success)
+            .count();
+        if total > 1 {
+            out.print(format_args!(
+                "\n{}   {passed} of {total} scenarios passed\n",
+                verdict_label(merged.verdict)
+            ));
+        }
     }
     if let Some(missing) = missing {
         out.eprintln(format_args!(
@@ -277,22 +288,33 @@ fn format_report(result: &ScenarioResult) -> String {
             ..
         } in failures
         {
+            let runs = pluralize(*runs, "run");
             let _ = match minimized {
                 Some(it) => writeln!(
                     text,
-                    "      in {runs} runs (the first is run {first_run}), {} messages   {}",
-                    it.messages,
+                    "      in {runs} (the first is run {first_run}), {}   {}",
+                    pluralize(it.messages, "message"),
                     it.file.as_deref().unwrap_or_default()
                 ),
-                None => writeln!(text, "      in {runs} runs, not minimized   {reproduce}"),
+                None => writeln!(text, "      in {runs}, not minimized   {reproduce}"),
             };
         }
     }
-    let label = match result.verdict {
-        Exit::Success => "PASS   no failure found",
+    let passed = (result.verdict == Exit::Success).then_some("no failure found");
+    let detail = passed
+        .or(result.reason.as_deref())
+        .map(|detail| format!("   {detail}"));
+    format!(
+        "{text}{}{}\n",
+        verdict_label(result.verdict),
+        detail.unwrap_or_default()
+    )
+}
+
+const fn verdict_label(verdict: Exit) -> &'static str {
+    match verdict {
+        Exit::Success => "PASS",
         Exit::Inconclusive => "INCONCLUSIVE",
         _ => "FAIL",
-    };
-    let reason = result.reason.as_ref().map(|reason| format!("   {reason}"));
-    format!("{text}{label}{}\n", reason.unwrap_or_default())
+    }
 }

@@ -14,7 +14,7 @@ use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
 use crate::output::console::Console;
-use crate::plan::plan_runs;
+use crate::plan::plan_runs_in_ci;
 use crate::runner::{RunnerArgs, run_all, run_options};
 use crate::saved::bundle::unpack_scenarios;
 use crate::saved::time_series::parse_metrics;
@@ -48,7 +48,8 @@ pub struct RunArgs {
 /// Runs scenarios.
 pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Error> {
     let files = unpack_scenarios(&args.runner.runs_dir, &args.files)?;
-    let (mut sources, mut planned) = plan_runs(out, registry, &files, &args.overrides)?;
+    let (mut sources, mut planned) =
+        plan_runs_in_ci(out, registry, &files, &args.overrides, &args.runner.ci)?;
     if args.overrides == OverrideArgs::default() {
         let bundles = args
             .files

@@ -154,8 +154,7 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
             .any(InterleavingStep::is_fault)
             .then(|| FaultReport {
                 id: "interleaving".to_owned(),
-                description: "crashes nodes, and loses and duplicates messages, as listed"
-                    .to_owned(),
+                description: "a listed step".to_owned(),
                 fired: 0,
                 is_optional: true,
                 span: scenario.spans.interleaving,

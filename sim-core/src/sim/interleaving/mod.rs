@@ -60,7 +60,8 @@ pub(super) struct InterleavingState {
     next_step: usize,
     booted_nodes: usize,
     pending: Vec<PendingEvent>,
-    /// The reading of all nodes' clocks. It advances only when a timer fires, by the duration of that timer.
+    /// The reading of all nodes' clocks. It advances by the duration of each timer that fires, and by one nanosecond per
+    /// step. The explorer omits that nanosecond, so a counterexample that needs stopped clocks is not confirmed.
     clock: SimTime,
 }
 
@@ -192,7 +193,7 @@ impl AnyEngine<'_> {
             };
             if let Some(delay) = self.step_delay(&state, step) {
                 let at = self.scheduler.now().after(STEP_INTERVAL).after(delay);
-                state.clock = state.clock.after(delay);
+                state.clock = state.clock.after(delay).after(SimDuration::from_nanos(1));
                 // An interleaving delays messages arbitrarily, so deadlines start after its last step.
                 self.suspend_deadlines(self.event_log.last_event(), at);
                 self.scheduler.push(at, step.node, ScheduledEvent::Step);
