@@ -127,6 +127,11 @@ impl<M: StateMachine> Context<M> {
         self.emit(Output::Mark(name));
     }
 
+    /// Adds a line to the trace. Only the number of lines affects the fingerprint.
+    pub fn log(&self, line: impl Into<String>) {
+        self.state().env.log.push(line.into());
+    }
+
     /// Sets the current value of a gauge that [`ProtocolSpec::GAUGES`] declares.
     pub fn gauge(&self, name: &'static str, value: u64) {
         self.emit(Output::Gauge(name, value));
@@ -145,6 +150,15 @@ impl<M: StateMachine> Context<M> {
         );
         self.state().tick_period = Some(period);
         self.emit(Output::Arm(TimerKey::TICK, period));
+    }
+
+    /// Replaces the next tick with one after `delay`, or cancels it. Use this instead of [`Context::tick_every`] for a
+    /// library that reports its next deadline.
+    pub fn tick_after(&self, delay: Option<SimDuration>) {
+        self.emit(match delay {
+            Some(delay) => Output::Arm(TimerKey::TICK, delay),
+            None => Output::Disarm(TimerKey::TICK),
+        });
     }
 
     /// Calls [`StateMachine::on_timer`] with `timer` after `delay`. Several timers with equal values can be pending.

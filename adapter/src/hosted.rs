@@ -91,7 +91,7 @@ impl<M: StateMachine> Clone for Hosted<M> {
     fn clone(&self) -> Self {
         assert!(
             self.execution.is_none(),
-            "the state of a hosted node is opaque, so it cannot be cloned for a fork or a step invariant"
+            "the state of a hosted node is opaque, so it cannot be cloned for a step invariant"
         );
         host(self.settings.clone())
     }

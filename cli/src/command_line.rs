@@ -19,6 +19,7 @@ use crate::commands::explain::ExplainArgs;
 use crate::commands::explore::ExploreArgs;
 use crate::commands::export::ExportArgs;
 use crate::commands::list::ListArgs;
+use crate::commands::maelstrom::MaelstromArgs;
 use crate::commands::merge::MergeArgs;
 use crate::commands::new::NewCommand;
 use crate::commands::plot::PlotArgs;
@@ -71,6 +72,9 @@ struct Cli {
     /// Suppress notes and progress on standard error
     #[arg(short, long, global = true, display_order = 901)]
     quiet: bool,
+    /// Allow a scenario from a bundle to start its external program
+    #[arg(long, global = true, hide = true)]
+    allow_programs: bool,
 }
 
 /// Subcommand names that users may try by mistake, each with a hint about the correct command.
@@ -195,6 +199,9 @@ enum Command {
     /// Check every order of messages, timers and faults in a small scenario, within bounds
     #[command(arg_required_else_help = true)]
     Explore(ExploreArgs),
+    /// Test a program that speaks Maelstrom's protocol, in any language, in virtual time
+    #[command(arg_required_else_help = true)]
+    Maelstrom(MaelstromArgs),
     /// Shrink a failing run to a minimal scenario that reproduces it
     Shrink(ShrinkArgs),
     /// Run a scenario over a parameter grid, and tabulate how its metrics grow
@@ -261,8 +268,10 @@ enum Command {
 pub fn parse_and_run(registry: &Registry) -> ! {
     let cli = Cli::try_parse().unwrap_or_else(|error| exit_with_error(error));
     let out = Console::new(cli.color, cli.quiet);
+    let mut registry = registry.clone();
+    registry.allows_bundled_programs |= cli.allow_programs;
     let code = panics::catch_internal_errors(out, || {
-        run_command(out, registry, &cli.command).unwrap_or_else(|error| out.report(error))
+        run_command(out, &registry, &cli.command).unwrap_or_else(|error| out.report(error))
     });
     exit(code.code())
 }
@@ -299,6 +308,7 @@ fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<E
         Command::Run(args) => commands::run::run(out, registry, args),
         Command::Check(args) => commands::check::check(out, registry, args),
         Command::Explore(args) => commands::explore::explore(out, registry, args),
+        Command::Maelstrom(args) => commands::maelstrom::maelstrom(out, registry, args),
         Command::Shrink(args) => commands::shrink::shrink(out, registry, args),
         Command::Sweep(args) => commands::sweep::sweep(out, registry, args),
         Command::Merge(args) => commands::merge::merge(out, args),

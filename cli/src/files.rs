@@ -52,6 +52,7 @@ pub fn find_in_library<'a>(registry: &'a Registry, path: &Path) -> Option<&'a Li
 /// Returns the data files of the built-in scenarios.
 pub fn library_sources(registry: &Registry) -> Sources {
     let mut sources = Sources::new();
+    sources.allows_bundled_programs = registry.allows_bundled_programs;
     let files = registry.library().iter();
     for data_file in files.filter(|file| file.scenario_name().is_none()) {
         sources.add(data_file.path, data_file.text);

@@ -41,7 +41,7 @@ use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
 
 pub use viz::export;
-pub use {adapter, scenarios, serde, sim_core, spec};
+pub use {adapter, external, scenarios, serde, sim_core, spec};
 
 #[doc(hidden)]
 pub use derive_more;

@@ -8,5 +8,6 @@ use stormglass::Registry;
 
 fn main() {
     let registry = Registry::new().with_library(library::FILES);
-    stormglass::main(&registry.and(stormglass::builtin_registry()))
+    let registry = registry.and(stormglass::builtin_registry());
+    stormglass::main(&registry.and(&stormglass::external::registry()))
 }

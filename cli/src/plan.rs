@@ -177,6 +177,10 @@ pub fn plan_runs_in_ci(
                     program_name()
                 ));
     }
+    for planned in &planned {
+        let program = planned.scenario.protocol.external_program();
+        program.map_or(Ok(()), |program| check_executable(&program.path))?;
+    }
     let mut interposers = planned
         .iter()
         .flat_map(|it| it.scenario.protocol.interposer());
@@ -187,6 +191,37 @@ pub fn plan_runs_in_ci(
         );
     }
     Ok((sources, planned))
+}
+
+/// Fails unless `program` is an executable file or the name of one on the `PATH`.
+pub fn check_executable(program: &str) -> Result<(), Error> {
+    let problem = match which::which(program) {
+        Ok(_) => return Ok(()),
+        Err(_) if Path::new(program).is_dir() => "it is a directory".to_owned(),
+        Err(_) if which::which(format!("./{program}")).is_ok() => {
+            format!("it is not on the PATH; write `./{program}`")
+        }
+        Err(_) if Path::new(program).exists() => {
+            format!(
+                "it is not executable; run `chmod +x {program}`, and start a relative path with `./`"
+            )
+        }
+        Err(_) => "no such file in the current directory or on the PATH".to_owned(),
+    };
+    Err(Error::usage(format!("cannot start `{program}`: {problem}")))
+}
+
+/// Fails if the scenario runs in real time, because searching and shrinking repeat runs.
+pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
+    match scenario.protocol.is_reproducible() {
+        true => Ok(()),
+        false => Err(Error::usage(format!(
+            "{}: the nodes run in real time, so a failure cannot be reproduced or minimized; use `{} run`, or \
+                `mode: Supervised` on Linux (see docs/external-nodes.md)",
+            scenario.name,
+            program_name()
+        ))),
+    }
 }
 
 /// Reads the one scenario or variant that a UDP node runs.

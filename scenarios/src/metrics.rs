@@ -383,16 +383,16 @@ impl Metrics {
         if let Some(mark) = counted_mark(name) {
             return Some(self.marks.get(mark).map_or(0, |mark| mark.count).into());
         }
+        let messages_per = |count| match self.measured_value(count)? {
+            MetricValue::Integer(count) => MetricValue::ratio(self.counters.messages, count),
+            MetricValue::Ratio(..) => None,
+        };
         self.measured_value(name).or_else(|| match name {
             "deliveries" => Some(self.counters.indications.into()),
             // For a protocol without explicit rounds, each communication step counts as a round, as in textbooks.
             "rounds" => self.steps.map(|steps| u64::from(steps).into()),
-            "messages_per_entry" => match self.measured_value("entries")? {
-                MetricValue::Integer(entries) => {
-                    MetricValue::ratio(self.counters.messages, entries)
-                }
-                MetricValue::Ratio(..) => None,
-            },
+            "messages_per_entry" => messages_per("entries"),
+            "messages_per_operation" => messages_per("operations"),
             _ => None,
         })
     }

@@ -26,6 +26,10 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// Whether the port's only indication is message delivery. If so, runs have a `deliveries` metric.
     const HAS_DELIVERY_METRIC: bool = false;
 
+    /// Whether a request's `Display` output is the operation that issues it, in RON. The shrinker can then list repeated
+    /// requests individually, even if [`PortSpec::nth_request`] generates their arguments.
+    const DISPLAYS_OPERATIONS: bool = false;
+
     /// Parses one operation, such as `Multicast("hello")`. Returns `None` if it is not in [`PortSpec::OPERATIONS`].
     fn read(operation: &mut Fields<'_>) -> Option<Self::Request>;
 

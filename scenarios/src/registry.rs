@@ -11,6 +11,7 @@ use sim_core::kernel::message_kinds::message_kinds;
 use sim_core::kernel::port::Req;
 use sim_core::kernel::property::{Metric, PropertyInfo as PropertyAbout, RunEnd};
 use sim_core::kernel::protocol::Protocol;
+use sim_core::kernel::protocol_spec::ExternalProgram;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
 use spec::link::{AnyFrame, Hop};
@@ -34,6 +35,8 @@ use crate::{marks, metrics};
 pub struct Registry {
     entries: Vec<&'static dyn RegistryEntry>,
     library: Vec<LibraryFile>,
+    /// Whether a scenario from a bundle may start an external program. False by default.
+    pub allows_bundled_programs: bool,
 }
 
 impl Registry {
@@ -43,6 +46,7 @@ impl Registry {
         Registry {
             entries: Vec::new(),
             library: Vec::new(),
+            allows_bundled_programs: false,
         }
     }
 
@@ -346,6 +350,18 @@ impl<R: RunnableSpec> ConfiguredProtocol for ConfiguredSpec<R> {
 
     fn interposer(&self) -> Option<&'static dyn Interposer> {
         R::INTERPOSER
+    }
+
+    fn fault_exempt_node(&self) -> Option<NodeId> {
+        self.spec.fault_exempt_node()
+    }
+
+    fn external_program(&self) -> Option<ExternalProgram> {
+        self.spec.external_program()
+    }
+
+    fn displays_operations(&self) -> bool {
+        R::Port::DISPLAYS_OPERATIONS
     }
 
     fn marks(&self) -> Vec<&'static str> {

@@ -79,23 +79,24 @@ impl Protocol for Generated {
             Event::Boot(boot) => (boot.disk.0, 0),
             Event::Request(hops) => (10, hops),
             Event::Timer(timer) => (20 + timer, 0),
-            Event::Indication(Arrival { from, msg }) => {
-                (30 + 3 * msg + u8::try_from(from.0).unwrap(), msg)
-            }
+            Event::Indication(Arrival { from, msg }) => (
+                30 + 3 * msg + u8::try_from(from.0).expect("the value should be valid"),
+                msg,
+            ),
         };
         let key = DrawKey::new(self.seed, Purpose::Choice);
         let draws = key.at(
             fx.me().0.into(),
             u64::from(input) << 8 | u64::from(self.value),
         );
-        let draw = |lane, n| u8::try_from(draws.below(lane, n)).unwrap();
+        let draw = |lane, n| u8::try_from(draws.below(lane, n)).expect("the value should be valid");
         // Ignore some events, so that the reduction has an effect.
         if hops == 0 && draw(0, 3) == 0 {
             return;
         }
         self.value = draw(1, 6);
         if draw(2, 5) == 0 {
-            self.value += u8::try_from(fx.pick("coin", 2)).unwrap();
+            self.value += u8::try_from(fx.pick("coin", 2)).expect("the value should be valid");
         }
         if draw(3, 3) == 0 {
             fx.persist(self.value);
@@ -162,17 +163,18 @@ fn random_setup(seed: u64) -> Setup {
     let (mut setup, ms) = (Setup::new(NODES, seed), SimDuration::from_millis);
     let (channel, p) = (
         &mut setup.network.default_channel,
-        Probability::ratio(1, 8).unwrap(),
+        Probability::ratio(1, 8).expect("the value should be valid"),
     );
     channel.latency = Delay::Uniform {
         min: ms(0),
         max: ms(6),
     }
     .sampler()
-    .unwrap();
+    .expect("the value should be valid");
     (channel.loss, channel.duplicate) = (Loss::Bernoulli(p), p);
     let draws = DrawKey::new(seed, Purpose::Fault).at(0, 0);
-    let node = NodeId(u32::try_from(draws.below(0, NODES.into())).unwrap());
+    let node =
+        NodeId(u32::try_from(draws.below(0, NODES.into())).expect("the value should be valid"));
     let count = 1 + draws.below(1, 4);
     let triggers = [
         Trigger::At(ms(2 * count)),
@@ -182,7 +184,7 @@ fn random_setup(seed: u64) -> Setup {
     let mut crash = Fault::crash(
         0,
         node,
-        triggers[usize::try_from(draws.below(2, 3)).unwrap()].clone(),
+        triggers[usize::try_from(draws.below(2, 3)).expect("the value should be valid")].clone(),
     );
     if draws.below(3, 2) == 0 {
         crash.duration = FaultDuration::For(ms(1 + draws.below(4, 5)));
@@ -199,7 +201,10 @@ fn explore(
 ) -> (Exploration, BTreeSet<Snapshot>) {
     SEEN.take();
     let exploration = sim.explore_with(bounds, may_reduce, &mut |_| ControlFlow::Continue(()));
-    (exploration.unwrap(), SEEN.take())
+    (
+        exploration.expect("the protocol should be explorable"),
+        SEEN.take(),
+    )
 }
 
 #[test]

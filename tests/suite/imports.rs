@@ -64,8 +64,15 @@ fn crates_depend_only_on_lower_layers() {
         "cluster",
         "adapter",
         "determinism",
+        "external",
+        "supervisor",
     ];
-    let allowed: [(&str, &[&str]); 12] = [
+    let allowed: [(&str, &[&str]); 14] = [
+        ("adapter/supervisor", &[]),
+        (
+            "adapter/external",
+            &["sim-core", "spec", "scenarios", "adapter", "supervisor"],
+        ),
         ("adapter", &["sim-core"]),
         ("adapter/determinism", &["sim-core"]),
         ("sim-core", &[]),
@@ -91,6 +98,7 @@ fn crates_depend_only_on_lower_layers() {
                 "cluster",
                 "adapter",
                 "determinism",
+                "external",
             ],
         ),
     ];

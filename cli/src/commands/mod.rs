@@ -10,6 +10,7 @@ pub(crate) mod explain;
 pub(crate) mod explore;
 pub(crate) mod export;
 pub(crate) mod list;
+pub(crate) mod maelstrom;
 pub(crate) mod merge;
 pub(crate) mod new;
 pub(crate) mod plot;

@@ -15,6 +15,7 @@ use crate::files;
 use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::run_report::NONDETERMINISM_CAUSES;
+use crate::plan::require_reproducible;
 use crate::runner::RunnerArgs;
 use crate::runner::minimize::{failures_dir, minimize, save_and_run};
 use crate::shell::{program_name, shell_quote};
@@ -54,6 +55,7 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Result<Ex
     };
     let scenario = read(&sources, file, &overrides, registry.entries()).scenario;
     let scenario = scenario.ok_or_else(|| files::unreadable_scenario(Path::new(&path)))?;
+    require_reproducible(&scenario)?;
     let options = RunOptions {
         check_determinism: true,
         skip_explanations: true,

@@ -27,6 +27,7 @@ pub fn format_event(out: Console, trace: &Trace, trace_event: &TraceEvent) -> St
         TraceEventKind::Arm(..)
         | TraceEventKind::Disarm(_)
         | TraceEventKind::Timer(_)
+        | TraceEventKind::Log(_)
         | TraceEventKind::Persist(_) => Style::Dim,
         TraceEventKind::Request(_) | TraceEventKind::Mark(_) => Style::Bold,
     };

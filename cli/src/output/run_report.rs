@@ -68,7 +68,8 @@ pub fn format_params(scenario: &Scenario) -> String {
 /// The hint that follows a report of nondeterminism.
 pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread_rng()` (use `fx.pick`), iterating over a `HashMap` or `HashSet` \
     (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads; in a hosted library, `ProtocolSpec::INTERPOSER` \
-    makes the first three deterministic (see docs/existing-code.md)";
+    makes the first three deterministic (see docs/existing-code.md); an external program may read files, \
+    sockets, thread IDs or CPU time (see docs/external-nodes.md)";
 
 impl RunReport<'_> {
     /// Renders the report. `name_width` is set if several runs are reported. A passing run is then summarized in one
@@ -165,9 +166,13 @@ impl RunReport<'_> {
         self.write_header(text, out)?;
         if let Some(panicked) = &self.run.panicked {
             let (at, event) = (panicked.at.at.rounded(), panicked.at.event);
+            let subject = match self.scenario.protocol.external_program() {
+                Some(_) => "the program failed",
+                None => "the protocol panicked",
+            };
             writeln!(
                 text,
-                "\n  {} the protocol panicked after event {event}, at {at}: {}",
+                "\n  {} {subject} after event {event}, at {at}: {}",
                 out.style(Style::Failure, "✘"),
                 panicked.message
             )?;
@@ -427,7 +432,8 @@ impl RunReport<'_> {
             };
             phrases.push(format!("{n}{total_suffix} {label_text}"));
         }
-        let ran_twice = if self.ran_twice {
+        let is_reproducible = self.scenario.protocol.is_reproducible();
+        let ran_twice = if self.ran_twice && is_reproducible {
             ", identical in both runs"
         } else {
             ""
@@ -460,8 +466,16 @@ impl RunReport<'_> {
             "\n{}{detail}   fingerprint {fingerprint}",
             out.style(style, verdict_label)
         )?;
+        if !is_reproducible {
+            writeln!(
+                text,
+                "not reproducible: the nodes ran in real time, and the saved trace is the only record"
+            )?;
+        }
         if run.verdict != Verdict::Pass && !out.is_captured() {
-            writeln!(text, "reproduce  {}", self.reproduce_command)?;
+            if is_reproducible {
+                writeln!(text, "reproduce  {}", self.reproduce_command)?;
+            }
             let first_violation = run
                 .assertions
                 .iter()

@@ -27,6 +27,9 @@ const MAX_SHRINK_RUNS: u64 = 10_000;
 /// Maximum duration of a minimization in a test, which is usually an unoptimized build.
 const TEST_SHRINK_TIME: Duration = Duration::from_secs(30);
 
+/// Maximum duration of a minimization with external programs, whose runs are thousands of times slower.
+const PROGRAM_SHRINK_TIME: Duration = Duration::from_secs(120);
+
 /// Shrinks each scenario and returns the smallest result. After Ctrl-C or at `deadline`, returns the best result so far.
 pub fn minimize(
     loader: ScenarioLoader<'_>,
@@ -44,7 +47,11 @@ pub fn minimize(
     };
     with_progress(&|progress| progress.set_message(message));
     let test_deadline = out.is_captured().then(|| Instant::now() + TEST_SHRINK_TIME);
-    let deadline = test_deadline.or(deadline);
+    let has_program = scenarios
+        .iter()
+        .any(|(it, _)| it.protocol.external_program().is_some());
+    let program_deadline = has_program.then(|| Instant::now() + PROGRAM_SHRINK_TIME);
+    let deadline = test_deadline.or(deadline).or(program_deadline);
     let minimized = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
         with_progress(&Progress::increment);
         match deadline.is_some_and(|deadline| Instant::now() > deadline) {

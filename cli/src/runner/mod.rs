@@ -190,7 +190,7 @@ pub fn run_all(
                     out.print("\n");
                 }
                 out.print(report.render(out, many));
-                for metric in &args.printed_metrics {
+                for metric in args.printed_metrics.iter().filter(|_| run.panicked.is_none()) {
                     out.print(format_args!("measured   {metric} = {}\n", format_metric(scenario, &run, metric)));
                 }
             }

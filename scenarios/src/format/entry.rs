@@ -8,6 +8,7 @@ use crate::syntax::variation::Variation;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::interposer::Interposer;
 use sim_core::kernel::property::{self, Metric, RunEnd, Windowing};
+use sim_core::kernel::protocol_spec::ExternalProgram;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
 use std::fmt::Debug;
@@ -228,6 +229,22 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     /// Returns the replacement for the operating system's entropy and clocks, if the protocol has one.
     fn interposer(&self) -> Option<&'static dyn Interposer> {
         None
+    }
+    /// Returns the node that no fault affects, if there is one.
+    fn fault_exempt_node(&self) -> Option<NodeId> {
+        None
+    }
+    /// Returns the program that the nodes run, if there is one.
+    fn external_program(&self) -> Option<ExternalProgram> {
+        None
+    }
+    /// Returns whether two runs with the same seed are expected to be identical.
+    fn is_reproducible(&self) -> bool {
+        self.external_program().is_none_or(|it| it.is_reproducible)
+    }
+    /// Returns whether traces show each request as the operation that issues it.
+    fn displays_operations(&self) -> bool {
+        false
     }
     /// Returns the names of the marks that the protocol can emit.
     fn marks(&self) -> Vec<&'static str>;

@@ -448,7 +448,7 @@ impl Fields<'_> {
     }
 
     /// Returns the number of nodes, or `u32::MAX` if it is not known yet.
-    pub(super) fn cluster_size(&self) -> u32 {
+    pub(crate) fn cluster_size(&self) -> u32 {
         let total = self.cx.cluster_size.borrow();
         total.as_ref().map_or(u32::MAX, |total| total.nodes)
     }

@@ -10,6 +10,7 @@ use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic, Severity};
 use crate::syntax::expr::Value;
 use crate::syntax::fields::Fields;
+use crate::syntax::file::BUNDLE_MANIFEST;
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::overrides::{Node, RelativeOverride, Segment};
 use crate::syntax::parse_errors;
@@ -188,6 +189,9 @@ fn read_variant(
             let variants = parse_variants(&cx, &fields);
             let scenario =
                 read_scenario(&cx, raw, &variants, overrides, registry, selected_variant);
+            if let Some(scenario) = &scenario {
+                reject_bundled_program(&cx, scenario, raw.opening_span());
+            }
             (
                 scenario,
                 variants.into_iter().map(|(variant, _)| variant).collect(),
@@ -207,6 +211,23 @@ fn read_variant(
         scenario: scenario.filter(|_| has_no_errors(&diagnostics)),
         variants,
         diagnostics,
+    }
+}
+
+/// Reports an error if the scenario is inside an unpacked bundle and would start a program without the user's consent.
+fn reject_bundled_program(cx: &Context<'_>, scenario: &Scenario, span: SourceSpan) {
+    let Some(program) = scenario.protocol.external_program() else {
+        return;
+    };
+    let directory = std::path::absolute(cx.directory().join(".")).unwrap_or_default();
+    let is_bundled = directory
+        .ancestors()
+        .any(|it| it.join(BUNDLE_MANIFEST).exists());
+    if is_bundled && !cx.sources.allows_bundled_programs {
+        let path = sanitize_input(&program.path);
+        let title = format!("this scenario is from a bundle and would start the program `{path}`");
+        let help = "review `program`, `args` and `env` in this file, then pass `--allow-programs`";
+        cx.report(Diagnostic::error(Code::S106, span, title).help(help, Vec::new()));
     }
 }
 

@@ -108,6 +108,13 @@ pub struct FieldSpans {
 pub type BundledFile = (String, Vec<u8>);
 
 impl Scenario {
+    /// Returns the number of nodes that faults can affect. They precede the node that is exempt from faults, if any.
+    pub(crate) fn faultable_nodes(&self) -> u32 {
+        self.protocol
+            .fault_exempt_node()
+            .map_or(self.nodes, |node| node.0)
+    }
+
     /// Returns the name of each process, such as `api.0`, or else its role, such as `broker`. Returns an empty list if
     /// none has a name and all have the same role.
     #[must_use]

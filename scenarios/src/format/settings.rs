@@ -138,6 +138,10 @@ impl Reader for Fields<'_> {
         self.report(diagnostic);
     }
 
+    fn nodes(&self) -> u32 {
+        self.cluster_size()
+    }
+
     fn has_nodes(&self, parameter: &str, count: u64) -> bool {
         Fields::has_nodes(self, parameter, count)
     }

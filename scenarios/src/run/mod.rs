@@ -260,7 +260,13 @@ fn run_on<'s>(
     options: RunOptions,
     sink: Option<&'s mut dyn TraceSink>,
 ) -> Run {
-    let requested = match options.record_all {
+    // A run that cannot be repeated is recorded in memory, so that its violations can be explained.
+    let is_reproducible = scenario.protocol.is_reproducible();
+    let (sink, deferred_sink) = match is_reproducible {
+        true => (sink, None),
+        false => (None, sink),
+    };
+    let requested = match options.record_all || !is_reproducible {
         true => Level::Full,
         false => scenario.trace,
     };
@@ -287,8 +293,11 @@ fn run_on<'s>(
         mut panicked,
     } = simulate(&mut engine, scenario, recording, activity, sampler);
     drop(engine);
-    let mut divergence = options
-        .check_determinism
+    if let (Some(sink), Some(trace)) = (deferred_sink, &outcome.trace) {
+        trace.write_to(sink);
+    }
+    let has_timed_out = panicked.as_ref().is_some_and(|it| it.is_timeout);
+    let mut divergence = (options.check_determinism && is_reproducible && !has_timed_out)
         .then(|| find_divergence(scenario, level, &outcome))
         .flatten();
     let mut metrics =
@@ -296,7 +305,7 @@ fn run_on<'s>(
     metrics.steps = communication_steps(scenario, &outcome, &metrics);
     let time_series = sampler.finish(scenario, metrics);
     let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
-    if !options.skip_explanations && divergence.is_none() {
+    if !options.skip_explanations && divergence.is_none() && !has_timed_out {
         spans::explain(scenario, outcome.end_time, &mut assertions);
         divergence = explain(scenario, &outcome, &mut assertions, panicked.as_mut()).err();
     }
@@ -474,19 +483,19 @@ fn explain(
     if !assertions.iter().any(is_explainable) && panicked.is_none() {
         return Ok(());
     }
+    let is_reproducible = scenario.protocol.is_reproducible();
     let explain_from_trace = |trace: &Trace, last_known, assertions: &mut [AssertionResult]| {
         explain::explain(scenario, (trace, last_known), &outcome.faults, assertions);
-        for result in assertions {
+        for result in assertions.iter_mut().filter(|_| is_reproducible) {
             counterfactual::clear_unrelated_faults(scenario, outcome, result);
         }
         if let Some(panicked) = panicked {
             panicked.explanation = explain::explain_panic(scenario, trace, &outcome.faults);
         }
     };
-    let recording = outcome
-        .trace
-        .as_ref()
-        .filter(|trace| scenario.trace == Level::Full && trace.unrecorded_events == 0);
+    let recording = outcome.trace.as_ref().filter(|trace| {
+        !is_reproducible || scenario.trace == Level::Full && trace.unrecorded_events == 0
+    });
     if let Some(trace) = recording {
         explain_from_trace(trace, u64::MAX, assertions);
         return Ok(());

@@ -61,9 +61,13 @@ pub struct StateChange {
     pub text: String,
 }
 
-/// Reruns a scenario and captures its playback data. Returns `None` if the trace does not fit in memory.
+/// Reruns a scenario and captures its playback data. Returns `None` if the trace does not fit in memory, or if
+/// the run cannot be repeated.
 #[must_use]
 pub fn playback(scenario: &Scenario) -> Option<Playback> {
+    if !scenario.protocol.is_reproducible() {
+        return None;
+    }
     let outcome = rerun(
         scenario,
         Some(FULL_RECORDING),

@@ -9,6 +9,7 @@ use std::thread;
 
 use sim_core::kernel::interposer::SystemInputs;
 use sim_core::kernel::property::{CheckResult, Moment};
+use sim_core::kernel::protocol_spec::RealTimeExceeded;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{
     AnyEngine, Bounds, CurrentActivity, Exploration, ExplorationProgress, ExploreError, Setup,
@@ -99,6 +100,8 @@ pub struct ProtocolPanic {
     pub location: Option<String>,
     /// The events that led to the panic, in causal order.
     pub explanation: Vec<ExplanationStep>,
+    /// Whether the cause is a limit on real time, so that another run would stop at a different event.
+    pub is_timeout: bool,
 }
 
 impl ProtocolPanic {
@@ -110,12 +113,19 @@ impl ProtocolPanic {
             message,
             location: None,
             explanation: Vec::new(),
+            is_timeout: false,
         }
     }
 
     /// Converts a payload that `catch_unwind` caught at the moment `at`.
     #[must_use]
     pub fn from_payload(payload: &(dyn Any + Send), at: Moment) -> ProtocolPanic {
+        if let Some(RealTimeExceeded(message)) = payload.downcast_ref() {
+            return ProtocolPanic {
+                is_timeout: true,
+                ..ProtocolPanic::new(at, message.clone())
+            };
+        }
         let text = payload
             .downcast_ref::<&str>()
             .map(|text| (*text).to_owned());

@@ -106,12 +106,12 @@ impl Chaos {
         // A protocol guarantees nothing under message loss if its links are weaker than it requires.
         let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));
         let tolerance = scenario.protocol.fault_tolerance(scenario.nodes);
-        let declared_max_faulty = tolerance.map_or(scenario.nodes.saturating_sub(1), |tolerance| {
-            tolerance.max_faulty
-        });
-        let max_faulty = faulty.map_or(declared_max_faulty, |faulty| faulty.min(scenario.nodes));
+        let nodes = scenario.faultable_nodes();
+        let declared_max_faulty =
+            tolerance.map_or(nodes.saturating_sub(1), |tolerance| tolerance.max_faulty);
+        let max_faulty = faulty.map_or(declared_max_faulty, |faulty| faulty.min(nodes));
         let tolerance = tolerance.filter(|_| faulty.is_none());
-        let is_single_node = scenario.nodes < 2;
+        let is_single_node = nodes < 2;
         // An explicit `faulty` enables faults outside the protocol's fault model.
         let overrides_tolerance = faulty.is_some();
         // A protocol that persists state is assumed to support restarts, even if it does not declare the
@@ -163,7 +163,11 @@ impl Chaos {
                 Some(reason) => skipped_families.push((*family, reason)),
             }
         }
-        let (timers, messages) = profile.into_timers_and_messages();
+        let (mut timers, messages) = profile.into_timers_and_messages();
+        // The timers of a program include those of its runtime and its clients, so they reveal no time scale.
+        if scenario.protocol.external_program().is_some() {
+            timers.clear();
+        }
         let horizon = SimDuration::from_nanos(baseline.metrics.virtual_time_ns.max(1_000_000));
         let timeout_margin = timers.iter().max().copied().unwrap_or_default();
         let timeout_margin = timeout_margin.min(scenario.stop.at).saturating_mul(2);
@@ -190,7 +194,7 @@ impl Chaos {
             varies_settings: false,
             families: enabled,
             skipped_families,
-            nodes: scenario.nodes,
+            nodes,
             max_faulty,
             overrides_tolerance,
             baseline_exceeds_tolerance: baseline.too_many_faulty.is_some(),

@@ -28,7 +28,11 @@ impl SourceSpan {
 
 /// The source texts of a scenario: its file and each command-line override. Clones share the texts.
 #[derive(Clone, Debug, Default)]
-pub struct Sources(Vec<Arc<Source>>);
+pub struct Sources {
+    texts: Vec<Arc<Source>>,
+    /// Whether a scenario from a bundle may start an external program. False by default.
+    pub allows_bundled_programs: bool,
+}
 
 #[derive(Clone, Debug)]
 struct Source {
@@ -56,8 +60,8 @@ impl Sources {
     ///
     /// CRLF line endings are converted to LF.
     pub fn add(&mut self, name: impl Into<String>, text: impl Into<String>) -> SourceId {
-        let id = SourceId(u32::try_from(self.0.len()).unwrap_or(u32::MAX));
-        self.0.push(Arc::new(Source {
+        let id = SourceId(u32::try_from(self.texts.len()).unwrap_or(u32::MAX));
+        self.texts.push(Arc::new(Source {
             name: name.into(),
             text: normalize_newlines(text.into()),
         }));
@@ -67,19 +71,23 @@ impl Sources {
     /// Returns the name of a source.
     #[must_use]
     pub fn name(&self, id: SourceId) -> &str {
-        self.0.get(id.0 as usize).map_or("", |source| &source.name)
+        self.texts
+            .get(id.0 as usize)
+            .map_or("", |source| &source.name)
     }
 
     /// Returns the text of a source.
     #[must_use]
     pub fn text(&self, id: SourceId) -> &str {
-        self.0.get(id.0 as usize).map_or("", |source| &source.text)
+        self.texts
+            .get(id.0 as usize)
+            .map_or("", |source| &source.text)
     }
 
     /// Returns the text of the source with the given name.
     #[must_use]
     pub fn text_by_name(&self, name: &str) -> Option<&str> {
-        let source = self.0.iter().find(|source| source.name == name)?;
+        let source = self.texts.iter().find(|source| source.name == name)?;
         Some(&source.text)
     }
 

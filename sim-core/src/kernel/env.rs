@@ -52,6 +52,9 @@ pub struct Env {
     pub sync_latency: SimDuration,
     /// Whether the node runs in real time or in the replay of a real-time run.
     pub is_real_time: bool,
+    /// The lines that the handler has logged. The driver moves them to the trace. The fingerprint covers their number but
+    /// not their text.
+    pub log: Vec<String>,
 }
 
 /// Counts of how often a node used values that faults can alter.
@@ -100,6 +103,7 @@ impl Env {
             slowdown_permille: None,
             sync_latency: SimDuration::ZERO,
             is_real_time: false,
+            log: Vec::new(),
         }
     }
 

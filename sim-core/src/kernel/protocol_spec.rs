@@ -106,6 +106,17 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
         true
     }
 
+    /// Returns the node that models the environment of the protocol, if there is one. It must be the last node. The
+    /// `faults` of a scenario never affect it or its links.
+    fn fault_exempt_node(&self) -> Option<NodeId> {
+        None
+    }
+
+    /// Returns the program that each node runs in a separate process, if there is one.
+    fn external_program(&self) -> Option<ExternalProgram> {
+        None
+    }
+
     /// Builds the layers of `node` above the links. The scenario selects the links.
     fn layers(self, node: NodeId) -> impl Layers<Self>;
 }
@@ -120,6 +131,20 @@ impl<S: ProtocolSpec, P> Layers<S> for P where
     P: Protocol<Offers = S::Port, Needs = Link<S::Message, S::Links>>
 {
 }
+
+/// A program that the nodes of a scenario run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExternalProgram {
+    /// The path or name of the executable.
+    pub path: String,
+    /// Whether the program runs in virtual time. A run in real time cannot be repeated.
+    pub is_reproducible: bool,
+}
+
+/// The payload of a panic with which a handler reports that it took too much real time. Another run would stop at a
+/// different event, so the run is not repeated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RealTimeExceeded(pub String);
 
 /// The protocol metadata that `stormglass list protocols` prints.
 #[derive(Clone, Copy, Debug)]

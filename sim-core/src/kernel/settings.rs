@@ -78,6 +78,9 @@ pub trait Reader {
     /// Reports `name` unless it is in `known`, and suggests a similar name. `kind` is a noun such as `queue`.
     fn check_name(&self, location: Location, kind: &str, name: &str, known: &[&str]);
 
+    /// Returns the number of nodes, or `u32::MAX` if it is not known.
+    fn nodes(&self) -> u32;
+
     /// Returns whether the cluster has at least `count` nodes. If it has fewer, reports an error on `parameter`.
     fn has_nodes(&self, parameter: &str, count: u64) -> bool;
 

@@ -17,22 +17,22 @@ use super::text::is_printable;
 /// The maximum number of nodes that a list names individually.
 const MAX_LISTED_NODES: usize = 6;
 /// The maximum length of a payload summary, in characters.
-const MAX_SUMMARY_CHARS: usize = 60;
+pub const MAX_SUMMARY_CHARS: usize = 60;
 
 /// Returns the `Display` output of `value`, truncated to 60 characters and with control characters replaced. Formatting
 /// stops at the limit, so large payloads are cheap to summarize.
 #[must_use]
 pub fn summary(value: &(impl Display + ?Sized)) -> String {
     let mut text = String::new();
-    summarize_into(&mut text, value);
+    summarize_into(&mut text, value, MAX_SUMMARY_CHARS);
     text
 }
 
-/// Writes the [`summary`] of `value` into an empty string, reusing its allocation.
-pub fn summarize_into(text: &mut String, value: &(impl Display + ?Sized)) {
+/// Writes a [`summary`] of at most `max_chars` characters into an empty string, reusing its allocation.
+pub fn summarize_into(text: &mut String, value: &(impl Display + ?Sized), max_chars: usize) {
     let mut writer = TruncatingWriter {
         text,
-        remaining: MAX_SUMMARY_CHARS,
+        remaining: max_chars,
         truncated: false,
     };
     // If formatting fails, keep the partial output.

@@ -47,6 +47,7 @@ pub(crate) enum EventKind {
     ForgeryRejected = 28,
     Absent = 29,
     Join = 30,
+    Log = 31,
 }
 
 impl EventKind {

@@ -27,6 +27,9 @@ pub(crate) struct EventCause {
     pub(super) depth: u32,
 }
 
+/// Maximum length of a logged line in a trace, in characters.
+const LOG_LINE_CHARS_MAX: usize = 500;
+
 /// Node flags that change the environment of a handler.
 const HANDLER_VISIBLE_FLAGS: NodeFlags = NodeFlags::CLOCK
     .with(NodeFlags::BYZANTINE)
@@ -66,6 +69,20 @@ impl AnyEngine<'_> {
         self.activity.set(Activity::Engine);
         if has_visible_faults {
             self.attribute_fault_effects(node, cause);
+        }
+        if !self.step.env.log.is_empty() {
+            self.record_log(node, cause);
+        }
+    }
+
+    #[cold]
+    fn record_log(&mut self, node: NodeId, cause: EventCause) {
+        for line in std::mem::take(&mut self.step.env.log) {
+            let event = self.event(EventKind::Log, node, 0);
+            if let Some(recorder) = self.event_log.recorder() {
+                let text = recorder.intern_truncated(&line, LOG_LINE_CHARS_MAX);
+                self.trace_event(event, cause.event, node, |_| TraceEventKind::Log(text));
+            }
         }
     }
 

@@ -115,6 +115,7 @@ pub const fn is_node_event(kind: &TraceEventKind) -> bool {
         | TraceEventKind::Disarm(_)
         | TraceEventKind::Timer(_)
         | TraceEventKind::Persist(_)
+        | TraceEventKind::Log(_)
         | TraceEventKind::Mark(_) => true,
         TraceEventKind::Drop { .. }
         | TraceEventKind::Duplicate { .. }

@@ -41,6 +41,7 @@ impl TraceEventKind {
             | TraceEventKind::Disarm(text)
             | TraceEventKind::Timer(text)
             | TraceEventKind::Persist(text)
+            | TraceEventKind::Log(text)
             | TraceEventKind::Mark(text) => with_text(text),
             TraceEventKind::Arm(text, duration) => EventFields {
                 duration: Some(duration),

@@ -21,9 +21,9 @@ pub(super) struct Interner {
 
 impl Interner {
     /// Interns the summary of `value` and returns its ID.
-    pub(super) fn intern(&mut self, value: &(impl Display + ?Sized)) -> StringId {
+    pub(super) fn intern(&mut self, value: &(impl Display + ?Sized), max_chars: usize) -> StringId {
         self.scratch.clear();
-        summarize_into(&mut self.scratch, value);
+        summarize_into(&mut self.scratch, value, max_chars);
         if self.slots.len() < 2 * (self.strings.len() + 1) {
             self.grow();
         }
@@ -91,11 +91,11 @@ mod tests {
         let mut texts = Interner::default();
         for round in 0..2 {
             for number in 0..10_000 {
-                assert_eq!(texts.intern(&number), StringId(number), "round {round}");
+                assert_eq!(texts.intern(&number, 60), StringId(number), "round {round}");
             }
         }
         assert_eq!((texts.len(), texts.as_slice()[77].as_str()), (10_000, "77"));
         texts.clear();
-        assert_eq!(texts.intern(&77), StringId(0));
+        assert_eq!(texts.intern(&77, 60), StringId(0));
     }
 }

@@ -125,6 +125,8 @@ pub enum TraceEventKind {
     Absent(u32),
     /// The node joined the group because of the given fault.
     Join(u32),
+    /// The node logged a line, for example on the standard error of an external program.
+    Log(StringId),
 }
 
 /// The reason that a message was dropped. The field is the index of the responsible fault.
@@ -216,11 +218,12 @@ impl TraceEventKind {
             TraceEventKind::Mark(_) => "mark",
             TraceEventKind::Absent(_) => "absent",
             TraceEventKind::Join(_) => "join",
+            TraceEventKind::Log(_) => "log",
         }
     }
 
     /// All names that [`TraceEventKind::name`] can return.
-    pub const NAMES: [&'static str; 21] = [
+    pub const NAMES: [&'static str; 22] = [
         "request",
         "deliver",
         "send",
@@ -242,6 +245,7 @@ impl TraceEventKind {
         "mark",
         "absent",
         "join",
+        "log",
     ];
 
     /// Returns the ID of the event's summary string, if the event has a summary.
@@ -254,6 +258,7 @@ impl TraceEventKind {
             | TraceEventKind::Disarm(text)
             | TraceEventKind::Timer(text)
             | TraceEventKind::Persist(text)
+            | TraceEventKind::Log(text)
             | TraceEventKind::Mark(text)
             | TraceEventKind::Send { text, .. }
             | TraceEventKind::Recv { text, .. }

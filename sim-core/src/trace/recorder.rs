@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 
 use super::interner::Interner;
 use super::{StringId, Trace, TraceEvent};
+use crate::kernel::summary::MAX_SUMMARY_CHARS;
 
 /// The maximum number of events passed to a sink in one call.
 pub const EVENTS_PER_CHUNK: usize = 4_096;
@@ -22,6 +23,17 @@ pub trait TraceSink: Send {
     /// Ends the trace. `unrecorded_events` is the number of events that were not recorded, including those that the
     /// sink rejected.
     fn finish(&mut self, unrecorded_events: u64);
+}
+
+impl Trace {
+    /// Passes the whole trace to `sink`, and ends it.
+    pub fn write_to(&self, sink: &mut dyn TraceSink) {
+        let chunks = self.events.chunks(EVENTS_PER_CHUNK);
+        let rejected =
+            chunks.skip_while(|chunk| sink.write_chunk(chunk, &self.strings).is_continue());
+        let rejected: usize = rejected.map(<[_]>::len).sum();
+        sink.finish(self.unrecorded_events + rejected as u64);
+    }
 }
 
 /// A recorder for the events of a run. Recording never affects the run.
@@ -94,6 +106,15 @@ impl<'s> Recorder<'s> {
     /// # Panics
     /// Panics if the table already holds 2³² distinct summaries.
     pub fn intern_summary(&mut self, value: &(impl Display + ?Sized)) -> StringId {
+        self.intern_truncated(value, MAX_SUMMARY_CHARS)
+    }
+
+    /// Like [`Recorder::intern_summary`], but truncates to `max_chars` characters.
+    pub fn intern_truncated(
+        &mut self,
+        value: &(impl Display + ?Sized),
+        max_chars: usize,
+    ) -> StringId {
         if self.remaining == 0 {
             // The limit is reached, so the event will not be recorded.
             return StringId(0);
@@ -102,7 +123,7 @@ impl<'s> Recorder<'s> {
             self.flush();
             self.strings.clear();
         }
-        self.strings.intern(value)
+        self.strings.intern(value, max_chars)
     }
 
     /// Ends the recording. Returns the trace, or `None` if the events were streamed to a sink.

@@ -41,6 +41,7 @@ impl Display for Line<'_> {
             | TraceEventKind::Disarm(text)
             | TraceEventKind::Timer(text)
             | TraceEventKind::Persist(text)
+            | TraceEventKind::Log(text)
             | TraceEventKind::Mark(text) => f.write_str(trace.string(text)),
             TraceEventKind::Arm(text, duration) => {
                 write!(f, "{} for {}", trace.string(text), duration.rounded())

@@ -126,6 +126,7 @@ export function describe(run: Run, event: number): Description {
     case "timer": return nodeEvent("handles timer");
     case "persist": return nodeEvent("persists");
     case "mark": return nodeEvent("records mark");
+    case "log": return nodeEvent("logs");
     default: return nodeEvent(run.kindOf(event));
   }
 }

@@ -37,7 +37,7 @@ use crate::output::ci::{CiArgs, Location};
 use crate::output::console::{Console, Style};
 use crate::output::progress::Progress;
 use crate::output::run_report::NONDETERMINISM_CAUSES;
-use crate::plan::{PlannedRun, plan_runs_in_ci};
+use crate::plan::{PlannedRun, plan_runs_in_ci, require_reproducible};
 use crate::runner::minimize::{failures_dir, minimize, print_and_run, save_and_run};
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
 use crate::saved::search::{FoundFailure, Minimized, SCHEMA, ScenarioResult, SearchResults};
@@ -363,6 +363,7 @@ impl ScenarioCheck<'_> {
     /// Runs the search, prints its report and records its results in `result`.
     fn check(&self, result: &mut ScenarioResult) -> Result<Exit, Error> {
         let (out, scenario) = (self.out, &self.planned_run.scenario);
+        require_reproducible(scenario)?;
         let chaos = self.chaos.as_ref();
         let mut chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
         if self.args.vary_settings {

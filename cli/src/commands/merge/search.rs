@@ -288,7 +288,7 @@ fn format_report(result: &ScenarioResult) -> String {
             ..
         } in failures
         {
-            let runs = pluralize(*runs, "run");
+            let runs = pluralize(*runs as u64, "run");
             let _ = match minimized {
                 Some(it) => writeln!(
                     text,

@@ -145,6 +145,7 @@ impl CausalHistory<'_> {
             TraceEventKind::Mark(name) => {
                 single_step(format!("node {node} emitted the mark `{}`", text(name)))
             }
+            TraceEventKind::Log(line) => single_step(format!("node {node} logged: {}", text(line))),
             TraceEventKind::Panic => single_step(format!("node {node} panicked")),
             // These events are reported with the faults.
             TraceEventKind::Crash(_)

@@ -103,7 +103,8 @@ impl CausalHistory<'_> {
                 span: self.index.scenario.spans.protocol,
             });
         }
-        if !unreached.is_empty() {
+        // A program also receives messages from its clients, which the trace does not show as messages.
+        if !unreached.is_empty() && self.index.scenario.protocol.external_program().is_none() {
             steps.push(ExplanationStep {
                 event: 0,
                 text: format!("no message was ever sent to {}", node_list(&unreached)),

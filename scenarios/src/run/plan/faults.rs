@@ -87,7 +87,9 @@ impl<'a> FaultPlanner<'a> {
         // All node sets are sampled with `Purpose::Selection`. Stream 0 is for faults, 1 for jobs, and 2 and 3 for
         // channels.
         let stream = if index == 0 { 0 } else { 3 + index };
-        set.resolve(self.scenario.nodes, self.draws(Purpose::Selection, stream))
+        let mut nodes = set.resolve(self.scenario.nodes, self.draws(Purpose::Selection, stream));
+        nodes.retain(|node| Some(*node) != self.scenario.protocol.fault_exempt_node());
+        nodes
     }
 
     fn plan(&self, all: &mut PlannedFaults) {
@@ -192,7 +194,7 @@ impl<'a> FaultPlanner<'a> {
                 self.add_partition(partition, *flap, list);
             }
             FaultKind::Bridge { node, flap } => {
-                let half = (nodes - 1) / 2;
+                let half = (self.scenario.faultable_nodes() - 1) / 2;
                 let rank = |other: u32| other - u32::from(other > node.0);
                 let side = |other: u32| match other {
                     other if other == node.0 => u32::MAX,
@@ -202,7 +204,8 @@ impl<'a> FaultPlanner<'a> {
                 self.add_partition(partition, *flap, list);
             }
             FaultKind::MajorityRing { flap } => {
-                let partition = NetworkPartition::MajorityRing((0..nodes).collect());
+                let partition =
+                    NetworkPartition::MajorityRing((0..self.scenario.faultable_nodes()).collect());
                 self.add_partition(partition, *flap, list);
             }
             FaultKind::Isolate { node, flap } => {
@@ -242,6 +245,10 @@ impl<'a> FaultPlanner<'a> {
         list: &mut Vec<sim::Fault>,
     ) {
         let flap = flap.map(|Flap { down, up }| (down, up));
+        let partition = match self.scenario.protocol.fault_exempt_node() {
+            Some(node) => NetworkPartition::Except(node, Box::new(partition)),
+            None => partition,
+        };
         let mut action = Action::Partition { partition, flap };
         if let Some(mark) = self.fault.kind.target_mark() {
             action = Action::targeting(&mark, action);

@@ -25,11 +25,18 @@ pub(in crate::run) fn partition_layouts(scenario: &Scenario) -> Vec<PartitionLay
         Action::Partition { partition, .. } => Some(PartitionLayout {
             fault: fault.number,
             groups: groups(&partition, scenario.nodes),
-            one_way: matches!(partition, NetworkPartition::OneWay(..)),
+            one_way: is_one_way(&partition),
         }),
         _ => None,
     })
     .collect()
+}
+
+fn is_one_way(partition: &NetworkPartition) -> bool {
+    match partition {
+        NetworkPartition::Except(_, partition) => is_one_way(partition),
+        _ => matches!(partition, NetworkPartition::OneWay(..)),
+    }
 }
 
 fn groups(partition: &NetworkPartition, nodes: u32) -> Vec<Option<u32>> {
@@ -62,5 +69,12 @@ fn groups(partition: &NetworkPartition, nodes: u32) -> Vec<Option<u32>> {
             .collect()
         }
         NetworkPartition::MajorityRing(_) => Vec::new(),
+        NetworkPartition::Except(node, partition) => {
+            let mut groups = groups(partition, nodes);
+            if let Some(group) = groups.get_mut(node.index()) {
+                *group = None;
+            }
+            groups
+        }
     }
 }

@@ -152,13 +152,17 @@ pub fn unpack(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let mut entries =
         parse(&bytes).map_err(|reason| error_with_path(path, &io::Error::other(reason)))?;
     entries.sort_by_key(|(name, _)| name == MANIFEST_FILE);
-    for (name, content) in entries {
+    let extracted = entries.into_iter().try_for_each(|(name, content)| {
         let file = directory.join(name);
         let parent = file.parent().unwrap_or(&directory);
         fs::create_dir_all(parent).map_err(|error| error_with_path(parent, &error))?;
-        write_atomically(&file, &content)?;
+        write_atomically(&file, &content)
+    });
+    // Without the manifest, the extracted scenarios would be trusted like the user's own.
+    if extracted.is_err() {
+        let _ = fs::remove_dir_all(&directory);
     }
-    Ok(directory)
+    extracted.map(|()| directory)
 }
 
 /// Decompresses a bundle in memory and checks that its files are safe to extract.

@@ -220,14 +220,7 @@ impl Action {
             | Action::ClockSkew { node, .. }
             | Action::ClockDrift { node, .. }
             | Action::ClockStep { node, .. } => *node = target,
-            Action::Partition { partition, .. } => match partition {
-                NetworkPartition::Isolated(side) => side.fill_or_exclude(target),
-                NetworkPartition::OneWay(from, to) => {
-                    from.fill_or_exclude(target);
-                    to.fill_or_exclude(target);
-                }
-                NetworkPartition::Groups(_) | NetworkPartition::MajorityRing(_) => (),
-            },
+            Action::Partition { partition, .. } => partition.set_target(target),
             Action::Targeted { .. } => unreachable!("targeted actions should not be nested"),
         }
         self
@@ -361,9 +354,23 @@ pub enum NetworkPartition {
     /// Arranges the nodes in a ring. Each node reaches only its nearest neighbors, so every node sees a different
     /// majority (Jepsen's majorities ring). The vector holds the ring position of each node.
     MajorityRing(Vec<u32>),
+    /// Blocks the same links as another partition, except those of one node.
+    Except(NodeId, Box<NetworkPartition>),
 }
 
 impl NetworkPartition {
+    fn set_target(&mut self, target: NodeId) {
+        match self {
+            NetworkPartition::Isolated(side) => side.fill_or_exclude(target),
+            NetworkPartition::OneWay(from, to) => {
+                from.fill_or_exclude(target);
+                to.fill_or_exclude(target);
+            }
+            NetworkPartition::Except(_, partition) => partition.set_target(target),
+            NetworkPartition::Groups(_) | NetworkPartition::MajorityRing(_) => (),
+        }
+    }
+
     /// Returns whether messages from `from` to `to` are blocked.
     #[must_use]
     pub fn blocks(&self, from: NodeId, to: NodeId) -> bool {
@@ -377,6 +384,9 @@ impl NetworkPartition {
             }
             NetworkPartition::Isolated(nodes) => {
                 from != to && (nodes.contains(from) || nodes.contains(to))
+            }
+            NetworkPartition::Except(node, partition) => {
+                from != *node && to != *node && partition.blocks(from, to)
             }
             NetworkPartition::MajorityRing(positions) => {
                 let nodes = u32::try_from(positions.len())

@@ -1,0 +1,155 @@
+//! The history of the clients' operations.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Display};
+
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::property::{Moment, Observation, Violation};
+use sim_core::kernel::time::SimTime;
+
+use crate::maelstrom::outcome::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
+use crate::maelstrom::{MaelstromPort, Operation, Outcome, Reply};
+
+/// An operation and its outcome.
+#[derive(Clone, Debug, Hash)]
+pub struct Call {
+    pub node: NodeId,
+    pub operation: Operation,
+    pub invoked: Moment,
+    /// The time at which the node's incarnation started.
+    pub node_started: SimTime,
+    pub completion: Option<(Moment, Outcome)>,
+}
+
+impl Call {
+    pub fn outcome(&self) -> Option<&Outcome> {
+        self.completion.as_ref().map(|(_, outcome)| outcome)
+    }
+
+    pub fn reply(&self) -> Option<&Reply> {
+        match self.outcome()? {
+            Outcome::Ok(reply) => Some(reply),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the operation is known to have had no effect.
+    pub fn has_failed(&self) -> bool {
+        matches!(self.outcome(), Some(Outcome::Failed(_)))
+    }
+
+    /// Returns whether the operation is a `Cas` that found no value or another value.
+    pub fn is_mismatch(&self) -> bool {
+        matches!(self.operation, Operation::Cas(..))
+            && matches!(
+                self.outcome(),
+                Some(Outcome::Failed(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED))
+            )
+    }
+
+    /// Returns the completion, or the invocation if the operation is pending.
+    pub fn end(&self) -> Moment {
+        self.completion
+            .as_ref()
+            .map_or(self.invoked, |(moment, _)| *moment)
+    }
+
+    /// Returns a violation by this operation. `problem` starts with a verb.
+    pub fn violation(&self, problem: impl Display) -> Violation {
+        Violation::new(self.end(), &[self.node], format!("{self} {problem}"))
+    }
+
+    /// Returns a violation by this operation that involves `other`. It occurs when both have ended.
+    pub fn conflict(&self, other: &Call, problem: impl Display) -> Violation {
+        let mut ends = [self.end(), other.end()];
+        ends.sort_by_key(|moment| moment.event);
+        Violation {
+            since: ends[1],
+            conflicts_with: Some(ends[0]),
+            ..self.violation(problem)
+        }
+    }
+}
+
+impl Display for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Arguments are written as in `Put(1, 2)`, because the words of a message identify the kind of the failure.
+        let mut text = self.operation.to_string();
+        for name in ["keys: ", "key: ", "msg: ", "value: ", "from: ", "to: "] {
+            text = text.replace(name, "");
+        }
+        write!(f, "{text} at node {}", self.node.0)
+    }
+}
+
+#[derive(Clone, Debug, Default, Hash)]
+pub struct History {
+    /// The operations, in the order of their invocations.
+    pub calls: Vec<Call>,
+    /// The nodes that run the program and are up.
+    pub live_servers: BTreeSet<NodeId>,
+    /// For each node, the start of its incarnation and the indices of the operations since then.
+    incarnations: BTreeMap<NodeId, (SimTime, Vec<usize>)>,
+    /// The indices of the completed operations, in the order of their completions.
+    completion_order: Vec<usize>,
+}
+
+impl History {
+    pub fn new(servers: u32) -> History {
+        History {
+            live_servers: (0..servers).map(NodeId).collect(),
+            ..History::default()
+        }
+    }
+
+    pub fn observe(&mut self, moment: Moment, observation: &Observation<'_, MaelstromPort>) {
+        match *observation {
+            Observation::Requested(node, request) => {
+                self.invoke(moment, node, request.operation.clone())
+            }
+            Observation::Indicated(node, completion) => {
+                self.complete(moment, node, completion.index, completion.outcome.clone())
+            }
+            Observation::Crashed(node)
+            | Observation::Omitted(node)
+            | Observation::Byzantine(node) => {
+                self.live_servers.remove(&node);
+            }
+            Observation::Recovered(node) => {
+                self.live_servers.insert(node);
+                self.incarnations.insert(node, (moment.at, Vec::new()));
+            }
+            _ => (),
+        }
+    }
+
+    pub fn invoke(&mut self, invoked: Moment, node: NodeId, operation: Operation) {
+        let (node_started, indices) = self.incarnations.entry(node).or_default();
+        indices.push(self.calls.len());
+        self.calls.push(Call {
+            node,
+            operation,
+            invoked,
+            node_started: *node_started,
+            completion: None,
+        });
+    }
+
+    pub fn complete(&mut self, moment: Moment, node: NodeId, index: usize, outcome: Outcome) {
+        if let Some(index) = self
+            .incarnations
+            .get(&node)
+            .and_then(|(_, indices)| indices.get(index))
+        {
+            self.calls[*index].completion = Some((moment, outcome));
+            self.completion_order.push(*index);
+        }
+    }
+
+    /// Returns the completed operations, in the order of their completions.
+    pub fn completed(&self) -> impl DoubleEndedIterator<Item = &Call> + Clone {
+        self.completion_order
+            .iter()
+            .map(|index| &self.calls[*index])
+    }
+}

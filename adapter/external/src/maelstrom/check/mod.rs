@@ -1,0 +1,279 @@
+//! The properties and metrics of Maelstrom's workloads. As in Jepsen, each is a function of the clients' history.
+
+mod convergence;
+mod history;
+mod kafka;
+mod linearizability;
+#[cfg(test)]
+mod tests;
+mod transactions;
+
+use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+
+use scenarios::port_spec::{MetricSpec, PropertySpec};
+use sim_core::kernel::histogram::Histogram;
+use sim_core::kernel::property::{
+    CheckResult, Measurement, Metric, Moment, Observation, Property, PropertyInfo, PropertyKind,
+    RunEnd, Violation, Windowing,
+};
+
+use super::{MaelstromPort, Outcome, Reply};
+use history::{Call, History};
+use transactions::Isolation;
+
+/// A run is inconclusive if at least this many operations of one kind completed, and none succeeded.
+const UNSERVED_MIN: u64 = 5;
+
+/// A check of a whole history.
+type Check = fn(&History, &RunEnd) -> Result<CheckResult, Violation>;
+
+pub const CROSS_NODE_PROPERTIES: &[&str] = &[
+    "unique_ids",
+    "no_creation",
+    "convergence",
+    "unique_offsets",
+    "no_lost_write",
+    "monotonic_offsets",
+    "linearizability",
+    "read_uncommitted",
+    "read_committed",
+    "snapshot_isolation",
+    "serializability",
+    "strict_serializability",
+];
+
+const SAFETY: [(&str, &str, Check); 13] = [
+    (
+        "valid_responses",
+        "every response has the type and the fields that its request requires",
+        valid_responses,
+    ),
+    (
+        "total_availability",
+        "every operation gets a response in time, and no error other than a failed `Cas`",
+        total_availability,
+    ),
+    ("unique_ids", "no two generated IDs are equal", unique_ids),
+    (
+        "no_creation",
+        "a read returns only messages that were broadcast",
+        convergence::no_creation,
+    ),
+    (
+        "unique_offsets",
+        "each offset of a log has one message, and each message was sent and has one offset",
+        kafka::unique_offsets,
+    ),
+    (
+        "no_lost_write",
+        "neither a poll nor a committed offset skips a message of a log",
+        kafka::no_lost_write,
+    ),
+    (
+        "monotonic_offsets",
+        "offsets increase within a poll, and across consecutive sends to one node",
+        kafka::monotonic_offsets,
+    ),
+    (
+        "linearizability",
+        "each operation on a key appears to take effect at one instant between its request and its response",
+        linearizability::registers,
+    ),
+    (
+        "read_uncommitted",
+        "transactions have no write cycles (Adya's G0)",
+        |history, _| transactions::check(history, Isolation::ReadUncommitted),
+    ),
+    (
+        "read_committed",
+        "transactions have no aborted reads, intermediate reads or circular information flow (Adya's G1)",
+        |history, _| transactions::check(history, Isolation::ReadCommitted),
+    ),
+    (
+        "snapshot_isolation",
+        "every dependency cycle of transactions has two adjacent anti-dependencies",
+        |history, _| transactions::check(history, Isolation::Snapshot),
+    ),
+    (
+        "serializability",
+        "transactions have no dependency cycles (Adya's G2)",
+        |history, _| transactions::check(history, Isolation::Serializable),
+    ),
+    (
+        "strict_serializability",
+        "each transaction appears to take effect at one instant between its request and its response",
+        linearizability::transactions,
+    ),
+];
+
+pub fn properties() -> Vec<PropertySpec<MaelstromPort>> {
+    let spec = |kind, (name, description, check): (_, _, Check)| {
+        PropertySpec::new(PropertyInfo::new(name, kind, description), move |overlay| {
+            HistoryChecker::new(overlay.nodes() - 1, check, kind == PropertyKind::Safety)
+        })
+    };
+    let description =
+        "every read after the deadline reflects each acknowledged broadcast or addition";
+    let convergence = spec(
+        PropertyKind::Liveness,
+        ("convergence", description, convergence::convergence),
+    );
+    SAFETY
+        .map(|it| spec(PropertyKind::Safety, it))
+        .into_iter()
+        .chain([convergence])
+        .collect()
+}
+
+pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
+    metrics: &[
+        Metric::number("operations", "operations that clients started"),
+        Metric::number(
+            "messages_per_operation",
+            "messages between nodes and services per operation",
+        ),
+        Metric::number(
+            "ok_ratio",
+            "fraction of the completed operations that succeeded; a `Cas` that did not match counts as a success",
+        ),
+        Metric::durations(
+            "operation_latency",
+            "time from a request to its successful response",
+        ),
+        Metric::durations(
+            "stable_latency",
+            "time from the acknowledgment of a broadcast to the last read that missed it",
+        )
+        .with_windowing(Windowing::WholeRun),
+    ],
+    observer: |overlay, _| Box::new(HistoryChecker::new(overlay.nodes() - 1, measure, false)),
+};
+
+/// Records the history and applies a check to it.
+#[derive(Clone)]
+struct HistoryChecker {
+    history: History,
+    check: Check,
+    /// Whether the check ignores the end of the run. The trace viewer requests a result after every event.
+    is_cacheable: bool,
+    cached_result: Option<CheckResult>,
+}
+
+impl HistoryChecker {
+    fn new(servers: u32, check: Check, is_cacheable: bool) -> HistoryChecker {
+        HistoryChecker {
+            history: History::new(servers),
+            check,
+            is_cacheable,
+            cached_result: None,
+        }
+    }
+}
+
+impl Hash for HistoryChecker {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.history.hash(hasher);
+    }
+}
+
+impl Property<MaelstromPort> for HistoryChecker {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, MaelstromPort>,
+    ) -> Result<(), Violation> {
+        self.history.observe(moment, observation);
+        self.cached_result = None;
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let cached = self.cached_result.take().filter(|_| self.is_cacheable);
+        let check = || (self.check)(&self.history, end).unwrap_or_else(CheckResult::Violated);
+        self.cached_result
+            .insert(cached.unwrap_or_else(check))
+            .clone()
+    }
+}
+
+/// Returns whether the node served the operation.
+fn is_served(call: &Call) -> bool {
+    call.reply().is_some() || call.is_mismatch()
+}
+
+fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
+    // For each kind of operation, the numbers of successes and of completions without a concurrent fault.
+    let mut counts: BTreeMap<String, (u64, u64)> = BTreeMap::new();
+    for call in history.completed() {
+        if let Some(Outcome::Invalid(reason)) = call.outcome() {
+            return Err(call.violation(format_args!(
+                "got an invalid response: {}",
+                crate::program::quote(reason)
+            )));
+        }
+        let (start, finish) = (call.invoked.at, call.end().at);
+        let is_undisturbed = end.disruptions.longest_wait(start, finish) == finish.since(start);
+        let (successes, completions) = counts.entry(call.operation.name()).or_default();
+        *successes += u64::from(is_served(call));
+        *completions += u64::from(is_undisturbed);
+    }
+    // A node that rejects all writes has no anomalies either.
+    let is_unserved = |(_, count): &(_, &(u64, u64))| count.0 == 0 && count.1 >= UNSERVED_MIN;
+    Ok(match counts.iter().find(is_unserved) {
+        Some((name, (_, count))) => CheckResult::Pending(format!(
+            "no `{name}` succeeded, and {count} failed without a fault"
+        )),
+        None => CheckResult::held(
+            counts.values().map(|count| count.0).sum(),
+            "successful response",
+        ),
+    })
+}
+
+fn total_availability(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+    match history.completed().find(|call| !is_served(call)) {
+        Some(call) => Err(call.violation(format_args!(
+            "ended with {}",
+            call.outcome().unwrap_or(&Outcome::TimedOut)
+        ))),
+        None => Ok(CheckResult::held(
+            history.completed().count() as u64,
+            "operation",
+        )),
+    }
+}
+
+fn unique_ids(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+    let mut generated = BTreeMap::new();
+    for call in history.completed() {
+        if let Some(Reply::Id(id)) = call.reply()
+            && let Some(earlier) = generated.insert(id, call)
+        {
+            let id = crate::program::quote(id).replace('"', "'");
+            return Err(call.conflict(
+                earlier,
+                format_args!("returned the ID \"{id}\", and so did {earlier}"),
+            ));
+        }
+    }
+    Ok(CheckResult::held(generated.len() as u64, "ID"))
+}
+
+fn measure(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+    let mut latencies = Histogram::new();
+    for call in history.completed().filter(|call| is_served(call)) {
+        latencies.add(call.invoked.at, call.end());
+    }
+    let mut measurements = vec![
+        Measurement::count("operations", history.calls.len() as u64),
+        Measurement::durations("operation_latency", &latencies),
+        Measurement::durations("stable_latency", &convergence::stable_latencies(history)),
+    ];
+    measurements.extend(Measurement::ratio(
+        "ok_ratio",
+        latencies.count(),
+        history.completed().count() as u64,
+    ));
+    Ok(CheckResult::Measured(measurements))
+}

@@ -1,0 +1,502 @@
+//! Tests of the checkers on small histories.
+
+use sim_core::kernel::canonical::StableHasher;
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::property::Disruptions;
+use sim_core::kernel::time::{SimDuration, SimTime};
+
+use super::*;
+use crate::maelstrom::{MicroOp, Operation};
+
+const DONE: Outcome = Outcome::Ok(Reply::Done);
+
+/// An operation at a node, with its start and end in seconds.
+type Entry = (u32, (u64, u64), Operation, Outcome);
+
+/// Returns `held`, `pending`, `not exercised` or the violation. The deadline is 10 s.
+fn verdict(property: &str, entries: &[Entry]) -> String {
+    let mut events = Vec::new();
+    for (index, (_, (start, end), ..)) in entries.iter().enumerate() {
+        events.extend([(*start, false, index), (*end, true, index)]);
+    }
+    events.sort();
+    let servers = entries.iter().map(|entry| entry.0 + 1).max().unwrap();
+    let (mut history, mut started) = (History::new(servers), Vec::new());
+    for (event, (second, is_end, index)) in (1..).zip(events) {
+        let moment = Moment {
+            at: SimTime::ZERO.after(SimDuration::from_secs(second)),
+            event,
+        };
+        let (node, _, operation, outcome) = entries[index].clone();
+        if is_end {
+            let mut at_node = started
+                .iter()
+                .filter(|other: &&usize| entries[**other].0 == node);
+            history.complete(
+                moment,
+                NodeId(node),
+                at_node.position(|it| *it == index).unwrap(),
+                outcome,
+            );
+        } else {
+            started.push(index);
+            history.invoke(moment, NodeId(node), operation);
+        }
+    }
+    let end = RunEnd {
+        at: SimTime::ZERO.after(SimDuration::from_secs(100)),
+        complete: true,
+        idle_since: None,
+        within: SimDuration::from_secs(10),
+        disruptions: Disruptions::new(),
+    };
+    let check = SAFETY.iter().find(|it| it.0 == property);
+    match check.map_or(convergence::convergence as Check, |it| it.2)(&history, &end) {
+        Ok(CheckResult::Held(_)) => "held".to_owned(),
+        Ok(CheckResult::Pending(_)) => "pending".to_owned(),
+        Ok(_) => "not exercised".to_owned(),
+        Err(violation) => violation.message,
+    }
+}
+
+#[track_caller]
+fn assert_verdict(property: &str, entries: &[Entry], expected: &str) {
+    let verdict = verdict(property, entries);
+    assert!(
+        verdict.contains(expected),
+        "{property}: expected `{expected}`, got `{verdict}`"
+    );
+}
+
+#[test]
+fn equal_ids_are_reported() {
+    let id = |node, id: &str| {
+        (
+            node,
+            (0, 1),
+            Operation::Generate,
+            Outcome::Ok(Reply::Id(id.to_owned())),
+        )
+    };
+    assert_verdict("unique_ids", &[id(0, "1"), id(1, "\"1\"")], "held");
+    assert_verdict(
+        "unique_ids",
+        &[id(0, "1"), id(1, "1")],
+        "and so did Generate at node 0",
+    );
+}
+
+#[test]
+fn broadcast_is_due_only_after_its_deadline() {
+    let read = |node, at, elements: &[i64]| {
+        (
+            node,
+            (at, at),
+            Operation::Read,
+            Outcome::Ok(Reply::Elements(elements.to_vec())),
+        )
+    };
+    let with = |outcome, last| {
+        [
+            (0, (0, 1), Operation::Broadcast(7), outcome),
+            read(0, 2, &[7]),
+            last,
+        ]
+    };
+    assert_verdict("convergence", &with(DONE, read(1, 11, &[])), "pending");
+    assert_verdict(
+        "convergence",
+        &with(DONE, read(1, 12, &[])),
+        "missing at node 1",
+    );
+    assert_verdict("convergence", &with(DONE, read(1, 3, &[7])), "held");
+    assert_verdict(
+        "convergence",
+        &with(Outcome::TimedOut, read(1, 12, &[])),
+        "not exercised",
+    );
+    assert_verdict(
+        "no_creation",
+        &with(Outcome::TimedOut, read(1, 3, &[7])),
+        "held",
+    );
+    assert_verdict(
+        "no_creation",
+        &with(Outcome::Failed(11), read(1, 3, &[7])),
+        "returned 7",
+    );
+    assert_verdict(
+        "no_creation",
+        &with(DONE, read(1, 3, &[7, 8])),
+        "returned 8",
+    );
+}
+
+#[test]
+fn counter_may_include_indefinite_additions() {
+    let with_read = |at, value| {
+        let add = |delta, outcome| (0, (0, 1), Operation::Add(delta), outcome);
+        let read = (
+            0,
+            (at, at),
+            Operation::Read,
+            Outcome::Ok(Reply::Number(value)),
+        );
+        [
+            add(10, DONE),
+            add(5, Outcome::TimedOut),
+            add(-1, Outcome::Indefinite(13)),
+            add(100, Outcome::Failed(11)),
+            read,
+        ]
+    };
+    for value in 0..120 {
+        let expected = if [9, 10, 14, 15].contains(&value) {
+            "held"
+        } else {
+            "4 values from 9 to 15"
+        };
+        assert_verdict("convergence", &with_read(20, value), expected);
+    }
+    assert_verdict("convergence", &with_read(5, 0), "pending");
+    let recent = (0, (18, 19), Operation::Add(3), DONE);
+    let with_recent = |value| [&with_read(20, value)[..], std::slice::from_ref(&recent)].concat();
+    assert_verdict("convergence", &with_recent(10), "pending");
+    assert_verdict("convergence", &with_recent(3), "from 9 to 18");
+}
+
+#[test]
+fn log_anomalies_are_reported() {
+    let send = |at, message, offset| {
+        (
+            0,
+            (at, at),
+            Operation::Send(1, message),
+            Outcome::Ok(Reply::Number(offset)),
+        )
+    };
+    let poll = |start, records: &[(i64, i64)]| {
+        (
+            1,
+            (5, 5),
+            Operation::Poll(2),
+            Outcome::Ok(Reply::Records([(1, (start, records.to_vec()))].into())),
+        )
+    };
+    let list = |offset| {
+        (
+            1,
+            (6, 6),
+            Operation::ListCommittedOffsets(2),
+            Outcome::Ok(Reply::Offsets([(1, offset)].into())),
+        )
+    };
+    let with = |last: &[Entry]| [&[send(0, 7, 10), send(1, 8, 20), send(2, 9, 30)], last].concat();
+    for property in ["unique_offsets", "no_lost_write", "monotonic_offsets"] {
+        assert_verdict(
+            property,
+            &with(&[poll(0, &[(10, 7), (20, 8)]), list(30)]),
+            "held",
+        );
+        assert_verdict(property, &with(&[poll(11, &[(20, 8)])]), "held");
+    }
+    assert_verdict(
+        "unique_offsets",
+        &with(&[send(3, 6, 20)]),
+        "reported message 8 there",
+    );
+    assert_verdict(
+        "unique_offsets",
+        &with(&[poll(0, &[(10, 7), (15, 7)])]),
+        "a copy at offset 10",
+    );
+    assert_verdict("unique_offsets", &with(&[poll(0, &[(5, 1)])]), "never sent");
+    assert_verdict(
+        "no_lost_write",
+        &with(&[poll(0, &[(10, 7), (30, 9)])]),
+        "skipped offset 20",
+    );
+    assert_verdict(
+        "no_lost_write",
+        &with(&[poll(0, &[(20, 8)])]),
+        "skipped offset 10",
+    );
+    assert_verdict(
+        "no_lost_write",
+        &with(&[poll(0, &[(10, 7)]), list(30)]),
+        "unread offset 20",
+    );
+    assert_verdict(
+        "monotonic_offsets",
+        &with(&[poll(0, &[(20, 8), (10, 7)])]),
+        "at least 21",
+    );
+    assert_verdict(
+        "monotonic_offsets",
+        &with(&[poll(11, &[(10, 7)])]),
+        "at least 11",
+    );
+    assert_verdict(
+        "monotonic_offsets",
+        &with(&[send(3, 6, 25)]),
+        "got offset 30",
+    );
+}
+
+#[test]
+fn stale_read_is_not_linearizable() {
+    let get = |time, value| {
+        (
+            1,
+            time,
+            Operation::Get(0),
+            Outcome::Ok(Reply::Values(vec![value])),
+        )
+    };
+    let put = |outcome| (0, (1, 2), Operation::Put(0, 5), outcome);
+    assert_verdict("linearizability", &[put(DONE), get((0, 3), None)], "held");
+    assert_verdict(
+        "linearizability",
+        &[put(DONE), get((3, 4), None)],
+        "allow only \"ok 5\"",
+    );
+    assert_verdict(
+        "linearizability",
+        &[
+            put(Outcome::TimedOut),
+            get((3, 4), None),
+            get((5, 6), Some(5)),
+        ],
+        "held",
+    );
+    assert_verdict(
+        "linearizability",
+        &[put(Outcome::Failed(11)), get((3, 4), Some(5))],
+        "allow only \"ok null\"",
+    );
+}
+
+#[test]
+fn errors_do_not_hide_anomalies() {
+    let cas = |from| (0, (3, 4), Operation::Cas(0, from, 9), Outcome::Failed(22));
+    let put = |outcome| (0, (1, 2), Operation::Put(0, 5), outcome);
+    assert_verdict("linearizability", &[put(DONE), cas(4)], "held");
+    assert_verdict("linearizability", &[put(DONE), cas(5)], "allow only \"ok\"");
+    let rejected_writes = [vec![put(Outcome::Failed(20)); 5], vec![cas(4)]].concat();
+    assert_verdict("valid_responses", &rejected_writes, "pending");
+}
+
+const LEVELS: [&str; 5] = [
+    "read_uncommitted",
+    "read_committed",
+    "snapshot_isolation",
+    "serializability",
+    "strict_serializability",
+];
+
+fn transaction(steps: &str, outcome: Outcome) -> Entry {
+    let steps = steps.split(' ').map(|step| MicroOp::parse(step).unwrap());
+    (0, (0, 1), Operation::Txn(steps.collect()), outcome)
+}
+
+/// Each anomaly is allowed below the level that Adya (1999, chapter 3) and Berenson et al. (1995, table 4) assign to it.
+#[test]
+fn each_anomaly_violates_its_level_and_the_stronger_ones() {
+    let lists = |steps, reads: &[&[i64]]| {
+        transaction(
+            steps,
+            Outcome::Ok(Reply::Lists(reads.iter().map(|it| it.to_vec()).collect())),
+        )
+    };
+    let values = |steps, reads: &[Option<i64>]| {
+        transaction(steps, Outcome::Ok(Reply::Values(reads.to_vec())))
+    };
+    let later = |entry: Entry| (1, (2, 3), entry.2, entry.3);
+    let cases = [
+        (
+            "write cycle",
+            0,
+            vec![
+                lists("w1=1 w2=1", &[]),
+                lists("w1=2 w2=2", &[]),
+                lists("r1 r2", &[&[1, 2], &[2, 1]]),
+            ],
+        ),
+        ("garbage read", 0, vec![values("r1", &[Some(9)])]),
+        (
+            "aborted read",
+            1,
+            vec![
+                transaction("w1=1", Outcome::Failed(30)),
+                values("r1", &[Some(1)]),
+            ],
+        ),
+        (
+            "intermediate read",
+            1,
+            vec![values("w1=1 w1=2", &[]), values("r1", &[Some(1)])],
+        ),
+        (
+            "circular flow",
+            1,
+            vec![values("w1=1 r2", &[Some(2)]), values("w2=2 r1", &[Some(1)])],
+        ),
+        (
+            "incompatible order",
+            1,
+            vec![
+                lists("w1=1", &[]),
+                lists("w1=2", &[]),
+                lists("r1", &[&[1]]),
+                lists("r1", &[&[2]]),
+            ],
+        ),
+        (
+            "lost update",
+            2,
+            vec![
+                values("r1 w1=1", &[None]),
+                values("r1 w1=2", &[None]),
+                values("r1 w1=3", &[Some(1)]),
+                values("r1 w1=4", &[Some(1)]),
+            ],
+        ),
+        (
+            "lost append",
+            2,
+            vec![
+                lists("r1 w1=1", &[&[]]),
+                lists("r1 w1=2", &[&[]]),
+                lists("r1", &[&[1]]),
+            ],
+        ),
+        (
+            "read skew",
+            2,
+            vec![lists("w1=1 w2=1", &[]), lists("r1 r2", &[&[1], &[]])],
+        ),
+        (
+            "unrepeatable read",
+            2,
+            vec![values("w1=1", &[]), values("r1 r1", &[None, Some(1)])],
+        ),
+        (
+            "write skew",
+            3,
+            vec![lists("r1 w2=1", &[&[]]), lists("r2 w1=2", &[&[]])],
+        ),
+        (
+            "stale read",
+            4,
+            vec![values("w1=1", &[]), later(values("r1", &[None]))],
+        ),
+        (
+            "indefinite write",
+            5,
+            vec![
+                transaction("w1=1", Outcome::TimedOut),
+                later(lists("r1 w1=2 r1", &[&[1], &[1, 2]])),
+            ],
+        ),
+    ];
+    for (name, weakest, history) in cases {
+        for (level, property) in LEVELS.into_iter().enumerate() {
+            let verdict = verdict(property, &history);
+            assert_eq!(
+                verdict == "held",
+                level < weakest,
+                "{name}, {property}: {verdict}"
+            );
+        }
+    }
+}
+
+/// Compares both checkers with a naive reference that executes all 24 orders of four concurrent transactions. Each read in
+/// these histories returns a random earlier state, plus the transaction's own writes.
+#[test]
+fn dependency_graph_agrees_with_trying_every_order() {
+    let mut hasher = StableHasher::default();
+    let mut below = |bound: usize| {
+        hasher.write_word(1);
+        usize::try_from((hasher.finish() >> 32) % bound as u64).unwrap()
+    };
+    let mut violations = 0;
+    for round in 0..3_000 {
+        let appends = round % 2 == 0;
+        let (mut states, mut history, mut value) = (vec![[Vec::new(), Vec::new()]], Vec::new(), 0);
+        for _ in 0..4 {
+            let (mut snapshot, mut latest) = (
+                states[below(states.len())].clone(),
+                states[states.len() - 1].clone(),
+            );
+            let (mut steps, mut reads) = (Vec::new(), Vec::new());
+            for _ in 0..=below(3) {
+                let (key, is_write) = (below(2), below(2) == 0);
+                value += 1;
+                steps.push(MicroOp {
+                    key: key as u64,
+                    write: is_write.then_some(value),
+                });
+                match is_write {
+                    true => [&mut snapshot, &mut latest]
+                        .into_iter()
+                        .for_each(|state| state[key].push(value)),
+                    false => reads.push(snapshot[key].clone()),
+                }
+            }
+            states.push(latest);
+            history.push((steps, reads));
+        }
+        let view = |list: &Vec<i64>| {
+            if appends {
+                list.clone()
+            } else {
+                Vec::from_iter(list.last().copied())
+            }
+        };
+        let is_serial = |order: [usize; 4]| {
+            let mut state = [Vec::new(), Vec::new()];
+            order.into_iter().all(|index| {
+                let mut reads = history[index].1.iter();
+                history[index].0.iter().all(|step| {
+                    let list = &mut state[usize::try_from(step.key).unwrap()];
+                    list.extend(step.write);
+                    step.write.is_some() || view(list) == view(reads.next().unwrap())
+                })
+            })
+        };
+        let orders = (0..256).map(|code| [0, 2, 4, 6].map(|shift| code >> shift & 3));
+        let is_serializable = orders
+            .filter(|order| (0..4).all(|it| order.contains(&it)))
+            .any(is_serial);
+        let entry = |(steps, reads): &(Vec<MicroOp>, Vec<Vec<i64>>)| {
+            let values = Reply::Values(reads.iter().map(|list| list.last().copied()).collect());
+            (
+                0,
+                (0, 1),
+                Operation::Txn(steps.clone()),
+                Outcome::Ok(if appends {
+                    Reply::Lists(reads.clone())
+                } else {
+                    values
+                }),
+            )
+        };
+        let entries: Vec<Entry> = history.iter().map(entry).collect();
+        assert_eq!(
+            verdict("strict_serializability", &entries) == "held",
+            is_serializable,
+            "{entries:?}"
+        );
+        // The graph can miss an anomaly on registers.
+        if appends || is_serializable {
+            assert_eq!(
+                verdict("serializability", &entries) == "held",
+                is_serializable,
+                "{entries:?}"
+            );
+        }
+        violations += usize::from(!is_serializable);
+    }
+    assert!((300..2_700).contains(&violations), "{violations}");
+}

@@ -1,0 +1,455 @@
+//! The clients of one node. They initialize the program, encode operations as requests and validate the responses.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use adapter::Context;
+use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value, json};
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::summary::summary;
+
+use super::outcome::{DEFINITE_ERRORS, KEY_DOES_NOT_EXIST};
+use super::{
+    Completion, MaelstromNode, MaelstromSettings, MicroOp, Operation, Outcome, Reply, Workload,
+};
+use crate::message::{Message, parse_client};
+use crate::program::Program;
+
+/// The time within which a program must respond to `init` and `topology`.
+const STARTUP_TIMEOUT: SimDuration = SimDuration::from_secs(10);
+/// The `msg_id` of the `topology` request. The IDs of operations follow it.
+const TOPOLOGY_ID: u64 = Program::<MaelstromNode>::INIT_ID + 1;
+/// The distance between the message IDs of two incarnations, so that a late response matches no new request.
+const IDS_PER_INCARNATION: u64 = 10_000_000;
+
+#[derive(Debug, PartialEq)]
+pub enum Timer {
+    Startup,
+    /// The timeout of the request with this message ID.
+    Timeout(u64),
+}
+
+/// A program and its clients.
+pub struct Server {
+    program: Program<MaelstromNode>,
+    settings: MaelstromSettings,
+    /// The type and ID of the startup request that has no response yet. Operations wait until it is `None`.
+    startup_request: Option<(&'static str, u64)>,
+    request_count: usize,
+    /// The operations that have not completed, by message ID.
+    pending: BTreeMap<u64, PendingOperation>,
+    /// The next offset to poll in each log.
+    positions: BTreeMap<u64, i64>,
+    /// The highest offset that has been polled in each log.
+    polled: BTreeMap<u64, i64>,
+}
+
+struct PendingOperation {
+    index: usize,
+    /// A client has at most one pending operation.
+    client: u64,
+    operation: Operation,
+    body: Value,
+}
+
+impl Server {
+    pub fn start(settings: &MaelstromSettings, cx: &Context<MaelstromNode>) -> Server {
+        cx.set_timer(STARTUP_TIMEOUT, Timer::Startup);
+        let client = format!("c{}", cx.me().0);
+        Server {
+            program: Program::start(&settings.program, settings.servers, &client, cx),
+            settings: settings.clone(),
+            startup_request: Some(("init", Program::<MaelstromNode>::INIT_ID)),
+            request_count: 0,
+            pending: BTreeMap::new(),
+            positions: BTreeMap::new(),
+            polled: BTreeMap::new(),
+        }
+    }
+
+    pub fn on_request(&mut self, operation: Operation, cx: &Context<MaelstromNode>) {
+        let index = self.request_count;
+        self.request_count += 1;
+        let id = u64::from(cx.incarnation()) * IDS_PER_INCARNATION + TOPOLOGY_ID + 1 + index as u64;
+        let mut client = u64::from(cx.me().0);
+        while self.pending.values().any(|it| it.client == client) {
+            client += u64::from(self.settings.servers);
+        }
+        let mut body = self.encode(&operation);
+        body["msg_id"] = id.into();
+        cx.set_timer(self.settings.timeout, Timer::Timeout(id));
+        if self.startup_request.is_none() {
+            self.program.deliver(&format!("c{client}"), &body);
+        }
+        self.pending.insert(
+            id,
+            PendingOperation {
+                index,
+                client,
+                operation,
+                body,
+            },
+        );
+    }
+
+    pub fn on_timer(&mut self, timer: &Timer, cx: &Context<MaelstromNode>) {
+        match (timer, self.startup_request) {
+            (Timer::Startup, Some((kind, id))) => self.program.fail(format!(
+                "did not respond to `{kind}` within {STARTUP_TIMEOUT}; it must write `{kind}_ok` with \
+                    `\"in_reply_to\": {id}` and a newline to stdout, and flush it"
+            )),
+            (Timer::Startup, None) => (),
+            (Timer::Timeout(id), _) => {
+                if let Some(PendingOperation { index, .. }) = self.pending.remove(id) {
+                    cx.indicate(Completion { index, outcome: Outcome::TimedOut });
+                }
+            }
+        }
+    }
+
+    pub fn on_message(&mut self, message: &Message, cx: &Context<MaelstromNode>) {
+        match parse_client(&message.dest) {
+            Some(client) => self.on_response(client, &message.body, cx),
+            None => self.program.on_message(message),
+        }
+    }
+
+    pub fn on_tick(&mut self) {
+        self.program.on_tick();
+    }
+
+    /// Passes the program's responses to their clients. A forwarded request has its client on another node.
+    pub fn poll(&mut self, cx: &Context<MaelstromNode>) {
+        while let Some(message) = self.program.next_output() {
+            let client = parse_client(&message.dest).unwrap_or_default();
+            match NodeId(
+                u32::try_from(client % u64::from(self.settings.servers)).unwrap_or_default(),
+            ) {
+                node if node == cx.me() => self.on_response(client, &message.body, cx),
+                node => cx.send(node, message),
+            }
+        }
+    }
+
+    fn on_response(&mut self, client: u64, body: &str, cx: &Context<MaelstromNode>) {
+        let response: Value = serde_json::from_str(body).unwrap_or_default();
+        let is_ok = |kind: &str| {
+            response["type"]
+                .as_str()
+                .and_then(|it| it.strip_suffix("_ok"))
+                == Some(kind)
+        };
+        let Some(id) = response["in_reply_to"].as_u64() else {
+            let pending = self
+                .pending
+                .values()
+                .filter_map(|it| it.body["type"].as_str());
+            if pending
+                .chain(self.startup_request.map(|it| it.0))
+                .any(is_ok)
+            {
+                self.program.fail(format!(
+                    "sent a response without `in_reply_to`; set it to the `msg_id` of the request\n    body: {}",
+                    summary(body)
+                ));
+            }
+            return;
+        };
+        if let Some((kind, _)) = self.startup_request.filter(|(_, expected)| id == *expected) {
+            if !is_ok(kind) {
+                self.program.fail(format!(
+                    "did not respond to `{kind}` with `{kind}_ok`\n    body: {}",
+                    summary(body)
+                ));
+            }
+            self.continue_startup(kind, cx);
+        } else if let Entry::Occupied(entry) = self.pending.entry(id)
+            && entry.get().client == client
+        {
+            let PendingOperation {
+                index,
+                operation,
+                body: request,
+                ..
+            } = entry.remove();
+            cx.cancel_timer(&Timer::Timeout(id));
+            let outcome = decode(self.settings.workload, &operation, &request, body);
+            let outcome =
+                outcome.unwrap_or_else(|reason| Outcome::Invalid(format!("{reason} in {body}")));
+            self.update_positions(&outcome);
+            cx.indicate(Completion { index, outcome });
+        }
+    }
+
+    /// Sends the request that follows `completed`, or else the operations that have been waiting.
+    fn continue_startup(&mut self, completed: &str, cx: &Context<MaelstromNode>) {
+        let MaelstromSettings {
+            workload,
+            topology,
+            servers,
+            ..
+        } = self.settings;
+        if completed == "init" && workload == Workload::Broadcast {
+            let name = |node| NodeId(node).to_string();
+            let neighbors = |a| {
+                (0..servers)
+                    .filter(|b| topology.connects(a, *b, servers))
+                    .map(name)
+                    .collect()
+            };
+            let graph: Map<String, Value> = (0..servers)
+                .map(|node| (name(node), neighbors(node)))
+                .collect();
+            self.startup_request = Some(("topology", TOPOLOGY_ID));
+            let body = json!({"type": "topology", "msg_id": TOPOLOGY_ID, "topology": graph});
+            return self.program.deliver(&format!("c{}", cx.me().0), &body);
+        }
+        self.startup_request = None;
+        cx.cancel_timer(&Timer::Startup);
+        for PendingOperation { client, body, .. } in self.pending.values() {
+            self.program.deliver(&format!("c{client}"), body);
+        }
+    }
+
+    /// Returns the body of the request for an operation, without its `msg_id`.
+    fn encode(&self, operation: &Operation) -> Value {
+        let workload = self.settings.workload;
+        match *operation {
+            Operation::Echo(number) => {
+                json!({"type": "echo", "echo": format!("Please echo {number}")})
+            }
+            Operation::Generate => json!({"type": "generate"}),
+            Operation::Broadcast(element) if workload == Workload::GSet => {
+                json!({"type": "add", "element": element})
+            }
+            Operation::Broadcast(message) => json!({"type": "broadcast", "message": message}),
+            Operation::Add(delta) => json!({"type": "add", "delta": delta}),
+            Operation::Read => json!({"type": "read"}),
+            Operation::Send(key, message) => {
+                json!({"type": "send", "key": key.to_string(), "msg": message})
+            }
+            Operation::Poll(keys) => {
+                let position = |key| (key, self.positions.get(&key).copied().unwrap_or(0));
+                json!({"type": "poll", "offsets": (0..keys).map(position).collect::<BTreeMap<_, _>>()})
+            }
+            Operation::CommitOffsets => json!({"type": "commit_offsets", "offsets": self.polled}),
+            Operation::ListCommittedOffsets(keys) => {
+                let keys: Vec<String> = (0..keys).map(|key| key.to_string()).collect();
+                json!({"type": "list_committed_offsets", "keys": keys})
+            }
+            Operation::Get(key) => json!({"type": "read", "key": key}),
+            Operation::Put(key, value) => json!({"type": "write", "key": key, "value": value}),
+            Operation::Cas(key, from, to) => {
+                json!({"type": "cas", "key": key, "from": from, "to": to})
+            }
+            Operation::Txn(ref steps) => {
+                let write = if workload == Workload::TxnListAppend {
+                    "append"
+                } else {
+                    "w"
+                };
+                let encode = |step: &MicroOp| {
+                    json!([step.write.map_or("r", |_| write), step.key, step.write])
+                };
+                json!({"type": "txn", "txn": steps.iter().map(encode).collect::<Value>()})
+            }
+        }
+    }
+
+    fn update_positions(&mut self, outcome: &Outcome) {
+        match outcome {
+            Outcome::Ok(Reply::Records(logs)) => {
+                for (key, (_, records)) in logs {
+                    if let Some((offset, _)) = records.last() {
+                        self.positions.insert(*key, offset.saturating_add(1));
+                        let polled = self.polled.entry(*key).or_insert(*offset);
+                        *polled = (*polled).max(*offset);
+                    }
+                }
+            }
+            // Some programs report a missing offset as -1.
+            Outcome::Ok(Reply::Offsets(offsets)) => {
+                self.positions = offsets
+                    .iter()
+                    .map(|(key, offset)| (*key, (*offset).max(0)))
+                    .collect();
+            }
+            _ => (),
+        }
+    }
+}
+
+/// Parses a required field.
+fn field<T: DeserializeOwned>(body: &Value, name: &str) -> Result<T, String> {
+    let value = body
+        .get(name)
+        .ok_or_else(|| format!("missing field `{name}`"))?;
+    T::deserialize(value).map_err(|error| format!("field `{name}`: {error}"))
+}
+
+/// Parses a required collection. Go encodes an empty one as `null`.
+fn collection<T: DeserializeOwned + Default>(body: &Value, name: &str) -> Result<T, String> {
+    field::<Option<T>>(body, name).map(Option::unwrap_or_default)
+}
+
+/// Validates the response to `request`. Returns the reason if it is invalid.
+fn decode(
+    workload: Workload,
+    operation: &Operation,
+    request: &Value,
+    body: &str,
+) -> Result<Outcome, String> {
+    let response = &serde_json::from_str(body).map_err(|error| error.to_string())?;
+    let kind: String = field(response, "type")?;
+    if kind == "error" {
+        return Ok(match field(response, "code")? {
+            KEY_DOES_NOT_EXIST if matches!(operation, Operation::Get(_)) => {
+                Outcome::Ok(Reply::Values(vec![None]))
+            }
+            code if DEFINITE_ERRORS.contains(&code) => Outcome::Failed(code),
+            code => Outcome::Indefinite(code),
+        });
+    }
+    let expected = format!("{}_ok", field::<String>(request, "type")?);
+    if kind != expected {
+        return Err(format!("expected the type `{expected}`"));
+    }
+    let elements = |name| {
+        let mut elements: Vec<i64> = collection(response, name)?;
+        elements.sort();
+        Ok::<_, String>(Reply::Elements(elements))
+    };
+    Ok(Outcome::Ok(match operation {
+        Operation::Echo(_) if response["echo"] != request["echo"] => {
+            return Err(format!("expected `echo` to be {}", request["echo"]));
+        }
+        Operation::Generate => Reply::Id(canonical_id(&field(response, "id")?, body)),
+        Operation::Read if workload == Workload::Broadcast => elements("messages")?,
+        Operation::Read if workload == Workload::GSet => elements("value")?,
+        Operation::Read => Reply::Number(field(response, "value")?),
+        Operation::Send(..) => Reply::Number(field(response, "offset")?),
+        Operation::Poll(_) => {
+            let requested: BTreeMap<u64, i64> = field(request, "offsets")?;
+            let logs: BTreeMap<u64, Option<Vec<(i64, i64)>>> = collection(response, "msgs")?;
+            let with_start = |(key, records): (u64, Option<_>)| {
+                let start = requested
+                    .get(&key)
+                    .ok_or_else(|| format!("key {key} was not requested"))?;
+                Ok((key, (*start, records.unwrap_or_default())))
+            };
+            Reply::Records(
+                logs.into_iter()
+                    .map(with_start)
+                    .collect::<Result<_, String>>()?,
+            )
+        }
+        Operation::ListCommittedOffsets(_) => Reply::Offsets(collection(response, "offsets")?),
+        Operation::Get(_) => Reply::Values(vec![field(response, "value")?]),
+        Operation::Txn(_) => {
+            decode_transaction(workload, field(request, "txn")?, field(response, "txn")?)?
+        }
+        _ => Reply::Done,
+    }))
+}
+
+/// Returns the text by which an ID is compared. Parsing rounds an integer above 2⁶⁴, so such an ID keeps its own text.
+fn canonical_id(id: &Value, body: &str) -> String {
+    fn has_float(value: &Value) -> bool {
+        match value {
+            Value::Array(items) => items.iter().any(has_float),
+            Value::Object(fields) => fields.values().any(has_float),
+            _ => value.is_f64(),
+        }
+    }
+    let fields: BTreeMap<String, &RawValue> = serde_json::from_str(body).unwrap_or_default();
+    let original = fields.get("id").filter(|_| has_float(id));
+    original.map_or_else(|| id.to_string(), ToString::to_string)
+}
+
+type JsonStep = (String, u64, Value);
+
+fn decode_transaction(
+    workload: Workload,
+    requested: Vec<JsonStep>,
+    completed: Vec<JsonStep>,
+) -> Result<Reply, String> {
+    let is_same =
+        |(a, b): (&JsonStep, &JsonStep)| (&a.0, a.1) == (&b.0, b.1) && (a.0 == "r" || a.2 == b.2);
+    if requested.len() != completed.len() || !requested.iter().zip(&completed).all(is_same) {
+        return Err("expected `txn` to repeat the requested steps".to_owned());
+    }
+    let reads = completed.into_iter().filter(|step| step.0 == "r");
+    let reads = json!({"txn": reads.map(|step| step.2).collect::<Value>()});
+    Ok(match workload {
+        Workload::TxnListAppend => {
+            let lists: Vec<Option<Vec<i64>>> = field(&reads, "txn")?;
+            Reply::Lists(lists.into_iter().map(Option::unwrap_or_default).collect())
+        }
+        _ => Reply::Values(field(&reads, "txn")?),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_are_definite_only_if_documented() {
+        let outcome = |operation: Operation, code: u64| {
+            let response = json!({"type": "error", "code": code});
+            decode(
+                Workload::LinKv,
+                &operation,
+                &json!({}),
+                &response.to_string(),
+            )
+            .unwrap()
+            .to_string()
+        };
+        assert_eq!(outcome(Operation::Put(0, 1), 11), "error 11");
+        assert_eq!(outcome(Operation::Put(0, 1), 13), "error 13 (indefinite)");
+        assert_eq!(
+            outcome(Operation::Put(0, 1), 1_000),
+            "error 1000 (indefinite)"
+        );
+        assert_eq!(outcome(Operation::Get(0), 20), "ok null");
+    }
+
+    #[test]
+    fn large_ids_are_not_rounded() {
+        let id = |id: u128| {
+            let response = format!(r#"{{"type": "generate_ok", "id": {id}}}"#);
+            decode(
+                Workload::UniqueIds,
+                &Operation::Generate,
+                &json!({"type": "generate"}),
+                &response,
+            )
+            .unwrap()
+        };
+        assert_ne!(id(1 << 70), id((1 << 70) + 1));
+    }
+
+    /// The transaction is the example in Maelstrom's `workloads.md`.
+    #[test]
+    fn transaction_response_must_match_request() {
+        let request =
+            json!({"type": "txn", "txn": [["r", 1, null], ["append", 1, 6], ["append", 2, 9]]});
+        let outcome = |txn: Value| {
+            let response = json!({"type": "txn_ok", "txn": txn});
+            decode(
+                Workload::TxnListAppend,
+                &Operation::Txn(vec![]),
+                &request,
+                &response.to_string(),
+            )
+        };
+        let valid = outcome(json!([["r", 1, [8]], ["append", 1, 6], ["append", 2, 9]]));
+        assert_eq!(valid, Ok(Outcome::Ok(Reply::Lists(vec![vec![8]]))));
+        assert!(outcome(json!([["r", 1, [8]], ["append", 1, 7], ["append", 2, 9]])).is_err());
+        assert!(outcome(json!([["r", 1, 8], ["append", 1, 6], ["append", 2, 9]])).is_err());
+        assert!(outcome(json!([["r", 1, [8]]])).is_err());
+    }
+}

@@ -1,0 +1,186 @@
+//! Maelstrom's workloads and services, written from its
+//! [documentation](https://github.com/jepsen-io/maelstrom/tree/main/doc).
+//!
+//! All nodes except the last run the program. Each has its own clients, so requests and responses are never delayed or
+//! lost. The last node hosts the services, and faults do not affect it.
+
+mod check;
+mod clients;
+mod operation;
+mod outcome;
+mod services;
+mod workload;
+
+use adapter::{Context, Packet, StateMachine, host};
+use macros::Settings;
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::protocol_spec::ExternalProgram;
+
+use crate::message::Message;
+use crate::program::ProgramSettings;
+use clients::{Server, Timer};
+use services::Services;
+
+pub use operation::{MaelstromPort, MicroOp, Operation, Request};
+pub use outcome::{Completion, Outcome, Reply};
+pub(crate) use services::SERVICES;
+pub use workload::{Topology, Workload};
+
+/// The settings of the protocol `Maelstrom`.
+#[derive(Clone, Debug, Settings)]
+#[settings(validate = MaelstromSettings::validate)]
+pub struct MaelstromSettings {
+    /// Interface that the program implements.
+    workload: Workload,
+    #[setting(flatten)]
+    program: ProgramSettings,
+    /// Neighbors that the `topology` message of the broadcast workload suggests. All nodes can still communicate.
+    #[setting(default = "Grid")]
+    topology: Topology,
+    /// Time after which a client stops waiting for a response.
+    #[setting(default = "5s", positive)]
+    timeout: SimDuration,
+    /// The number of nodes that run the program.
+    #[setting(value = reader.nodes().saturating_sub(1))]
+    servers: u32,
+}
+
+impl MaelstromSettings {
+    fn validate(&mut self, reader: &dyn Reader) {
+        if self.servers == 0 {
+            let title =
+                "`Maelstrom` needs at least 2 nodes, because the last one hosts the services";
+            reader.error(
+                ErrorKind::OutOfRange,
+                "workload",
+                title,
+                "no node runs the program",
+            );
+        }
+    }
+}
+
+impl ProtocolSpec for MaelstromSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        source: "Kingsbury, Maelstrom",
+        ..ProtocolInfo::new(
+            "Maelstrom",
+            "an external program that implements one of Maelstrom's workloads",
+        )
+    };
+    const FAULT_FREE_ONLY: &'static [&'static str] = &["total_availability"];
+    const TEMPLATE: Template = Template {
+        parameters: r#"workload: Broadcast, program: "./node""#,
+        ..Template::LONG_DEADLINE
+    };
+    type Port = MaelstromPort;
+    type Message = Packet<MaelstromNode>;
+    type Links = FairLoss;
+
+    fn check(&self, reader: &dyn Reader, request: &Request) {
+        if !self.workload.accepts(&request.operation) {
+            let title = format!(
+                "the workload `{:?}` has no operation `{request}`",
+                self.workload
+            );
+            let label = format!("expected {}", self.workload.operations().join(", "));
+            reader.error(ErrorKind::Unsupported, "do", title, label);
+        }
+    }
+
+    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
+        match family {
+            FaultFamily::Crashes => {
+                Some("Maelstrom's nodes have no disk (`--chaos crashes` injects them anyway)")
+            }
+            FaultFamily::Losses => {
+                Some("Maelstrom does not duplicate messages (`--chaos losses` injects them anyway)")
+            }
+            FaultFamily::Clocks => {
+                Some("Maelstrom's nodes share one clock (`--chaos clocks` injects them anyway)")
+            }
+            _ => None,
+        }
+    }
+
+    fn accepts_requests(&self, node: NodeId) -> bool {
+        node.0 < self.servers
+    }
+
+    fn role(&self, node: NodeId) -> &'static str {
+        if node.0 < self.servers {
+            "server"
+        } else {
+            "services"
+        }
+    }
+
+    fn fault_exempt_node(&self) -> Option<NodeId> {
+        Some(NodeId(self.servers))
+    }
+
+    fn external_program(&self) -> Option<ExternalProgram> {
+        Some(self.program.describe())
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        host::<MaelstromNode>(self)
+    }
+}
+
+/// A node of the protocol `Maelstrom`.
+pub struct MaelstromNode(Role);
+
+enum Role {
+    Server(Box<Server>),
+    Services(Services),
+}
+
+impl StateMachine for MaelstromNode {
+    type Settings = MaelstromSettings;
+    type Message = Message;
+    type Timer = Timer;
+
+    fn start(settings: &MaelstromSettings, cx: &Context<Self>) -> Self {
+        MaelstromNode(match settings.accepts_requests(cx.me()) {
+            true => Role::Server(Box::new(Server::start(settings, cx))),
+            false => Role::Services(Services::default()),
+        })
+    }
+
+    fn on_message(&mut self, from: NodeId, message: Message, cx: &Context<Self>) {
+        match &mut self.0 {
+            Role::Server(server) => server.on_message(&message, cx),
+            Role::Services(services) => {
+                let mut pick = |count| cx.pick("service", count);
+                if let Some(response) = services.respond(from, &message, cx.elapsed(), &mut pick) {
+                    cx.send(from, response);
+                }
+            }
+        }
+    }
+
+    fn on_request(&mut self, request: Request, cx: &Context<Self>) {
+        if let Role::Server(server) = &mut self.0 {
+            server.on_request(request.operation, cx);
+        }
+    }
+
+    fn on_timer(&mut self, timer: Timer, cx: &Context<Self>) {
+        if let Role::Server(server) = &mut self.0 {
+            server.on_timer(&timer, cx);
+        }
+    }
+
+    fn on_tick(&mut self, _: &Context<Self>) {
+        if let Role::Server(server) = &mut self.0 {
+            server.on_tick();
+        }
+    }
+
+    fn poll(&mut self, cx: &Context<Self>) {
+        if let Role::Server(server) = &mut self.0 {
+            server.poll(cx);
+        }
+    }
+}

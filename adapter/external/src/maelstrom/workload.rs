@@ -1,0 +1,106 @@
+//! The workloads, and the neighbors that the broadcast workload suggests.
+
+use macros::Settings;
+
+use super::Operation;
+
+/// The interface that a program implements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Settings)]
+pub enum Workload {
+    /// Returns the payload of each request.
+    Echo,
+    /// Generates globally unique IDs.
+    UniqueIds,
+    /// Delivers each message to all nodes.
+    Broadcast,
+    /// A grow-only set.
+    GSet,
+    /// A grow-only counter.
+    GCounter,
+    /// A counter with increments and decrements.
+    PnCounter,
+    /// Append-only logs with committed offsets.
+    Kafka,
+    /// A linearizable key-value store.
+    LinKv,
+    /// Transactions that read and write registers.
+    TxnRwRegister,
+    /// Transactions that read and append to lists.
+    TxnListAppend,
+}
+
+impl Workload {
+    /// Returns the operations of the workload, as the `do` fields of a scenario.
+    #[must_use]
+    pub const fn operations(self) -> &'static [&'static str] {
+        match self {
+            Workload::Echo => &["Echo"],
+            Workload::UniqueIds => &["Generate"],
+            Workload::Broadcast | Workload::GSet => &["Broadcast", "Read"],
+            Workload::GCounter => &["Add(5)", "Read"],
+            Workload::PnCounter => &["Add(5)", "Add(-5)", "Read"],
+            Workload::Kafka => &["Send", "Poll", "CommitOffsets", "ListCommittedOffsets"],
+            Workload::LinKv => &["Get", "Put", "Cas"],
+            Workload::TxnRwRegister | Workload::TxnListAppend => &["Txn"],
+        }
+    }
+
+    pub(super) fn accepts(self, operation: &Operation) -> bool {
+        let is_decrement = matches!(operation, Operation::Add(..0));
+        self.operations()
+            .iter()
+            .any(|it| it.split('(').next() == Some(&operation.name()))
+            && !(self == Workload::GCounter && is_decrement)
+    }
+}
+
+/// A graph of suggested neighbors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Settings)]
+pub enum Topology {
+    /// A square grid.
+    Grid,
+    /// A path.
+    Line,
+    /// A complete graph.
+    Total,
+    /// A tree with 2 children per node.
+    Tree2,
+    /// A tree with 3 children per node.
+    Tree3,
+    /// A tree with 4 children per node.
+    Tree4,
+}
+
+impl Topology {
+    /// Returns whether `a` and `b` are neighbors in a graph of `nodes` nodes.
+    pub(super) fn connects(self, a: u32, b: u32, nodes: u32) -> bool {
+        let (low, high) = (a.min(b), a.max(b));
+        let width = (nodes - 1).isqrt() + 1;
+        low != high
+            && match self {
+                Topology::Grid => high - low == width || high - low == 1 && high % width != 0,
+                Topology::Line => high - low == 1,
+                Topology::Total => true,
+                Topology::Tree2 => (high - 1) / 2 == low,
+                Topology::Tree3 => (high - 1) / 3 == low,
+                Topology::Tree4 => (high - 1) / 4 == low,
+            }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The expected grid is the one that Maelstrom's broadcast tutorial prints for five nodes.
+    #[test]
+    fn grid_matches_maelstrom() {
+        let neighbors = |a| {
+            (0..5)
+                .filter(|b| Topology::Grid.connects(a, *b, 5))
+                .collect()
+        };
+        let all: Vec<Vec<u32>> = (0..5).map(neighbors).collect();
+        assert_eq!(all, [&[1, 3][..], &[0, 2, 4], &[1], &[0, 4], &[1, 3]]);
+    }
+}

@@ -1,0 +1,50 @@
+//! The messages that external nodes exchange.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use sim_core::kernel::id::NodeId;
+
+/// A message on the simulated network.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Message {
+    /// The name of the sender. A node that forwards a request keeps the name of the client.
+    pub src: String,
+    /// The name of the receiver: a node, a service or a client.
+    pub dest: String,
+    /// The body, as the JSON object that the sender wrote.
+    pub body: String,
+}
+
+/// Formats the type of the message, followed by its other fields: `gossip values:[1,2] msg_id:7`.
+impl fmt::Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut body: Map<String, Value> = serde_json::from_str(&self.body).unwrap_or_default();
+        let kind = body.remove("type");
+        f.write_str(kind.as_ref().and_then(Value::as_str).unwrap_or("untyped"))?;
+        for name in [&self.src, &self.dest]
+            .into_iter()
+            .filter(|name| !name.starts_with('n'))
+        {
+            write!(f, " ({name})")?;
+        }
+        // Traces truncate the text, so the least informative fields come last.
+        let ids = ["in_reply_to", "msg_id"].map(|name| body.remove_entry(name));
+        for (name, value) in body.into_iter().chain(ids.into_iter().flatten()) {
+            write!(f, " {name}:{value}")?;
+        }
+        Ok(())
+    }
+}
+
+/// Parses a name such as `n3`, if it is below `count`.
+pub fn parse_node(name: &str, count: u32) -> Option<NodeId> {
+    let node = NodeId(name.strip_prefix('n')?.parse().ok()?);
+    (node.0 < count && node.to_string() == name).then_some(node)
+}
+
+/// Parses the name of a client, such as `c3`.
+pub fn parse_client(name: &str) -> Option<u64> {
+    name.strip_prefix('c')?.parse().ok()
+}

@@ -1,0 +1,96 @@
+//! The three ways to execute a program. Each one advances the program in steps: it supplies the clocks and at most one
+//! message, and collects the output and the next deadline.
+
+#![expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "timeouts and the real-time mode need the host's clock"
+)]
+
+mod pipes;
+
+use std::io;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use macros::Settings;
+use supervisor::{Clocks, Options, Step, StepEnd, Supervisor};
+
+use pipes::PipedProcess;
+
+/// The way in which a program is executed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Settings)]
+pub enum Mode {
+    /// Runs an unmodified program in virtual time. Falls back to `RealTime` except on Linux on x86-64.
+    Supervised,
+    /// The program implements virtual time itself, for example with `stormglass.py`.
+    Library,
+    /// Runs an unmodified program in real time. Such a run is not reproducible.
+    RealTime,
+}
+
+impl Mode {
+    /// Returns the mode that this machine uses.
+    #[must_use]
+    pub fn effective(self) -> Mode {
+        match self {
+            Mode::Supervised if !supervisor::is_available() => Mode::RealTime,
+            mode => mode,
+        }
+    }
+}
+
+/// A running program. Dropping it kills the program.
+pub struct Process {
+    kind: Kind,
+    busy_timeout: Duration,
+    /// The current second of the monotonic clock, and the real time that its steps have taken.
+    busy: (u64, Duration),
+}
+
+enum Kind {
+    Supervised(Box<Supervisor>),
+    Library(PipedProcess),
+    RealTime(PipedProcess),
+}
+
+impl Process {
+    pub fn spawn(mode: Mode, command: Command, options: Options) -> io::Result<Process> {
+        let kind = match mode.effective() {
+            Mode::Supervised => Kind::Supervised(Box::new(Supervisor::spawn(command, options)?)),
+            Mode::Library => Kind::Library(PipedProcess::spawn(command, options)?),
+            Mode::RealTime => Kind::RealTime(PipedProcess::spawn(command, options)?),
+        };
+        Ok(Process {
+            kind,
+            busy_timeout: options.step_timeout,
+            busy: Default::default(),
+        })
+    }
+
+    pub const fn is_real_time(&self) -> bool {
+        matches!(self.kind, Kind::RealTime(_))
+    }
+
+    /// Advances the program to `clocks` and delivers `message`, a JSON object on one line. The timeout applies to the sum
+    /// of all steps in one second, because a runtime with a garbage collector interrupts even an endless loop.
+    pub fn step(&mut self, clocks: Clocks, message: Option<&str>) -> Step {
+        let line = || message.map_or(String::new(), |message| format!("{message}\n"));
+        let start = Instant::now();
+        let mut step = match &mut self.kind {
+            Kind::Supervised(supervisor) => supervisor.step(clocks, line().as_bytes()),
+            Kind::Library(process) => process.step_in_virtual_time(clocks, message),
+            Kind::RealTime(process) => return process.step_in_real_time(clocks, line()),
+        };
+        let second = Duration::from_nanos(clocks.monotonic).as_secs();
+        if self.busy.0 != second {
+            self.busy = (second, Duration::ZERO);
+        }
+        // One step that was suspended, for example with Ctrl-Z, must not exhaust the limit.
+        self.busy.1 += start.elapsed().min(self.busy_timeout / 2);
+        if self.busy.1 > self.busy_timeout && matches!(step.end, StepEnd::Idle(_)) {
+            step.end = StepEnd::TimedOut;
+        }
+        step
+    }
+}

@@ -1,0 +1,385 @@
+//! Connects a program to the simulated network, clocks and disk, and reports its misbehavior.
+
+use std::collections::VecDeque;
+use std::fmt::Display;
+use std::panic::resume_unwind;
+use std::process::Command;
+
+use adapter::{Context, Log, StateMachine};
+use macros::Settings;
+use serde::Deserialize;
+use serde_json::json;
+use serde_json::value::RawValue;
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::protocol_spec::{ExternalProgram, RealTimeExceeded};
+use sim_core::kernel::settings::Named;
+use sim_core::kernel::text::is_printable;
+use supervisor::{Clocks, Options, StepEnd};
+
+use crate::maelstrom::SERVICES;
+use crate::message::{Message, parse_client, parse_node};
+use crate::process::{Mode, Process};
+
+/// The wall clock at the start of a run, in nanoseconds since the Unix epoch: 2025-01-01 at midnight UTC.
+const START_OF_RUN: u64 = 1_735_689_600_000_000_000;
+/// Maximum output for one event, and maximum length of a line, in bytes.
+const OUTPUT_MAX: usize = 16 << 20;
+/// The number of lines of standard error that a failure report includes.
+const REPORTED_LINES: usize = 12;
+/// Maximum length of a quoted line in a failure report, in characters.
+const REPORTED_CHARS: usize = 200;
+/// The variables that a program inherits. Others could make a run depend on the shell from which it is started.
+const INHERITED_VARIABLES: [&str; 5] = ["PATH", "HOME", "SYSTEMROOT", "TEMP", "USERPROFILE"];
+
+/// The destination of messages that are persisted, and the name of their file.
+const DISK: &str = "disk";
+
+/// The program that each node runs.
+#[derive(Clone, Debug, Settings)]
+pub struct ProgramSettings {
+    /// Path of the executable, relative to the current directory, or its name on the `PATH`.
+    program: String,
+    /// Command-line arguments.
+    args: Vec<String>,
+    /// Environment variables. The program inherits only `PATH` and `HOME`.
+    env: Named<String>,
+    /// Way in which the program is executed.
+    #[setting(default = "Supervised")]
+    mode: Mode,
+    /// Maximum real time that a node takes for one second of virtual time. More is reported as a busy loop.
+    #[setting(default = "10s", positive)]
+    busy_timeout: SimDuration,
+    /// Maximum number of messages that one node sends in a second of virtual time. More are reported as a message storm.
+    #[setting(default = 5000)]
+    max_message_rate: u32,
+}
+
+impl ProgramSettings {
+    pub fn describe(&self) -> ExternalProgram {
+        ExternalProgram {
+            path: self.program.clone(),
+            is_reproducible: self.mode.effective() != Mode::RealTime,
+        }
+    }
+
+    fn command(&self, seed: u64) -> Command {
+        let mut command = Command::new(&self.program);
+        let inherited = INHERITED_VARIABLES.map(|name| Some((name, std::env::var_os(name)?)));
+        command
+            .args(&self.args)
+            .env_clear()
+            .envs(inherited.into_iter().flatten());
+        // Otherwise the first run would compile modules, and later runs would load them from the cache.
+        command.env("PYTHONDONTWRITEBYTECODE", "1");
+        if self.mode == Mode::Library {
+            let seed = (seed >> 32).to_string();
+            command
+                .env("PYTHONHASHSEED", &seed)
+                .env("STORMGLASS_SEED", &seed);
+        }
+        command.envs(
+            self.env
+                .0
+                .iter()
+                .map(|(name, value)| (name.as_str(), value)),
+        );
+        command
+    }
+}
+
+/// A line of standard output.
+#[derive(Deserialize)]
+struct Envelope<'a> {
+    src: String,
+    dest: String,
+    #[serde(borrow)]
+    body: &'a RawValue,
+}
+
+/// A line of standard output with which a program in `Mode::Library` adds a line to the trace.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LogLine {
+    log: String,
+}
+
+/// One incarnation of a program.
+pub struct Program<M: StateMachine> {
+    cx: Context<M>,
+    settings: ProgramSettings,
+    process: Process,
+    /// The number of nodes that run the program. If the cluster has one more, that node hosts the services.
+    servers: u32,
+    /// The file for messages to `disk`. It is created by the first one, because a search restarts nodes that write.
+    disk: Option<Log<String>>,
+    /// The program's next deadline, for which a tick is pending.
+    deadline: Option<u64>,
+    /// The number of messages that the program has received.
+    received: u64,
+    /// The current second of the monotonic clock, and the number of messages sent in it.
+    sent: (u64, u32),
+    /// The incomplete last lines of standard output and standard error.
+    partial_lines: [Vec<u8>; 2],
+    recent_log: VecDeque<String>,
+    /// The lines of standard output that have not been executed yet.
+    output: VecDeque<Vec<u8>>,
+}
+
+impl<M: StateMachine<Message = Message>> Program<M> {
+    /// The `msg_id` of the `init` request.
+    pub const INIT_ID: u64 = 1;
+
+    /// Starts the program, and sends the `init` request from `client`.
+    pub fn start(settings: &ProgramSettings, servers: u32, client: &str, cx: &Context<M>) -> Self {
+        let (me, seed) = (cx.me(), cx.random_seed());
+        let instance = u64::from(me.0) + u64::from(servers) * u64::from(cx.incarnation());
+        let options = Options {
+            seed,
+            instance: u16::try_from(instance % (1 << 16)).unwrap_or_default(),
+            step_timeout: settings.busy_timeout.into(),
+            output_limit: OUTPUT_MAX,
+        };
+        let process = Process::spawn(settings.mode, settings.command(seed), options);
+        let process = process.unwrap_or_else(|error| {
+            let hint = match error.kind() {
+                std::io::ErrorKind::NotFound => {
+                    "; check its path, and the interpreter in its `#!` line"
+                }
+                _ => "",
+            };
+            fail(format!(
+                "node {} cannot start `{}`: {error}{hint}",
+                me.0, settings.program
+            ))
+        });
+        let has_disk = cx.storage().list().iter().any(|name| name == DISK);
+        let (disk, records) = has_disk
+            .then(|| Log::<String>::open(cx.storage(), DISK))
+            .unzip();
+        let mut program = Program {
+            cx: cx.clone(),
+            settings: settings.clone(),
+            process,
+            servers,
+            disk,
+            deadline: None,
+            received: 0,
+            sent: (0, 0),
+            partial_lines: Default::default(),
+            recent_log: VecDeque::new(),
+            output: VecDeque::new(),
+        };
+        let names: Vec<String> = (0..servers).map(|node| NodeId(node).to_string()).collect();
+        let mut init = json!({"type": "init", "msg_id": Self::INIT_ID, "node_id": me.to_string(), "node_ids": names});
+        if let Some(record) = records.unwrap_or_default().last() {
+            init["disk"] = serde_json::from_str(record).unwrap_or_default();
+        }
+        program.deliver(client, &init);
+        program
+    }
+
+    /// Delivers a message from the network.
+    pub fn on_message(&mut self, message: &Message) {
+        // A corruption fault can produce a message that no program could have sent.
+        if is_object(&message.body) && !message.body.contains('\n') {
+            self.deliver(&message.src, &message.body);
+        }
+    }
+
+    /// Delivers a message whose body is a JSON object.
+    pub fn deliver(&mut self, sender: &str, body: &dyn Display) {
+        self.received += 1;
+        let (id, src, dest) = (self.received, json!(sender), self.cx.me());
+        self.step(Some(&format!(
+            r#"{{"id":{id},"src":{src},"dest":"{dest}","body":{body}}}"#
+        )));
+    }
+
+    /// Fires the program's timers.
+    pub fn on_tick(&mut self) {
+        self.deadline = None;
+        self.step(None);
+    }
+
+    /// Executes the program's output up to the next message to a client, and returns that message. Call it
+    /// after each event until it returns `None`, so that all effects keep the order in which the program wrote them.
+    pub fn next_output(&mut self) -> Option<Message> {
+        loop {
+            let line = self.output.pop_front()?;
+            if let Some(message) = self.route(&line) {
+                return Some(message);
+            }
+        }
+    }
+
+    fn step(&mut self, message: Option<&str>) {
+        let clocks = Clocks {
+            monotonic: self.cx.elapsed().as_nanos().try_into().unwrap_or(u64::MAX),
+            wall: START_OF_RUN.saturating_add_signed(self.cx.now().as_nanos()),
+        };
+        let step = self.process.step(clocks, message);
+        let has_ended = !matches!(step.end, StepEnd::Idle(_));
+        let stderr = self.take_lines(1, step.stderr, has_ended);
+        for line in String::from_utf8_lossy(&stderr).lines() {
+            self.log(line.to_owned());
+        }
+        let deadline = match step.end {
+            StepEnd::Idle(deadline) => deadline,
+            StepEnd::Exited(status) => self.fail(format!("exited ({status})")),
+            StepEnd::TooMuchOutput => self.fail(format!(
+                "wrote more than {} MiB for one event, probably in an endless loop",
+                OUTPUT_MAX >> 20
+            )),
+            StepEnd::TimedOut => resume_unwind(Box::new(RealTimeExceeded(self.report(format!(
+                "was busy for more than {} of real time (`busy_timeout`); {}",
+                self.settings.busy_timeout,
+                match self.settings.mode {
+                    Mode::Library => "look for an endless loop, and check that the program implements `Library` mode",
+                    _ => "look for an endless loop, and replace polling with a blocking call or a sleep",
+                }
+            ))))),
+        };
+        let stdout = self.take_lines(0, step.stdout, false);
+        let lines = stdout.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
+        self.output
+            .extend(lines.filter(|line| !line.is_empty()).map(<[u8]>::to_vec));
+        // In real time, a busy node must not postpone the collection of its output.
+        let is_polling = self.process.is_real_time() && self.deadline.is_some();
+        if deadline != self.deadline && !is_polling {
+            self.deadline = deadline;
+            let delay = |deadline: u64| {
+                SimDuration::from_nanos(deadline.saturating_sub(clocks.monotonic).max(1_000))
+            };
+            self.cx.tick_after(deadline.map(delay));
+        }
+    }
+
+    /// Appends `bytes` to a stream, and returns its complete lines, or everything if `is_last`.
+    fn take_lines(&mut self, stream: usize, bytes: Vec<u8>, is_last: bool) -> Vec<u8> {
+        let last_newline = bytes.iter().rposition(|byte| *byte == b'\n');
+        let partial = &mut self.partial_lines[stream];
+        let end = last_newline.map_or(0, |index| partial.len() + index + 1);
+        partial.extend(bytes);
+        let rest = partial.split_off(if is_last { partial.len() } else { end });
+        if rest.len() > OUTPUT_MAX {
+            self.fail(format!(
+                "wrote a line of more than {} MiB",
+                OUTPUT_MAX >> 20
+            ));
+        }
+        std::mem::replace(&mut self.partial_lines[stream], rest)
+    }
+
+    fn log(&mut self, line: String) {
+        if self.recent_log.len() == REPORTED_LINES {
+            self.recent_log.pop_front();
+        }
+        self.recent_log.push_back(line.clone());
+        self.cx.log(line);
+    }
+
+    /// Executes one line of standard output, or returns it if it is a message to a client.
+    fn route(&mut self, line: &[u8]) -> Option<Message> {
+        let excerpt = || quote(&String::from_utf8_lossy(line));
+        let Envelope { src, dest, body } = match serde_json::from_slice(line) {
+            Ok(envelope) => envelope,
+            Err(error) => match serde_json::from_slice(line) {
+                Ok(LogLine { log }) if self.settings.mode == Mode::Library => {
+ self.log(log);
+ return None;
+}
+                _ => self.fail(format!(
+                    "wrote a line to stdout that is not a message; log to stderr instead\n    line: {}\n    error: {error}",
+                    excerpt()
+                )),
+            },
+        };
+        if !is_object(body.get()) {
+            self.fail(format!(
+                "sent a message whose `body` is not an object\n    line: {}",
+                excerpt()
+            ));
+        }
+        if parse_node(&src, self.servers).is_none() && parse_client(&src).is_none() {
+            self.fail(format!(
+                "sent a message whose `src` is not a node\n    line: {}",
+                excerpt()
+            ));
+        }
+        let second = self.cx.elapsed().as_secs();
+        self.sent = (
+            second,
+            if self.sent.0 == second {
+                self.sent.1 + 1
+            } else {
+                1
+            },
+        );
+        if self.sent.1 > self.settings.max_message_rate {
+            self.fail(format!(
+                "sent more than {} messages in one second (`max_message_rate`); this message storm often means that \
+                    nodes forward or acknowledge the same messages forever\n    line: {}",
+                self.settings.max_message_rate,
+                excerpt()
+            ));
+        }
+        let message = Message {
+            src,
+            dest,
+            body: body.get().to_owned(),
+        };
+        if let Some(node) = parse_node(&message.dest, self.servers) {
+            self.cx.send(node, message);
+        } else if SERVICES.contains(&message.dest.as_str()) && self.servers < self.cx.nodes() {
+            self.cx.send(NodeId(self.servers), message);
+        } else if parse_client(&message.dest).is_some() {
+            return Some(message);
+        } else if message.dest == DISK {
+            let disk = self
+                .disk
+                .get_or_insert_with(|| Log::open(self.cx.storage(), DISK).0);
+            disk.append(&message.body);
+            disk.sync();
+        } else {
+            self.fail(format!(
+                "sent a message whose `dest` does not exist\n    line: {}",
+                excerpt()
+            ));
+        }
+        None
+    }
+
+    /// Ends the run with a report about this node. `problem` starts with a verb.
+    pub fn fail(&self, problem: impl Display) -> ! {
+        fail(self.report(problem))
+    }
+
+    fn report(&self, problem: impl Display) -> String {
+        let mut report = format!("node {} {problem}", self.cx.me().0);
+        if !self.partial_lines[0].is_empty() {
+            let line = quote(&String::from_utf8_lossy(&self.partial_lines[0]));
+            report += &format!("\n    stdout without a newline: {line}");
+        }
+        for line in &self.recent_log {
+            report += &format!("\n    stderr: {}", quote(line));
+        }
+        report
+    }
+}
+
+/// Ends the run like a panic in a protocol, but without a location in this crate.
+fn fail(report: String) -> ! {
+    resume_unwind(Box::new(report))
+}
+
+/// Returns the start of a program's line without control characters.
+pub fn quote(line: &str) -> String {
+    let characters = line.chars().take(REPORTED_CHARS);
+    characters
+        .map(|it| if is_printable(it) { it } else { ' ' })
+        .collect()
+}
+
+fn is_object(json: &str) -> bool {
+    json.starts_with('{') && serde_json::from_str::<&RawValue>(json).is_ok()
+}

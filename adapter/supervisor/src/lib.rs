@@ -1,0 +1,67 @@
+//! Runs an unmodified program deterministically, in virtual time. Requires Linux 5.6 or later on x86-64.
+//!
+//! A seccomp filter stops a thread at each system call that blocks, reads a clock or returns entropy, and the supervisor
+//! emulates that call through ptrace. Only one thread runs at a time, until it blocks, so the interleaving of threads is
+//! a function of the inputs. The approach follows rr (O'Callahan et al., *Engineering Record and Replay for
+//! Deployability*, 2017, §2.2), but never preempts a thread that makes no system calls.
+//!
+//! This is not a security sandbox. The program can use files and sockets like any other process of its user.
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod linux;
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+mod unsupported;
+
+use std::process::ExitStatus;
+use std::time::Duration;
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+pub use linux::{Supervisor, is_available};
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+pub use unsupported::{Supervisor, is_available};
+
+/// The options of one supervised program.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// The seed of all entropy that the program receives.
+    pub seed: u64,
+    /// A number that determines the program's process ID. Programs with different numbers see different IDs.
+    pub instance: u16,
+    /// Maximum real time of one step.
+    pub step_timeout: Duration,
+    /// Maximum output of one step, in bytes.
+    pub output_limit: usize,
+}
+
+/// The program's clocks at the start of a step.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Clocks {
+    /// The monotonic clock, in nanoseconds since the start of the run.
+    pub monotonic: u64,
+    /// The wall clock, in nanoseconds since the Unix epoch.
+    pub wall: u64,
+}
+
+/// The result of running a program until it has nothing more to do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Step {
+    /// The bytes that the program wrote to its standard output.
+    pub stdout: Vec<u8>,
+    /// The bytes that the program wrote to its standard error.
+    pub stderr: Vec<u8>,
+    /// The reason why the step ended.
+    pub end: StepEnd,
+}
+
+/// The reason why a step ended. The program can continue only if it is idle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StepEnd {
+    /// The program waits for input, or until its monotonic clock reaches the deadline, in nanoseconds.
+    Idle(Option<u64>),
+    /// The program exited or was killed by a signal.
+    Exited(ExitStatus),
+    /// The step exceeded [`Options::step_timeout`].
+    TimedOut,
+    /// The step exceeded [`Options::output_limit`].
+    TooMuchOutput,
+}

@@ -1,0 +1,475 @@
+//! Tests of nodes that are external programs. They need Python 3 and a Unix shell.
+
+#![cfg(unix)]
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::thread::park_timeout;
+use std::time::Duration;
+
+use stormglass::external::Mode;
+use tempfile::TempDir;
+
+use crate::common::{repository_root, run_combined, temp_dir};
+
+/// A node that calls `handle(body)` for each request after `init`, and sends the returned fields as the response.
+const NODE: &str = r#"
+import json, os, random, subprocess, sys, threading, time
+def send(dest, **body):
+    print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
+HANDLER
+for line in sys.stdin:
+    message = json.loads(line)
+    body, me = message["body"], message["dest"]
+    fields = {} if body["type"] == "init" else handle(body)
+    if fields is not None:
+        send(message["src"], type=body["type"] + "_ok", in_reply_to=body["msg_id"], **fields)
+"#;
+
+/// Returns whether the supervisor works on this machine. The tests that need it do nothing otherwise.
+fn is_supervised() -> bool {
+    Mode::Supervised.effective() == Mode::Supervised
+}
+
+/// A directory with the executable `node`.
+struct Project(TempDir);
+
+impl Project {
+    fn with_script(script: &str) -> Project {
+        let project = Project(temp_dir());
+        project.write("node", script);
+        let executable = fs::Permissions::from_mode(0o755);
+        fs::set_permissions(project.path().join("node"), executable)
+            .expect("the file should exist");
+        project
+    }
+
+    /// Creates a project whose `node` is a shell script that runs Python, as version managers do.
+    fn with_python(source: &str) -> Project {
+        let query = Command::new("python3")
+            .args(["-c", "import sys; print(sys.executable)"])
+            .output();
+        let python = query.expect("Python 3 should be installed").stdout;
+        let python = String::from_utf8_lossy(&python);
+        let project = Project::with_script(&format!(
+            "#!/bin/sh\n'{}' -S \"$(pwd)/node.py\" \"$@\"\n",
+            python.trim()
+        ));
+        project.write("node.py", source);
+        project
+    }
+
+    fn with_handler(handler: &str) -> Project {
+        Project::with_python(&NODE.replace("HANDLER", handler))
+    }
+
+    fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.path().join(name), text).expect("the directory should be writable");
+    }
+
+    /// Writes `s.ron`, in which one node gets a request at 1 s, 2 s and 3 s.
+    fn write_scenario(&self, settings: &str, faults: &str) {
+        let text = format!(
+            r#"(name: "s", nodes: 2, protocol: Maelstrom(workload: UniqueIds, program: "./node", {settings}), faults: [{faults}],
+                workload: [(every: "1s", from: "1s", count: 3, node: 0, do: Generate)], expect: ["always unique_ids"])"#
+        );
+        self.write("s.ron", &text);
+    }
+
+    /// Runs a command, checks its exit code and that its output contains each of `expected`, and returns the output.
+    #[track_caller]
+    fn expect(&self, command: &str, code: i32, expected: &[&str]) -> String {
+        let (text, actual) = run_combined(self.path(), &command.split(' ').collect::<Vec<_>>());
+        let is_match = actual == Some(code) && expected.iter().all(|part| text.contains(part));
+        assert!(
+            is_match,
+            "`{command}` should exit with {code} and print {expected:?}, but exited with {actual:?}:\n{text}"
+        );
+        text
+    }
+}
+
+fn repository_file(path: &str) -> String {
+    fs::read_to_string(repository_root().join(path)).expect("the file should exist")
+}
+
+/// Runs the commands of the guide's first section on the example that it describes.
+#[test]
+fn guide_leads_to_a_minimized_failure() {
+    if !is_supervised() {
+        return;
+    }
+    let project = Project::with_python(&repository_file("examples/nodes/python/broadcast.py"));
+    let guide = repository_file("docs/external-nodes.md");
+    let commands: Vec<&str> = guide
+        .lines()
+        .filter_map(|line| line.strip_prefix("stormglass "))
+        .take(3)
+        .collect();
+    let first = commands[0].replace("examples/nodes/python/broadcast.py", "./node");
+    project.expect(
+        &first,
+        0,
+        &[
+            "PASS   3 of 3, identical in both runs",
+            "messages_per_operation",
+        ],
+    );
+    project.expect(
+        commands[1],
+        1,
+        &[
+            "was acknowledged, but was missing at",
+            "broadcast.failures/convergence.ron",
+        ],
+    );
+    project.expect(commands[2], 0, &["partition", "gossip"]);
+    project.expect("view latest -o run.html", 0, &[]);
+    let correct = first.replace("-- --bug", "--nemesis partition,pause,clock");
+    project.expect(&correct, 0, &["PASS", "partitioned"]);
+}
+
+#[test]
+fn threads_clocks_and_entropy_depend_only_on_the_seed() {
+    if !is_supervised() {
+        return;
+    }
+    let project = Project::with_handler(
+        r#"
+order = []
+def work(name):
+    while True:
+        time.sleep(random.random() / 10)
+        order.append(name)
+for name in "abc":
+    threading.Thread(target=work, args=[name], daemon=True).start()
+def handle(body):
+    child = subprocess.run(["sh", "-c", "sleep 0.01 & wait; echo $$; od -N99999 -x /dev/urandom"], capture_output=True).stdout
+    sleeper = subprocess.Popen(["sleep", "100"])
+    time.sleep(0.01)
+    sleeper.terminate()
+    sleeper.wait()
+    return {"id": [time.time_ns(), os.urandom(8).hex(), os.getpid(), id(body), hash("x"), order, len(child), hash(child)]}
+"#,
+    );
+    project.write_scenario("", "");
+    let fingerprint = |seed: u64| {
+        let command = format!("run s.ron --seed {seed} --set stop.at=\"4s\" --check-determinism");
+        let text = project.expect(&command, 0, &["3 IDs", "identical in both runs"]);
+        text.split_once("fingerprint ").unwrap().1[..19].to_owned()
+    };
+    assert_eq!(fingerprint(1), fingerprint(1));
+    assert_ne!(fingerprint(1), fingerprint(2));
+}
+
+#[test]
+fn faults_apply_to_programs_and_stderr_is_traced() {
+    if !is_supervised() {
+        return;
+    }
+    let project = Project::with_handler(
+        r#"
+count = 0
+def handle(body):
+    global count
+    count += 1
+    time.sleep(0.25)
+    print(f"request {count} at {time.time() % 1000:.2f}", file=sys.stderr)
+    return {"id": count}
+"#,
+    );
+    let log = |faults: &str, code: i32| {
+        project.write_scenario("", faults);
+        project.expect("run s.ron", code, &[]);
+        let trace = project.expect("trace --kinds log", 0, &[]);
+        let entry = |line: &str| {
+            Some(format!(
+                "{} {}",
+                line.split_once('.')?.0.trim(),
+                line.split_once("request ")?.1
+            ))
+        };
+        trace.lines().filter_map(entry).collect::<Vec<_>>()
+    };
+    // The wall clock starts at 1,735,689,600 s.
+    assert_eq!(
+        log("", 0),
+        ["1250 1 at 601.25", "2250 2 at 602.25", "3250 3 at 603.25"]
+    );
+    assert_eq!(log(r#"Skew(node: 0, by: "5s")"#, 0)[0], "1250 1 at 606.25");
+    assert_eq!(
+        log(r#"Pause(node: 0, at: "1.1s", for: "0.5s")"#, 0)[0],
+        "1600 1 at 601.60"
+    );
+    assert_eq!(
+        log(r#"Crash(node: 0, at: "1.5s", for: "0.1s")"#, 1)[1],
+        "2250 1 at 602.25"
+    );
+}
+
+#[test]
+fn forwarded_request_is_answered_only_at_its_client() {
+    if !is_supervised() {
+        return;
+    }
+    let project = Project::with_handler(
+        r#"
+def handle(body):
+    if me != "n0":
+        print(json.dumps({**message, "dest": "n0"}), flush=True)
+    else:
+        send(sys.argv[-1] if len(sys.argv) > 1 else message["src"], type="echo_ok", in_reply_to=body["msg_id"], echo=body["echo"])
+"#,
+    );
+    let command = "maelstrom -w echo --bin ./node --nodes 2 --time-limit 2 --availability total";
+    project.expect(command, 0, &["ok_ratio = 1"]);
+    project.expect(&format!("{command} -- c999"), 1, &["ended with timeout"]);
+}
+
+#[test]
+fn misbehaving_programs_are_reported() {
+    if !is_supervised() {
+        return;
+    }
+    for (body, expected) in [
+        (
+            "print('hello', flush=True)",
+            "not a message; log to stderr instead\n    line: hello",
+        ),
+        ("raise KeyError('oops')", "stderr: KeyError: 'oops'"),
+        (
+            "send(message['src'], type='generate_ok')",
+            "without `in_reply_to`",
+        ),
+        ("send('n7', type='x')", "`dest` does not exist"),
+        ("\n    while True: pass", "was busy for more than 2s"),
+        (
+            "\n    while True: print('x' * 99999)",
+            "wrote more than 16 MiB",
+        ),
+        ("send(me, type='x'); send(me, type='x')", "message storm"),
+    ] {
+        let project = Project::with_handler(&format!("def handle(body): {body}"));
+        let timeout = if expected.contains("busy") {
+            "2s"
+        } else {
+            "1min"
+        };
+        project.write_scenario(
+            &format!("busy_timeout: \"{timeout}\", max_message_rate: 100"),
+            "",
+        );
+        project.expect(
+            "run s.ron --check-determinism",
+            5,
+            &["the program failed", expected],
+        );
+    }
+    for (script, expected) in [
+        (
+            "#!/bin/sh\necho broken >&2; exit 3",
+            "exit status: 3)\n    stderr: broken",
+        ),
+        (
+            "#!/bin/sh\nprintf '{}'; sleep 99",
+            "did not respond to `init`",
+        ),
+        ("#!/no/such/interpreter", "cannot start `./node`"),
+    ] {
+        Project::with_script(script).expect("maelstrom -w echo --bin ./node", 5, &[expected]);
+    }
+    Project::with_script("").expect(
+        "maelstrom -w echo --bin node.exe",
+        2,
+        &["cannot start `node.exe`"],
+    );
+}
+
+#[test]
+fn library_node_implements_a_standard_port() {
+    let project = Project::with_python(&repository_file("examples/nodes/python/multicast.py"));
+    project.write(
+        "stormglass.py",
+        &repository_file("adapter/python/stormglass.py"),
+    );
+    let scenario = repository_file("examples/nodes/python/multicast.ron");
+    project.write("s.ron", &scenario.replace("\"python3\"", "\"./node\""));
+    project.expect("run s.ron --check-determinism", 0, &["PASS   3 of 3"]);
+    project.expect("run s.ron --variant bug", 1, &["✘ eventually agreement"]);
+}
+
+#[test]
+fn library_node_keeps_its_disk_and_fires_its_timers() {
+    let project = Project::with_python(
+        r#"
+from stormglass import Node
+node = Node()
+@node.on("generate")
+def generate(message):
+    node.persist((node.disk or 0) + 1)
+    print("generated", node.disk)
+    node.after(0.1, lambda: 1 / 0).cancel()
+    node.after(0.2, lambda: node.reply(message, "generate_ok", id=node.disk))
+node.run()
+"#,
+    );
+    project.write(
+        "stormglass.py",
+        &repository_file("adapter/python/stormglass.py"),
+    );
+    project.write_scenario(
+        "mode: Library",
+        r#"Crash(node: 0, at: "1.5s", for: "0.1s")"#,
+    );
+    project.expect("run s.ron", 0, &["3 IDs"]);
+    project.expect(
+        "trace",
+        0,
+        &[
+            "2000.000  n0   log        generated 2",
+            "2200.000  n0   deliver    ok 2",
+        ],
+    );
+    project.expect("run s.ron --set faults.0.disk=Lost", 1, &["and so did"]);
+    project.expect(
+        "run s.ron --set protocol.mode=Supervised",
+        5,
+        &["run it with `--mode library`"],
+    );
+}
+
+#[test]
+fn real_time_run_is_recorded_and_marked_as_not_reproducible() {
+    let project = Project::with_handler("def handle(body): return {'id': 7}");
+    project.write_scenario("mode: RealTime", "");
+    let report = project.expect(
+        "run s.ron --set stop.at=\"6s\"",
+        1,
+        &["not reproducible", "delivered ok 7"],
+    );
+    assert!(!report.contains("reproduce  "), "{report}");
+    project.expect("trace", 0, &["ok 7"]);
+    project.expect("view latest -o run.html", 0, &[]);
+    project.expect("check s.ron", 2, &["cannot be reproduced"]);
+}
+
+#[test]
+fn bundle_starts_no_program_without_permission() {
+    let project =
+        Project::with_python("open('started', 'w')\nfrom stormglass import Node\nNode().run()");
+    project.write(
+        "stormglass.py",
+        &repository_file("adapter/python/stormglass.py"),
+    );
+    project.write_scenario("mode: Library", "");
+    project.expect(
+        "run s.ron",
+        5,
+        &["no handler for the message type 'generate'"],
+    );
+    project.expect("bundle -o b.zip", 0, &[]);
+    let marker = project.path().join("started");
+    fs::remove_file(&marker).unwrap();
+    project.expect(
+        "run b.zip",
+        2,
+        &["would start the program `./node`", "--allow-programs"],
+    );
+    for command in [
+        "view b.zip",
+        "explain b.zip",
+        "show b.zip",
+        "trace b.zip",
+        "shrink b.zip",
+        "check b.zip",
+        "export b.zip --to csv",
+    ] {
+        run_combined(project.path(), &command.split(' ').collect::<Vec<_>>());
+        assert!(!marker.exists(), "{command}");
+    }
+    project.expect("run b.zip --allow-programs", 5, &[]);
+    assert!(marker.exists());
+}
+
+#[test]
+fn edited_scenario_is_not_overwritten() {
+    let project = Project::with_script("#!/bin/sh");
+    let command = "maelstrom test -w lin-kv --bin ./node --node-count 1 --concurrency 2n";
+    project.expect(command, 5, &[]);
+    project.expect(command, 5, &["wrote lin-kv.ron"]);
+    let edited = fs::read_to_string(project.path().join("lin-kv.ron"))
+        .unwrap()
+        .replace("seed: 1", "seed: 2");
+    project.write("lin-kv.ron", &edited);
+    project.expect(command, 2, &["has been edited"]);
+}
+
+#[test]
+fn every_workload_and_nemesis_gives_a_valid_scenario() {
+    let project = Project::with_script("#!/bin/sh");
+    let workloads = "echo unique-ids broadcast g-set g-counter pn-counter kafka lin-kv txn-rw-register txn-list-append";
+    for (workload, nodes) in workloads
+        .split(' ')
+        .zip([1, 2, 3, 4, 5].into_iter().cycle())
+    {
+        let options = "--nemesis partition,pause,kill,clock --nemesis-interval 2.5 --key-count 2 --max-txn-length 2 --availability 0.5";
+        project.expect(
+            &format!("maelstrom -w {workload} --bin ./node --nodes {nodes} --rate 62.5 {options}"),
+            5,
+            &["exited"],
+        );
+    }
+}
+
+/// The node and its child hold the write end of a FIFO, so the reader reaches the end only when both are dead.
+#[test]
+fn no_process_outlives_a_killed_simulator() {
+    for mode in ["supervised", "library", "real-time"] {
+        let project = Project::with_script(
+            "#!/bin/sh\nexec 3>fifo\n(trap '' HUP TERM; : >ready; while :; do :; done) &\nwait",
+        );
+        assert!(
+            Command::new("mkfifo")
+                .arg(project.path().join("fifo"))
+                .status()
+                .unwrap()
+                .success()
+        );
+        let mut simulator = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        simulator.args([
+            "maelstrom",
+            "-w",
+            "echo",
+            "--bin",
+            "./node",
+            "--nodes",
+            "1",
+            "--mode",
+            mode,
+        ]);
+        let mut simulator = simulator
+            .current_dir(project.path())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        let fifo = fs::File::open(project.path().join("fifo")).unwrap();
+        while !project.path().join("ready").exists() {
+            park_timeout(Duration::from_millis(10));
+        }
+        simulator.kill().unwrap();
+        simulator.wait().unwrap();
+        let (sender, receiver) = std::sync::mpsc::channel();
+        std::thread::spawn(move || sender.send(std::io::read_to_string(fifo).is_ok()));
+        assert_eq!(
+            receiver.recv_timeout(Duration::from_secs(30)),
+            Ok(true),
+            "{mode}"
+        );
+    }
+}
