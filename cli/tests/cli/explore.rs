@@ -162,7 +162,8 @@ fn explore_fields(fields: &str) -> (String, Option<i32>) {
 
 #[test]
 fn proof_is_not_claimed_for_more_than_was_explored() {
-    let multicast = r#"protocol: EagerMulticast, expect: ["always no_duplication"]"#;
+    let multicast =
+        r#"protocol: EagerMulticast, links: Assumed(Reliable), expect: ["always no_duplication"]"#;
     let workload = |node| format!(r#"workload: [(at: "1ms", node: {node}, do: Multicast("a"))]"#);
     let (text, code) = explore_fields(&format!("{multicast}, {}", workload("Random(count: 1)")));
     assert!(

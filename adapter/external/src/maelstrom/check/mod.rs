@@ -46,63 +46,63 @@ pub const CROSS_NODE_PROPERTIES: &[&str] = &[
 const SAFETY: [(&str, &str, Check); 13] = [
     (
         "valid_responses",
-        "every response has the type and the fields that its request requires",
+        "Every response has the type and the fields that its request requires.",
         valid_responses,
     ),
     (
         "total_availability",
-        "every operation gets a response in time, and no error other than a failed `Cas`",
+        "Every operation gets a response in time, and no error other than a failed `Cas`.",
         total_availability,
     ),
-    ("unique_ids", "no two generated IDs are equal", unique_ids),
+    ("unique_ids", "No two generated IDs are equal.", unique_ids),
     (
         "no_creation",
-        "a read returns only messages that were broadcast",
+        "A read returns only messages that were broadcast.",
         convergence::no_creation,
     ),
     (
         "unique_offsets",
-        "each offset of a log has one message, and each message was sent and has one offset",
+        "Each offset of a log has one message, and each message was sent and has one offset.",
         kafka::unique_offsets,
     ),
     (
         "no_lost_write",
-        "neither a poll nor a committed offset skips a message of a log",
+        "Neither a poll nor a committed offset skips a message of a log.",
         kafka::no_lost_write,
     ),
     (
         "monotonic_offsets",
-        "offsets increase within a poll, and across consecutive sends to one node",
+        "Offsets increase within a poll, and across consecutive sends to one node.",
         kafka::monotonic_offsets,
     ),
     (
         "linearizability",
-        "each operation on a key appears to take effect at one instant between its request and its response",
+        "Each operation on a key appears to take effect at one instant between its request and its response.",
         linearizability::registers,
     ),
     (
         "read_uncommitted",
-        "transactions have no write cycles (Adya's G0)",
+        "Transactions have no write cycles (Adya's G0).",
         |history, _| transactions::check(history, Isolation::ReadUncommitted),
     ),
     (
         "read_committed",
-        "transactions have no aborted reads, intermediate reads or circular information flow (Adya's G1)",
+        "Transactions have no aborted reads, intermediate reads or circular information flow (Adya's G1).",
         |history, _| transactions::check(history, Isolation::ReadCommitted),
     ),
     (
         "snapshot_isolation",
-        "every dependency cycle of transactions has two adjacent anti-dependencies",
+        "Every dependency cycle of transactions has two adjacent anti-dependencies.",
         |history, _| transactions::check(history, Isolation::Snapshot),
     ),
     (
         "serializability",
-        "transactions have no dependency cycles (Adya's G2)",
+        "Transactions have no dependency cycles (Adya's G2).",
         |history, _| transactions::check(history, Isolation::Serializable),
     ),
     (
         "strict_serializability",
-        "each transaction appears to take effect at one instant between its request and its response",
+        "Each transaction appears to take effect at one instant between its request and its response.",
         linearizability::transactions,
     ),
 ];
@@ -114,7 +114,7 @@ pub fn properties() -> Vec<PropertySpec<MaelstromPort>> {
         })
     };
     let description =
-        "every read after the deadline reflects each acknowledged broadcast or addition";
+        "Every read after the deadline reflects each acknowledged broadcast or addition.";
     let convergence = spec(
         PropertyKind::Liveness,
         ("convergence", description, convergence::convergence),

@@ -118,6 +118,7 @@ pub fn check(history: &History, level: Isolation) -> Result<CheckResult, Violati
     }
     for (key, accesses) in &keys {
         analysis.check_reads(*key, accesses)?;
+        analysis.check_lost_updates(*key, accesses)?;
         match analysis.has_lists {
             true => analysis.order_appends(*key, accesses)?,
             false => analysis.order_writes(accesses),
@@ -226,6 +227,30 @@ impl Analysis<'_> {
                     }
                     self.add(*index, *reader, Dependency::WriteRead);
                 }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that no two transactions wrote a key after they read the same version of it. Either order of their writes
+    /// would close a cycle.
+    fn check_lost_updates(&self, key: u64, Key { writers, reads }: &Key) -> Result<(), Violation> {
+        let is_update = |read: &&Read| {
+            read.is_external && writers.values().any(|writer| *writer == read.reader)
+        };
+        let mut updaters = BTreeMap::new();
+        for read in reads
+            .iter()
+            .filter(is_update)
+            .filter(|_| self.level >= Isolation::Snapshot)
+        {
+            let first = *updaters.entry(&read.values).or_insert(read.reader);
+            if first != read.reader {
+                let other = &self.calls[first];
+                let problem = format_args!(
+                    "and {other} both updated the same version of key {key} (lost update)"
+                );
+                return Err(self.calls[read.reader].conflict(other, problem));
             }
         }
         Ok(())
