@@ -82,6 +82,8 @@ pub struct RunOptions {
     pub time_series: bool,
     /// Skips the explanation of violations.
     pub skip_explanations: bool,
+    /// Omits the time that each liveness property took to hold after the last repair, which is expensive to measure.
+    pub skip_recovery_times: bool,
 }
 
 /// The overall result of a run.
@@ -260,6 +262,9 @@ fn run_on<'s>(
     options: RunOptions,
     sink: Option<&'s mut dyn TraceSink>,
 ) -> Run {
+    if options.skip_recovery_times {
+        engine.skip_recovery_times();
+    }
     // A run that cannot be repeated is recorded in memory, so that its violations can be explained.
     let is_reproducible = scenario.protocol.is_reproducible();
     let (sink, deferred_sink) = match is_reproducible {

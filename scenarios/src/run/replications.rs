@@ -16,7 +16,7 @@ use crate::format::Scenario;
 
 /// A runner that reuses one engine for many seeds of a scenario.
 ///
-/// Each run is identical to a run on a new engine. Violations are not explained.
+/// Each run is identical to a run on a new engine. Violations are not explained, and recovery times are not measured.
 pub struct Replications {
     scenario: Scenario,
     /// The seed from which the engine derives the keys of its nodes.
@@ -66,6 +66,7 @@ impl Replications {
     pub fn run(&mut self) -> Run {
         let options = RunOptions {
             skip_explanations: true,
+            skip_recovery_times: true,
             ..RunOptions::default()
         };
         // Such a run needs its own thread, and an engine cannot move between threads.
@@ -109,8 +110,6 @@ impl Replications {
             job_nodes: job_nodes.collect(),
             expects_duplicates: experiment.may_duplicate,
         };
-        let mut engine = self.scenario.protocol.build_engine(experiment);
-        engine.skip_recovery_times();
-        (roles, engine)
+        (roles, self.scenario.protocol.build_engine(experiment))
     }
 }
