@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use sim_core::kernel::id::NodeId;
 
+/// The names of Maelstrom's services.
+pub(crate) const SERVICES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
+
 /// A message on the simulated network.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Message {

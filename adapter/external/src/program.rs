@@ -16,8 +16,7 @@ use sim_core::kernel::settings::Named;
 use sim_core::kernel::text::is_printable;
 use supervisor::{Clocks, Options, StepEnd};
 
-use crate::maelstrom::SERVICES;
-use crate::message::{Message, parse_client, parse_node};
+use crate::message::{Message, SERVICES, parse_client, parse_node};
 use crate::process::{Mode, Process};
 
 /// The wall clock at the start of a run, in nanoseconds since the Unix epoch: 2025-01-01 at midnight UTC.

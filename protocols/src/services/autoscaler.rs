@@ -6,55 +6,9 @@
 use alloc::collections::VecDeque;
 
 use sim_core::kernel::prelude::*;
-use spec::services::{Usage, permille};
 
 use super::graph::ServiceInfo;
-use super::settings::NODES_MAX;
-
-/// The settings of an autoscaler.
-#[derive(Clone, Copy, Debug, macros::Settings)]
-pub(super) struct AutoscaleSettings {
-    /// Maximum number of replicas.
-    #[setting(range = 1..=NODES_MAX)]
-    pub max: u32,
-    /// Resource whose utilization is measured.
-    #[setting(default = Cores)]
-    pub by: Resource,
-    /// Target utilization.
-    ///
-    /// The field holds thousandths.
-    #[setting(default = 0.6, range = 0.01..=1.0, from = f64, map = permille(target))]
-    target: u32,
-    /// Interval between decisions.
-    #[setting(default = "15s", positive)]
-    pub every: SimDuration,
-    /// Time until a new replica serves requests.
-    #[setting(default = "30s")]
-    startup: SimDuration,
-    /// Time for which fewer replicas must suffice before some are removed.
-    #[setting(default = "5min")]
-    stabilization: SimDuration,
-    /// Time for which a removed replica finishes its requests before it stops.
-    #[setting(default = "1s")]
-    pub drain: SimDuration,
-}
-
-/// A resource of a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, macros::Settings)]
-pub(super) enum Resource {
-    Cores,
-    Threads,
-}
-
-impl Resource {
-    /// Returns the busy time of this resource.
-    pub(super) const fn busy(self, usage: &Usage) -> SimDuration {
-        match self {
-            Resource::Cores => usage.cores,
-            Resource::Threads => usage.threads,
-        }
-    }
-}
+use super::settings::{AutoscaleSettings, Resource};
 
 /// The state of an autoscaler.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

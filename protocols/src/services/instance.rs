@@ -263,7 +263,9 @@ impl Instance {
         let (service, me) = (self.service(), fx.me());
         if service.autoscaler != Some(me) {
             let (lifecycle, next) =
-                service.lifecycle(self.index(me), self.stops_at, elapsed(fx.now()));
+                service
+                    .settings
+                    .lifecycle(self.index(me), self.stops_at, elapsed(fx.now()));
             let previous = core::mem::replace(&mut self.lifecycle, lifecycle);
             if let Some(next) = next {
                 fx.arm(Timer::Lifecycle, next);

@@ -2,44 +2,9 @@
 //!
 //! These times are a function of the wall clock, so callers know which node is out of rotation without any messages.
 
-use alloc::vec::Vec;
-
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::settings::{Named, SpannedText};
 
-use super::graph::ServiceInfo;
-use super::settings::NODES_MAX;
-use super::step::Step;
-
-/// A rolling upgrade. One node at a time leaves the rotation, drains, stops, and restarts with the new version.
-#[derive(Clone, Debug, macros::Settings)]
-pub(super) struct Upgrade {
-    /// Start time.
-    pub at: SimDuration,
-    /// Handlers that the new version adds or replaces.
-    pub on: Named<Vec<Step>>,
-    /// Endpoints that the new version no longer has.
-    pub remove: Vec<SpannedText>,
-    /// Time for which a node finishes its requests after it has left the rotation.
-    #[setting(default = "1s")]
-    drain: SimDuration,
-    /// Time for which a node is down.
-    #[setting(default = "5s", positive)]
-    downtime: SimDuration,
-}
-
-/// An outage of one process. Callers are not notified.
-#[derive(Clone, Copy, Debug, macros::Settings)]
-pub(super) struct Kill {
-    /// Index of the node within the service.
-    #[setting(default = 0, range = 0..=NODES_MAX)]
-    pub replica: u32,
-    /// Time at which the process is killed.
-    at: SimDuration,
-    /// Time until the process restarts. Default: never.
-    #[setting(name = "for", positive)]
-    downtime: Option<SimDuration>,
-}
+use super::settings::{Kill, ServiceSettings, Upgrade};
 
 /// The state of a node's process at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -76,7 +41,7 @@ impl Upgrade {
     }
 }
 
-impl ServiceInfo {
+impl ServiceSettings {
     /// Returns the state of a node, and the time until it may change next. `stops_at` ends a removed replica.
     pub(super) fn lifecycle(
         &self,
@@ -84,8 +49,8 @@ impl ServiceInfo {
         stops_at: Option<SimDuration>,
         now: SimDuration,
     ) -> (Lifecycle, Option<SimDuration>) {
-        let upgrade = self.settings.upgrade.as_ref().map(|it| it.outage(index));
-        let kills = self.settings.kill.iter().filter(|it| it.replica == index);
+        let upgrade = self.upgrade.as_ref().map(|it| it.outage(index));
+        let kills = self.kill.iter().filter(|it| it.replica == index);
         let kills = kills.map(|Kill { at, downtime, .. }| {
             (*at, at.saturating_add(downtime.unwrap_or(SimDuration::MAX)))
         });

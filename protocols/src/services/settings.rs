@@ -6,9 +6,8 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Sampler;
 use sim_core::kernel::settings::{Named, SpannedText};
 use spec::link::tcp::TcpSettings;
+use spec::services::{Usage, permille};
 
-use super::autoscaler::AutoscaleSettings;
-use super::rollout::{Kill, Upgrade};
 use super::server_model::ServerSettings;
 use super::step::Step;
 use crate::rpc::caller::Policy;
@@ -119,4 +118,79 @@ pub(super) struct Reshard {
     /// New number of shards.
     #[setting(range = 1..=NODES_MAX)]
     pub shards: u32,
+}
+
+/// The settings of an autoscaler.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub(super) struct AutoscaleSettings {
+    /// Maximum number of replicas.
+    #[setting(range = 1..=NODES_MAX)]
+    pub max: u32,
+    /// Resource whose utilization is measured.
+    #[setting(default = Cores)]
+    pub by: Resource,
+    /// Target utilization.
+    ///
+    /// The field holds thousandths.
+    #[setting(default = 0.6, range = 0.01..=1.0, from = f64, map = permille(target))]
+    pub target: u32,
+    /// Interval between decisions.
+    #[setting(default = "15s", positive)]
+    pub every: SimDuration,
+    /// Time until a new replica serves requests.
+    #[setting(default = "30s")]
+    pub startup: SimDuration,
+    /// Time for which fewer replicas must suffice before some are removed.
+    #[setting(default = "5min")]
+    pub stabilization: SimDuration,
+    /// Time for which a removed replica finishes its requests before it stops.
+    #[setting(default = "1s")]
+    pub drain: SimDuration,
+}
+
+/// A resource of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, macros::Settings)]
+pub(super) enum Resource {
+    Cores,
+    Threads,
+}
+
+impl Resource {
+    /// Returns the busy time of this resource.
+    pub(super) const fn busy(self, usage: &Usage) -> SimDuration {
+        match self {
+            Resource::Cores => usage.cores,
+            Resource::Threads => usage.threads,
+        }
+    }
+}
+
+/// A rolling upgrade. One node at a time leaves the rotation, drains, stops, and restarts with the new version.
+#[derive(Clone, Debug, macros::Settings)]
+pub(super) struct Upgrade {
+    /// Start time.
+    pub at: SimDuration,
+    /// Handlers that the new version adds or replaces.
+    pub on: Named<Vec<Step>>,
+    /// Endpoints that the new version no longer has.
+    pub remove: Vec<SpannedText>,
+    /// Time for which a node finishes its requests after it has left the rotation.
+    #[setting(default = "1s")]
+    pub drain: SimDuration,
+    /// Time for which a node is down.
+    #[setting(default = "5s", positive)]
+    pub downtime: SimDuration,
+}
+
+/// An outage of one process. Callers are not notified.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub(super) struct Kill {
+    /// Index of the node within the service.
+    #[setting(default = 0, range = 0..=NODES_MAX)]
+    pub replica: u32,
+    /// Time at which the process is killed.
+    pub at: SimDuration,
+    /// Time until the process restarts. Default: never.
+    #[setting(name = "for", positive)]
+    pub downtime: Option<SimDuration>,
 }

@@ -11,6 +11,7 @@ use super::declare_topology::{build_overlay, graph_node_count, parse_routing, pa
 use super::declare_workload::{parse_operation, parse_workload, warn_if_after_stop};
 use super::entry::{ProtocolWithEntry, RegistryEntry};
 use super::expect::{self, Assertion, AssertionKind, AssertionVocabulary};
+use super::nodes::NODES_MAX;
 use super::scenario::{FieldSpans, Scenario, StopConditions, StopWhen, TraceLevel};
 use crate::storage::run_directory::is_portable_file_name;
 use crate::syntax::choices::options;
@@ -28,9 +29,6 @@ use crate::syntax::units::{format_size, format_size_rounded};
 use crate::syntax::vocabulary::{NOTHING, Vocabulary};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::BYTES_PER_NODE;
-
-/// Maximum number of nodes in a cluster.
-pub const NODES_MAX: u64 = 10_000_000;
 
 /// Parses all fields. `extra_assertions` holds the assertions from the command line. If no scenario can be built,
 /// reports an error and returns `None`.

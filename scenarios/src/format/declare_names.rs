@@ -6,11 +6,10 @@ use super::entry::ProtocolWithEntry;
 use super::nodes::{NodeSet, nodes};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
-use crate::syntax::expr::Value;
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::Map;
-use crate::syntax::message_text::{closest_match, join_names, sanitize_input};
-use crate::syntax::node_names::{Members, NodeNames, is_valid_name};
+use crate::syntax::message_text::sanitize_input;
+use crate::syntax::node_names::{NodeNames, is_valid_name};
 use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::SourceSpan;
 
@@ -83,55 +82,6 @@ fn check_unused(cx: &Context<'_>, name: &str, span: SourceSpan) {
     {
         cx.report(error("is already the name of other nodes"));
     }
-}
-
-/// Resolves `text`, which is at `span`, as a name or as a parameter whose value is a name. Returns `None` if it is an
-/// expression or a range instead.
-pub(super) fn resolve_name(
-    cx: &Context<'_>,
-    text: &str,
-    span: SourceSpan,
-) -> Option<Result<Members, Box<Diagnostic>>> {
-    let (names, params) = (cx.node_names.borrow(), cx.params.borrow());
-    names.all().next()?;
-    let text = match params.get(text).map(|param| &param.value) {
-        Some(Some(Value::Text(name))) => name,
-        Some(_) => return None,
-        None => text,
-    };
-    let nodes = cx.cluster_size.borrow().as_ref().map_or(0, |it| it.nodes);
-    let error = |title: String| Diagnostic::error(Code::S102, span, title);
-    let (set, shown) = (text.split('.').next()?, sanitize_input(text));
-    let diagnostic = match (
-        names.lookup(text, nodes),
-        names.lookup(set, nodes).filter(|_| set != text),
-    ) {
-        (Some(members), _) if !members.is_empty() => return Some(Ok(members)),
-        (Some(_), _) => error(format!("region `{shown}` has no nodes")).label("empty region"),
-        (None, Some(members)) => {
-            let size = NodeSet::from_members(&members).size(nodes);
-            error(format!("no node is named `{shown}`"))
-                .label(format!("`{set}` has size {size}, and indices start at 0"))
-        }
-        (None, None) => {
-            // An expression such as `n-1` has the syntax of a name.
-            let operand = set.split('-').next()?;
-            if !is_valid_name(set) || operand == "n" || params.get(operand).is_some() {
-                return None;
-            }
-            let member = &text[set.len()..];
-            let mut diagnostic = error(format!("no node is named `{shown}`")).label("unknown name");
-            if let Some(name) = closest_match(set, names.all().chain(params.names())) {
-                let edits = vec![(span.range(), format!("{name}{member}"))];
-                diagnostic = diagnostic.help(
-                    format!("did you mean `{name}{}`?", sanitize_input(member)),
-                    edits,
-                );
-            }
-            diagnostic.note(format!("names: {}", join_names(names.all())))
-        }
-    };
-    Some(Err(Box::new(diagnostic)))
 }
 
 /// Replaces the `node` of each fault in a scenario with a name that resolves to the same text. Draws are keyed by that

@@ -1,7 +1,7 @@
 //! Declares the `services` field, which is a shorthand for `protocol: Services(services: ..)`.
 
-use super::declare::NODES_MAX;
 use super::entry::{ProtocolWithEntry, RegistryEntry};
+use super::nodes::NODES_MAX;
 use crate::syntax::context::ClusterSize;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::{FieldType, Fields};

@@ -1,14 +1,13 @@
 //! The interface between the scenario format and the protocol registry. A protocol must provide this metadata to be
 //! usable in a scenario.
 
-use super::chaos::FaultFamily;
 use crate::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
 use crate::syntax::fields::Fields;
 use crate::syntax::variation::Variation;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::interposer::Interposer;
 use sim_core::kernel::property::{self, Metric, RunEnd, Windowing};
-use sim_core::kernel::protocol_spec::ExternalProgram;
+use sim_core::kernel::protocol_spec::{ExternalProgram, FaultFamily};
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
 use std::fmt::Debug;

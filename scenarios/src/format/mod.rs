@@ -69,7 +69,6 @@ pub use crate::syntax::units::{Offset, format_size, format_size_rounded, read_by
 pub use crate::syntax::variation::Variation;
 pub use crate::syntax::vocabulary::{FieldDoc, Vocabulary, Word};
 pub use chaos::{ChaosSettings, FaultFamily};
-pub use declare::NODES_MAX;
 pub use declare_byzantine::BehaviorSpec;
 pub use declare_clocks::{Drift, Skew};
 pub use declare_delay::delay_distribution;
@@ -94,7 +93,7 @@ pub use links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
 pub use network::{
     ChannelChanges, ChannelOverride, ChannelSpec, NetworkSpec, Regions, Routing, Timing,
 };
-pub use nodes::{NodeSet, node, nodes};
+pub use nodes::{NODES_MAX, NodeSet, node, nodes};
 pub(crate) use read::read_tree;
 pub use read::{Overrides, ReadResult, Variant, describe, includes_point, read, validate};
 pub use recorded::NetworkRecording;

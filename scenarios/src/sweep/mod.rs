@@ -15,6 +15,7 @@
 //! survive a rebuild. Instead, each row in a shard file records the build that produced it, and a resumed sweep reuses
 //! only rows from the current build.
 
+mod asserted_columns;
 mod assertions;
 mod examples;
 mod execute;

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::asserted_columns::asserted_columns;
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
-use crate::format::{AssertionKind, MetricExpr, Scenario, Threshold, TimeWindow};
+use crate::format::Scenario;
 use crate::metrics::{MetricValue, statistics};
 use crate::run::{AssertionResult, AssertionStatus, Run, Verdict};
 use crate::storage::json;
@@ -33,42 +34,6 @@ pub(super) const SEPARATOR: &str = "; ";
 pub(super) const THEORY_PREFIX: &str = "theory_";
 /// Last column of a row in a shard file: the build that produced the row. The final tables omit it.
 const BUILD: &str = "build";
-
-/// Returns the column name, the metric and the time window of each enabled metric assertion. Names follow those of the
-/// other columns, as in `call_latency_ns_p99`, `depth_max` and `success_ratio after 5s`.
-pub(super) fn asserted_columns(
-    scenario: &Scenario,
-) -> impl Iterator<Item = (String, &MetricExpr, TimeWindow)> {
-    let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
-    enabled.filter_map(|assertion| {
-        let AssertionKind::Metric {
-            expr,
-            window,
-            bound,
-            ..
-        } = &assertion.kind
-        else {
-            return None;
-        };
-        let unit = if matches!(bound, Threshold::Time(_)) {
-            "_ns"
-        } else {
-            ""
-        };
-        let text = expr.to_string();
-        let name = match text.split_once('(').filter(|_| expr.statistic.is_some()) {
-            Some((statistic, _)) => format!("{}{unit}_{statistic}", expr.metric),
-            None => format!("{text}{unit}"),
-        };
-        let column = match window {
-            TimeWindow::WholeRun => name,
-            TimeWindow::After(from) => format!("{name} after {from}"),
-            TimeWindow::Before(to) => format!("{name} before {to}"),
-            TimeWindow::Between(from, to) => format!("{name} between {from} and {to}"),
-        };
-        Some((column, expr, *window))
-    })
-}
 
 /// An ordered list of named columns, each with a JSON-encoded value.
 #[derive(Clone, Debug, PartialEq, Eq)]

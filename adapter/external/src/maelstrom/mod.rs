@@ -23,7 +23,6 @@ use services::Services;
 
 pub use operation::{MaelstromPort, MicroOp, Operation, Request};
 pub use outcome::{Completion, Outcome, Reply};
-pub(crate) use services::SERVICES;
 pub use workload::{Topology, Workload};
 
 /// The settings of the protocol `Maelstrom`.

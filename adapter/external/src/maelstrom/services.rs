@@ -9,9 +9,6 @@ use sim_core::kernel::id::NodeId;
 use super::outcome::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
 use crate::message::Message;
 
-/// The names of the services.
-pub const SERVICES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
-
 /// The error `not-supported`.
 const NOT_SUPPORTED: u64 = 10;
 /// The error `malformed-request`.

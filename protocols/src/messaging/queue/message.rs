@@ -5,8 +5,8 @@ use core::fmt;
 
 use macros::payload;
 use sim_core::kernel::either::Either;
+use sim_core::kernel::text::Text;
 
-use super::consumer::InboxEntry;
 use super::mirror::MirrorMessage;
 use crate::messaging::{MessageId, ProducerMessage, Publish};
 
@@ -97,6 +97,31 @@ pub struct Delivery {
     pub attempt: u32,
     /// Message content.
     pub publish: Publish,
+}
+
+/// An inbox entry, written atomically with the effect of a message.
+#[payload]
+#[display("{id} processed")]
+pub struct InboxEntry {
+    /// Message ID.
+    pub id: MessageId,
+    /// Message key.
+    pub key: Text,
+    /// Attempt number, starting at 1.
+    pub attempt: u32,
+    /// Offset of the message in the broker's store.
+    pub offset: u64,
+}
+
+impl From<&Delivery> for InboxEntry {
+    fn from(delivery: &Delivery) -> Self {
+        InboxEntry {
+            id: delivery.id,
+            key: delivery.publish.key.clone(),
+            attempt: delivery.attempt,
+            offset: delivery.offset,
+        }
+    }
 }
 
 impl fmt::Display for ConsumerMessage {

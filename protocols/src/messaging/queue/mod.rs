@@ -21,11 +21,11 @@ pub use crate::messaging::UnknownVersionPolicy;
 pub use broker::{Broker, BrokerTimer};
 pub use consumer::{
     AckMode, Consumer, ConsumerSettings, ConsumerStorage, ConsumerTimer, ConsumerWrite, Inbox,
-    InboxEntry, PollSettings, StoreMode, StoreSettings,
+    PollSettings, StoreMode, StoreSettings,
 };
 pub use exchange::{Binding, Exchange, ExchangeType, HeaderMatch, RoutingTable};
 pub use fields::FieldPolicy;
-pub use message::{ConsumerMessage, Delivery, Message};
+pub use message::{ConsumerMessage, Delivery, InboxEntry, Message};
 pub use mirror::{MirrorMessage, MirrorSettings};
 pub use protocol_spec::QueueSpec;
 pub use settings::{

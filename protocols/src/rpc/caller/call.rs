@@ -7,7 +7,6 @@ use sim_core::kernel::prelude::*;
 use spec::rpc::{CallOutcome, ErrorCause, FailureCause, IdempotencyKey};
 
 use super::policy::OnTimeout;
-use super::pool::Lease;
 use crate::rpc::breaker::Permit;
 
 /// The parameters of a new call.
@@ -118,6 +117,13 @@ impl Route {
     pub(super) fn scope(&self) -> Scope {
         (self.next - 1, self.host.unwrap_or(NodeId::ALL))
     }
+}
+
+/// The right to use one slot of a pool.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Lease {
+    pub pool: u32,
+    pub slot: u32,
 }
 
 /// The index of a policy, and its host. A policy before `Balance` has one state for all hosts.

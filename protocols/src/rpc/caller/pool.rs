@@ -11,7 +11,7 @@ use spec::link::tcp::{CloseReason, ConnectionId, SocketEvent, SocketRequest};
 use spec::rpc::{ErrorCause, Service};
 
 use super::Caller;
-use super::call::{Call, Frame, Response, Route, State};
+use super::call::{Call, Frame, Lease, Response, Route, State};
 use super::policy::{PoolMode, PoolSettings};
 use super::stack::Step;
 use crate::rpc::layer::{MessageOf, RpcLayer};
@@ -22,13 +22,6 @@ const HEADER_BYTES: u32 = 100;
 
 /// The number of a call, and the index of one of its frames or attempts.
 type Member = (u32, usize);
-
-/// The right to use one slot of a pool.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Lease {
-    pool: u32,
-    slot: u32,
-}
 
 /// All pools of a caller.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -1,5 +1,7 @@
 //! Builds a [`Graph`] from the settings, and reports invalid ones.
 
+mod compiler;
+
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -15,10 +17,10 @@ use spec::services::Operation;
 use super::{Endpoint, Graph, ServiceInfo};
 use crate::rpc::LoadBalancing;
 use crate::rpc::caller::{OnTimeout, Policy};
-use crate::services::autoscaler::Resource;
-use crate::services::program::{Compiler, Op};
-use crate::services::settings::{ServiceSettings, Store};
+use crate::services::program::Op;
+use crate::services::settings::{Resource, ServiceSettings, Store};
 use crate::services::step::Step;
+use compiler::Compiler;
 
 /// The timeout of an edge that has no time limit. It is the default of Envoy's routes.
 const DEFAULT_TIMEOUT: SimDuration = SimDuration::from_secs(15);
@@ -30,12 +32,12 @@ const SUBCALLS_MAX: u32 = 1_000_000;
 
 /// The state of the construction of a graph.
 pub(in crate::services) struct Builder<'r> {
-    pub graph: Graph,
+    graph: Graph,
     /// The number of steps compiled so far.
-    pub work: usize,
+    work: usize,
     /// The prefixes of all `Cached` and `Invalidate` steps.
-    pub cached_prefixes: Vec<String>,
-    pub invalidations: Vec<SpannedText>,
+    cached_prefixes: Vec<String>,
+    invalidations: Vec<SpannedText>,
     reader: &'r dyn Reader,
     prefixes: BTreeMap<String, u32>,
     last_prefix: u32,
@@ -90,12 +92,7 @@ impl<'r> Builder<'r> {
         builder.graph
     }
 
-    pub(in crate::services) fn error(
-        &self,
-        span: Span,
-        title: impl Into<String>,
-        label: impl Into<String>,
-    ) {
+    fn error(&self, span: Span, title: impl Into<String>, label: impl Into<String>) {
         self.reader.error(ErrorKind::OutOfRange, span, title, label);
     }
 
@@ -302,11 +299,7 @@ impl<'r> Builder<'r> {
     }
 
     /// Returns the endpoint that the service `caller` calls, or reports that it does not exist.
-    pub(in crate::services) fn resolve_call(
-        &mut self,
-        caller: usize,
-        name: &SpannedText,
-    ) -> Option<usize> {
+    fn resolve_call(&mut self, caller: usize, name: &SpannedText) -> Option<usize> {
         let endpoint = self.graph.find_endpoint(&name.text);
         let is_callable = |index: &usize| {
             self.graph.services[self.graph.endpoints[*index].service]
@@ -328,12 +321,7 @@ impl<'r> Builder<'r> {
     }
 
     /// Returns the `get` or `set` endpoint of a cache, or reports that the cache does not exist.
-    pub(in crate::services) fn resolve_cache(
-        &mut self,
-        caller: usize,
-        name: &SpannedText,
-        is_get: bool,
-    ) -> Option<usize> {
+    fn resolve_cache(&mut self, caller: usize, name: &SpannedText, is_get: bool) -> Option<usize> {
         let services = self.graph.services.iter().enumerate();
         let caches = services.filter(|(_, it)| it.cache_entries().is_some());
         let Some((callee, cache)) = caches.clone().find(|(_, it)| it.name == name.text) else {
@@ -351,7 +339,7 @@ impl<'r> Builder<'r> {
     }
 
     /// Returns the number of a named cache prefix, or a new number.
-    pub(in crate::services) fn prefix(&mut self, name: Option<&SpannedText>) -> u32 {
+    fn prefix(&mut self, name: Option<&SpannedText>) -> u32 {
         self.last_prefix += 1;
         let new = self.last_prefix;
         name.map_or(new, |name| {

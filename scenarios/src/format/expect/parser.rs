@@ -3,7 +3,7 @@
 use super::vocabulary::AssertionVocabulary;
 use super::{Assertion, AssertionKind};
 use crate::engine_builder::NodeScope;
-use crate::format::declare_names::resolve_name;
+use crate::format::nodes::resolve_name;
 use crate::metrics::MARK_COUNT;
 use crate::syntax::amount::Dimension;
 use crate::syntax::context::Context;

@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 use sim_core::trace::MODEL_VERSION;
 
 use crate::format::{Amount, Dimension, Scenario, Value};
+use crate::sweep::asserted_columns::asserted_columns;
 use crate::sweep::theory::Theory;
 
 /// Sweep metadata, stored at the start of `sweep.json` and of each shard file. It depends only on the scenario file and
@@ -110,7 +111,7 @@ pub(super) fn describe(
         variants,
         theory: BTreeMap::new(),
         measure: sweep.measure.clone(),
-        asserted: crate::sweep::row::asserted_columns(scenario)
+        asserted: asserted_columns(scenario)
             .map(|(column, ..)| column)
             .collect(),
         expect: sweep

@@ -4,14 +4,20 @@ use std::collections::BTreeMap;
 use std::mem::discriminant;
 
 use super::local::{Input, Locals};
-use super::search::Path;
 use super::transitions::System;
-use super::{Abort, Counterexample, Start};
+use super::{Abort, Counterexample, Start, Violated};
 use crate::kernel::time::SimDuration;
 use crate::sim::engine::node_id;
 use crate::sim::interleaving::{
     InterleavingStep, PendingKind, STEP_INTERVAL, StepAction, short_digest,
 };
+
+/// A violation, and the transitions from the initial state that lead to it.
+pub(super) struct Path {
+    pub(super) violated: Violated,
+    pub(super) transitions: Vec<u32>,
+    pub(super) is_quiescent: bool,
+}
 
 /// Follows `path` from the initial state `words`, and describes each transition as a step.
 pub(super) fn counterexample(

@@ -4,7 +4,6 @@ use std::hash::{BuildHasher, Hasher};
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::observers::Observed;
 use super::{Abort, ExploreError, Interner, Memo, Mode, Part, Start, Violated, to_id};
 use crate::kernel::env::{ChoicePoint, ChoiceSource, ReadCounts};
 use crate::kernel::id::NodeId;
@@ -19,6 +18,15 @@ const MAX_COMBINATIONS: usize = 4_096;
 /// Estimated bytes of memory per byte that a state feeds to a hasher, and per entry of a cache.
 pub(super) const BYTES_PER_HASHED_BYTE: u64 = 3;
 pub(super) const BYTES_PER_ENTRY: u64 = 128;
+
+/// An observation with an interned value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Observed {
+    Requested(NodeId, u32),
+    Indicated(NodeId, u32),
+    Crashed(NodeId),
+    Recovered(NodeId),
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Status {

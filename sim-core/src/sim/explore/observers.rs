@@ -2,22 +2,12 @@
 
 use std::hash::Hasher;
 
-use super::local::{BYTES_PER_ENTRY, BYTES_PER_HASHED_BYTE, Locals};
+use super::local::{BYTES_PER_ENTRY, BYTES_PER_HASHED_BYTE, Locals, Observed};
 use super::{Abort, Evidence, Interner, Memo, Mode, PropertyCoverage, Start, to_id};
-use crate::kernel::id::NodeId;
 use crate::kernel::property::{CheckResult, Disruptions, Moment, RunEnd};
 use crate::kernel::time::SimDuration;
 use crate::sim::cluster::ErasedObservation;
 use crate::sim::interleaving::STEP_INTERVAL;
-
-/// An observation with an interned value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Observed {
-    Requested(NodeId, u32),
-    Indicated(NodeId, u32),
-    Crashed(NodeId),
-    Recovered(NodeId),
-}
 
 /// A state of all checkers.
 struct CheckerState {

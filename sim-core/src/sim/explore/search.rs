@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use super::counterexample::counterexample;
+use super::counterexample::{Path, counterexample};
 use super::local::{Locals, Status};
 use super::transitions::{State, System, Transition};
 use super::{
@@ -100,13 +100,6 @@ impl Fingerprints {
 struct Parent {
     state: u32,
     transition: u32,
-}
-
-/// A violation, and the transitions from the initial state that lead to it.
-pub(super) struct Path {
-    pub(super) violated: Violated,
-    pub(super) transitions: Vec<u32>,
-    pub(super) is_quiescent: bool,
 }
 
 pub(super) struct Search<'e, 's> {

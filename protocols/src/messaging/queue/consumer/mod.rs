@@ -27,12 +27,11 @@ use serde::{Deserialize, Serialize};
 use sim_core::kernel::invariant::{Invariant, InvariantResult, NodeView};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Sampler;
-use sim_core::kernel::text::Text;
 
 use ConsumerTimer::ProcessingDone;
 
 use super::fields::FieldPolicy;
-use super::message::{ConsumerMessage, Delivery, Message};
+use super::message::{ConsumerMessage, Delivery, InboxEntry, Message};
 use crate::messaging::partitioned_log::EventStyle;
 use crate::messaging::{
     IndicationOnly, MessageEvent, MessageId, Messaging, Producer, ProducerId, ProducerMessage,
@@ -104,31 +103,6 @@ pub struct PollSettings {
 pub struct Inbox {
     processed: SeenSet<ProducerId>,
     last_entry: Option<InboxEntry>,
-}
-
-/// An inbox entry, written atomically with the effect of a message.
-#[payload]
-#[display("{id} processed")]
-pub struct InboxEntry {
-    /// Message ID.
-    pub id: MessageId,
-    /// Message key.
-    pub key: Text,
-    /// Attempt number, starting at 1.
-    pub attempt: u32,
-    /// Offset of the message in the broker's store.
-    pub offset: u64,
-}
-
-impl From<&Delivery> for InboxEntry {
-    fn from(delivery: &Delivery) -> Self {
-        InboxEntry {
-            id: delivery.id,
-            key: delivery.publish.key.clone(),
-            attempt: delivery.attempt,
-            offset: delivery.offset,
-        }
-    }
 }
 
 impl Inbox {
