@@ -3,7 +3,7 @@
 //! With `--bug`, a read-only transaction uses the last database that this node saw. The result is serializable, but not
 //! strictly serializable.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::io::stdin;
 use std::sync::mpsc::{Sender, channel};
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 #[derive(Default)]
 struct State {
     next_id: u64,
-    pending: HashMap<u64, Sender<Value>>,
+    pending: BTreeMap<u64, Sender<Value>>,
     /// The latest database that this node saw. Its field `version` counts the updates.
     cached: Value,
 }
