@@ -160,10 +160,10 @@ fn parse_fault_families(text: &str) -> Result<FaultFamilies, String> {
             FaultFamily::ALL.map(|(_, family)| family).to_vec(),
         ));
     }
-    let known_failures = |name: &str| {
+    let parse_family = |name: &str| {
         let found = FaultFamily::ALL
             .iter()
-            .find(|(known_failures, _)| known_failures.eq_ignore_ascii_case(name.trim()));
+            .find(|(known, _)| known.eq_ignore_ascii_case(name.trim()));
         let names = FaultFamily::ALL.map(|(name, _)| name).join(", ");
         found.map(|(_, family)| *family).ok_or_else(|| {
             let is_file = name.ends_with(".ron");
@@ -175,7 +175,7 @@ fn parse_fault_families(text: &str) -> Result<FaultFamilies, String> {
             format!("unknown fault family `{name}`: expected all, or some of {names}{hint}")
         })
     };
-    let all: Result<Vec<FaultFamily>, String> = text.split(',').map(known_failures).collect();
+    let all: Result<Vec<FaultFamily>, String> = text.split(',').map(parse_family).collect();
     all.map(FaultFamilies)
 }
 
