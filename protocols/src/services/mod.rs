@@ -1,12 +1,12 @@
 //! `Services`: a graph of services with handlers, call policies, connections, caches and databases.
 //!
 //! ```text
-//! settings.rs ──▶ graph.rs, program.rs ──▶ instance.rs ──▶ rpc::executor ──▶ interpreter.rs
+//! settings.rs ──▶ graph.rs, program.rs ──▶  instance/  ──▶ rpc::executor ──▶ interpreter.rs
 //!  (scenario)     (validate, compile)       (one node)  └─▶ rpc::caller ──▶ datagrams or link::tcp
 //! ```
 //!
 //! Threads, retries and all other RPC mechanisms are those of the [`rpc`](crate::rpc) module. This module adds the
-//! data plane (`cache.rs`, `replication.rs`) and the operations (`rollout.rs`, `autoscaler.rs`).
+//! data plane (`cache.rs`, `instance/replication.rs`) and the operations (`rollout.rs`, `autoscaler.rs`).
 //!
 //! Fault model: crash-recovery. Only the table of a database is durable.
 
@@ -19,12 +19,10 @@ mod keys;
 mod message;
 mod program;
 mod protocol_spec;
-mod replication;
 mod rollout;
 mod server_model;
 mod settings;
 mod step;
-mod telemetry;
 
 pub use message::Datagram;
 pub use protocol_spec::ServicesSettings;

@@ -21,18 +21,15 @@
 //! | Module | Contents |
 //! | --- | --- |
 //! | `message`, `journal` | Network messages and durable state |
-//! | `controller` | Leader election and ISR changes |
 //! | `server` | Event dispatch to a broker or the controller |
-//! | `replica` | Broker state and the follower role |
-//! | `leader` | The leader role |
+//! | `server::controller` | Leader election and ISR changes |
+//! | `server::replica` | Broker state and the follower role |
+//! | `server::leader` | The leader role |
 
-mod controller;
 mod journal;
-mod leader;
 mod message;
 mod metadata;
 mod protocol_spec;
-mod replica;
 mod server;
 #[cfg(test)]
 mod tests;

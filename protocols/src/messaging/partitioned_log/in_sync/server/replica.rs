@@ -6,12 +6,12 @@ use core::mem::take;
 
 use sim_core::kernel::prelude::*;
 
-use super::journal::{Journal, JournalWrite};
 use super::leader::LeaderState;
-use super::message::{Message, ReplicationMessage};
-use super::metadata::LeaderAndIsr;
-use super::server::{IsrServer, ServerSettings, ServerTimer};
+use super::{IsrServer, ServerSettings, ServerTimer};
 use crate::messaging::partitioned_log::SessionTimer;
+use crate::messaging::partitioned_log::in_sync::journal::{Journal, JournalWrite};
+use crate::messaging::partitioned_log::in_sync::message::{Message, ReplicationMessage};
+use crate::messaging::partitioned_log::in_sync::metadata::LeaderAndIsr;
 
 /// The state of a broker replica.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -1,20 +1,23 @@
 //! One node of a service graph: a client, a replica of a service or an autoscaler.
 
+mod replication;
+mod telemetry;
+
 use sim_core::kernel::prelude::*;
 use spec::link::tcp::{ConnectionId, SocketEvent, SocketRequest, Sockets};
 use spec::rpc::{CallEvent, CallOutcome, Executed, IdempotencyKey};
 use spec::services::{Data, Indication, Invoke, Operation, Reply, Request, Rows, ServiceGraph};
 
+use self::replication::Replication;
+use self::telemetry::{UsageMeter, call_span};
 use super::autoscaler::Autoscaler;
 use super::graph::{ServiceInfo, SharedGraph};
 use super::interpreter::{Interpreter, SharedState, Task};
 use super::keys;
 use super::message::{Control, Datagram, Timer};
 use super::program::BODY_MAX;
-use super::replication::Replication;
 use super::rollout::{Lifecycle, elapsed};
 use super::settings::Store;
-use super::telemetry::{UsageMeter, call_span};
 use crate::rpc::caller::{Edge, NewCall, Policy, PoolMode};
 use crate::rpc::executor::Executor;
 use crate::rpc::layer::{MessageOf, RpcLayer, ServerLayer};
@@ -23,11 +26,11 @@ use crate::rpc::{CallResult, Message, ServerState, Storage};
 /// The top layer of a node. It runs on datagrams and on connections.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Instance {
-    pub executor: Executor<Rows, Task>,
-    pub interpreter: Interpreter,
-    pub lifecycle: Lifecycle,
-    pub replication: Replication,
-    pub meter: UsageMeter,
+    executor: Executor<Rows, Task>,
+    interpreter: Interpreter,
+    lifecycle: Lifecycle,
+    replication: Replication,
+    meter: UsageMeter,
     autoscaler: Autoscaler,
     /// The wall-clock time at which this replica stops, if the autoscaler has removed it.
     stops_at: Option<SimDuration>,
@@ -87,7 +90,7 @@ impl ServerLayer<Rows> for Instance {
 }
 
 /// Sends a message of replication or autoscaling.
-pub(super) fn send(to: impl Into<Group>, msg: Control, fx: &mut impl Effects<Instance>) {
+fn send(to: impl Into<Group>, msg: Control, fx: &mut impl Effects<Instance>) {
     fx.request(Either::Left(Transmit {
         to: to.into(),
         msg: Datagram::Control(msg),
@@ -133,12 +136,12 @@ impl Instance {
         }
     }
 
-    pub(super) fn service(&self) -> &ServiceInfo {
+    fn service(&self) -> &ServiceInfo {
         &self.interpreter.graph.services[self.interpreter.service]
     }
 
     /// Returns the index of a node within its service.
-    pub(super) fn index(&self, node: NodeId) -> u32 {
+    fn index(&self, node: NodeId) -> u32 {
         node.0 - self.service().nodes.start
     }
 
@@ -230,7 +233,7 @@ impl Instance {
     }
 
     /// Returns whether the node with this index is one that the autoscaler, if any, has put into service.
-    pub(super) fn is_needed(&self, index: u32) -> bool {
+    fn is_needed(&self, index: u32) -> bool {
         self.service().autoscaler.is_none() || index < self.scale()
     }
 

@@ -7,11 +7,11 @@ use spec::services::{
     ServerSpan, Usage,
 };
 
-use super::instance::{Instance, send};
-use super::message::{Control, Timer};
-use super::rollout::elapsed;
+use super::{Instance, send};
 use crate::rpc::caller::CompletedCall;
 use crate::rpc::executor::Span;
+use crate::services::message::{Control, Timer};
+use crate::services::rollout::elapsed;
 
 /// The resource usage that has not been reported yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -7,11 +7,11 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
-use super::journal::{Journal, JournalEntry, JournalWrite};
-use super::message::ReplicationMessage;
-use super::server::{Acks, IsrServer, ServerSettings};
+use super::{Acks, IsrServer, ServerSettings};
 use crate::messaging::ProducerMessage;
 use crate::messaging::partitioned_log::hosted::{Confirms, HostedBroker};
+use crate::messaging::partitioned_log::in_sync::journal::{Journal, JournalEntry, JournalWrite};
+use crate::messaging::partitioned_log::in_sync::message::ReplicationMessage;
 use crate::messaging::partitioned_log::message::Message as ClientMessage;
 use crate::messaging::partitioned_log::{Broker, GroupMessage};
 

@@ -1,12 +1,16 @@
 //! A server process, which is either the controller or a broker.
 
+mod controller;
+mod leader;
+mod replica;
+
 use macros::payload;
 use sim_core::kernel::prelude::*;
 
-use super::controller::Controller;
+use self::controller::Controller;
+use self::replica::Replica;
 use super::journal::Journal;
 use super::message::{Message, ReplicationMessage};
-use super::replica::Replica;
 use crate::messaging::partitioned_log::hosted::BrokerHost;
 use crate::messaging::partitioned_log::message::Message as ClientMessage;
 use crate::messaging::partitioned_log::{BrokerSettings, SessionTimer};

@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 
-use super::journal::JournalWrite;
-use super::message::ReplicationMessage;
-use super::metadata::LeaderAndIsr;
-use super::server::{IsrServer, ServerSettings, ServerTimer};
+use super::{IsrServer, ServerSettings, ServerTimer};
+use crate::messaging::partitioned_log::in_sync::journal::JournalWrite;
+use crate::messaging::partitioned_log::in_sync::message::ReplicationMessage;
+use crate::messaging::partitioned_log::in_sync::metadata::LeaderAndIsr;
 use crate::messaging::partitioned_log::per_partition::preferred_leaders;
 
 /// The state of the controller.

@@ -12,8 +12,8 @@ use sim_core::kernel::random::Sampler;
 use spec::rpc::IdempotencyKey;
 use spec::services::{Operation, Request, Table};
 
-use super::instance::{Instance, send};
-use super::message::{Control, Timer};
+use super::{Instance, send};
+use crate::services::message::{Control, Timer};
 
 /// The interval at which the primary asks lagging replicas for their position.
 const PROBE_INTERVAL: SimDuration = SimDuration::from_millis(200);
