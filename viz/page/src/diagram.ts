@@ -3,11 +3,12 @@
 import { Arrows } from "./arrows.ts";
 import type { AssertionResult } from "./data.ts";
 import { el, querySelector } from "./dom.ts";
-import { type Palette, type Scene, positionOf, draw, isRowHighlighted } from "./draw.ts";
+import { positionOf, draw, isRowHighlighted } from "./draw.ts";
 import type { Lanes } from "./lanes.ts";
 import type { Highlights } from "./highlight.ts";
 import { type Rows, eventsOf, rowAt } from "./rows.ts";
 import { NONE, type Run } from "./run.ts";
+import type { Palette, Scene } from "./scene.ts";
 import { describeMulticast, formatDuration, formatCount, formatMs, nodeName, describeAsText, describe } from "./describe.ts";
 
 /** Maximum element height that browsers support, in pixels. */

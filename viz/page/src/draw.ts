@@ -1,42 +1,17 @@
 // Draws the lanes on the canvas between a diagram's timestamps and descriptions.
 
-import { type Arrows, isArrow } from "./arrows.ts";
-import type { Lanes } from "./lanes.ts";
+import { isArrow } from "./arrows.ts";
 import type { Highlights } from "./highlight.ts";
-import { type Rows, eventsOf } from "./rows.ts";
-import { NONE, type Run } from "./run.ts";
+import { historyOf } from "./history.ts";
 import { drawPartition, partitionBoundary } from "./partitions.ts";
+import { type Rows, eventsOf } from "./rows.ts";
+import { NONE } from "./run.ts";
+import type { Scene } from "./scene.ts";
 
 /** Maximum number of arrows per frame. More would be indistinguishable. */
 const ARROWS_MAX = 3000;
 /** Drop reasons that occur in transit. These drops are drawn between the lanes. */
 const IN_TRANSIT_DROPS = ["lost", "corrupted", "overflow", "partitioned", "forgery_rejected", "no channel"];
-
-/** Colors, keyed by their names in the style sheet. */
-export type Palette = Record<"paper" | "text" | "muted" | "faint" | "grid" | "accent" | "bad" | "good" | "unsure" | "shade" | "known" | "wrong", string>
-  /** Colors of partition groups. */
-  & { groups: string[] };
-
-/** All inputs for drawing a frame. */
-export interface Scene {
-  run: Run;
-  rows: Rows;
-  lanes: Lanes;
-  arrows: Arrows;
-  /** The highlighted events, if any. */
-  highlights: Highlights | null;
-  selected: number;
-  /** The assertion whose violation is explained. */
-  assertionText: string;
-  /** Base row height, followed by the viewport's offset and height, in pixels. */
-  line: number;
-  offset: number;
-  height: number;
-  /** Position of the first lane, followed by the lane width, in pixels. */
-  left: number;
-  lane: number;
-  palette: Palette;
-}
 
 /** Returns the position of an event, in pixels. */
 export function positionOf(scene: Scene, event: number): { x: number; y: number } {
@@ -106,7 +81,7 @@ function bottom({ rows, line, offset }: Scene): number {
 
 /** Draws bars beside the timestamps for the intervals in which the explained property was pending or violated. */
 function drawUnmetIntervals(ctx: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
-  for (const interval of scene.run.history.unmetIntervals(scene.assertionText)) {
+  for (const interval of historyOf(scene.run).unmetIntervals(scene.assertionText)) {
     if (interval.from > to || interval.to < from) continue;
     const top = positionOf(scene, interval.from).y;
     const end = interval.to < scene.run.count ? positionOf(scene, interval.to).y : bottom(scene);

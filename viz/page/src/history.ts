@@ -17,8 +17,17 @@ function lastChangeIndex<T extends { event: number }>(changes: T[], id: number):
   return low - 1;
 }
 
+const histories = new WeakMap<Run, History>();
+
+/** Returns the history of a run. It is indexed on first use. */
+export function historyOf(run: Run): History {
+  const history = histories.get(run) ?? new History(run);
+  histories.set(run, history);
+  return history;
+}
+
 /** Status and state changes of a run, grouped by assertion and by node. */
-export class History {
+class History {
   private readonly statusChanges = new Map<string, StatusChange[]>();
   private readonly states = new Map<number, StateChange[]>();
 

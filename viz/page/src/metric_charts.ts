@@ -2,7 +2,7 @@
 
 import type { MetricSeries } from "./data.ts";
 import { el, byId } from "./dom.ts";
-import type { Palette } from "./draw.ts";
+import type { Palette } from "./scene.ts";
 import type { Overview } from "./overview.ts";
 import type { Axis } from "./rows.ts";
 import type { Run } from "./run.ts";

@@ -2,7 +2,7 @@
 // when each node received and delivered the request. Nodes are sorted by delivery time, so the edge traces the dissemination curve. For
 // other runs, it shows event density.
 
-import type { Palette } from "./draw.ts";
+import type { Palette } from "./scene.ts";
 import { NONE, type Run } from "./run.ts";
 import { formatCount, formatMs } from "./describe.ts";
 import type { Axis } from "./rows.ts";

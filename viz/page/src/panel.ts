@@ -5,7 +5,7 @@ import type { AssertionResult } from "./data.ts";
 import type { HighlightMode } from "./highlight.ts";
 import { NONE, type Run } from "./run.ts";
 import { outline } from "./outline.ts";
-import { type DiffLine, changedLines, diffLines } from "./history.ts";
+import { type DiffLine, changedLines, diffLines, historyOf } from "./history.ts";
 import { faultId, describeMulticast, toText, formatCount, formatMs, nodeName, formatRoles, describeAsText, formatPartition } from "./describe.ts";
 
 /** Callbacks for user actions in the panel. */
@@ -187,7 +187,7 @@ export function renderEvent(run: Run, event: number, mode: HighlightMode, action
 /** Renders each property's status after the event, linked to the event that set that status. */
 function renderStatuses(run: Run, event: number, actions: Actions): HTMLElement[] {
   const mode = ({ expect, name }: AssertionResult) => {
-    const change = run.history.statusAt(expect, event);
+    const change = historyOf(run).statusAt(expect, event);
     if (!change) return [];
     const [sign, label] = STATUS_LABELS[change.status];
     const since = run.indexOf(change.event);
@@ -202,7 +202,7 @@ function renderStatuses(run: Run, event: number, actions: Actions): HTMLElement[
 
 /** Renders the event's changes to its node's state, followed by the full state. */
 function renderState(run: Run, event: number): HTMLElement[] {
-  const known = run.history.stateAt(event);
+  const known = historyOf(run).stateAt(event);
   if (!known) return [];
   const lines = diffLines(outline(known.before), outline(known.after));
   const text = (some: DiffLine[], title: string) => el("pre", { tabindex: 0, "aria-label": title },

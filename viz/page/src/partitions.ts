@@ -1,7 +1,7 @@
 // Draws network partitions. Connected nodes share a box, and dropped messages end at its boundary.
 
 import type { Partition } from "./data.ts";
-import type { Scene } from "./draw.ts";
+import type { Scene } from "./scene.ts";
 import type { Lanes } from "./lanes.ts";
 import { NONE } from "./run.ts";
 

@@ -1,7 +1,6 @@
 // The viewer's model of a run: indexed events, their causes, and the happens-before relation.
 
 import type { Metadata, Columns, Result, Partition } from "./data.ts";
-import { History } from "./history.ts";
 
 /** Sentinel for a missing event, node or string. */
 export const NONE = -1;
@@ -49,7 +48,6 @@ export class Run {
   private effectListCache: { first: Int32Array; next: Int32Array } | null = null;
   readonly intervals: FaultInterval[];
   private readonly partitions: Map<number, Partition>;
-  readonly history: History;
   readonly nodes: number;
   /** Number of events of each type. */
   readonly counts: number[];
@@ -90,7 +88,6 @@ export class Run {
     this.maxArrowLength = maxArrowLength;
     this.intervals = this.findIntervals();
     this.partitions = new Map((metadata.partitions ?? []).filter((partition) => partition.groups.length > 0).map((partition) => [partition.fault, partition]));
-    this.history = new History(this);
   }
 
   /** Returns the name of an event's type. */

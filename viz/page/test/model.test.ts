@@ -12,7 +12,7 @@ import { parseLink, formatLink } from "../src/link.ts";
 import { rows } from "../src/rows.ts";
 import { NONE, Run } from "../src/run.ts";
 import { outline } from "../src/outline.ts";
-import { changedLines, diffLines } from "../src/history.ts";
+import { changedLines, diffLines, historyOf } from "../src/history.ts";
 import { partitionBoundary } from "../src/partitions.ts";
 import { describeAsText, formatPartition } from "../src/describe.ts";
 import { type TraceLine, data } from "./pack.ts";
@@ -47,9 +47,9 @@ test("decodes the data that the CLI embeds", () => {
     "The network is affected by a fault: partition (faults[0])",
     "n1 crashes (faults[1]: crash)",
   ]);
-  assert.equal(run.history.statusAt("always no_creation", 0), undefined);
-  assert.equal(run.history.statusAt("always no_creation", 5)?.status, "held");
-  assert.match(run.history.stateAt(5)?.after ?? "", /Eager/);
+  assert.equal(historyOf(run).statusAt("always no_creation", 0), undefined);
+  assert.equal(historyOf(run).statusAt("always no_creation", 5)?.status, "held");
+  assert.match(historyOf(run).stateAt(5)?.after ?? "", /Eager/);
 });
 
 test("computes the causal past and future of an event", () => {
@@ -117,7 +117,7 @@ test("reconstructs a state from its diffs", () => {
     { event: 1, node: 0, steps: [[1, 1, ["x"]], [1, 0, ["d"]]] },
   ];
   const example = new Run(unpack(data({}, EVENTS, [], { states })));
-  assert.deepEqual(example.history.stateAt(0), { before: "a\nb\nc", after: "a\nx\nc\nd" });
+  assert.deepEqual(historyOf(example).stateAt(0), { before: "a\nb\nc", after: "a\nx\nc\nd" });
 });
 
 test("highlights both nodes in a mutual exclusion violation", () => {
