@@ -1,194 +1,51 @@
 //! `stormglass check`: searches for failures and shrinks them.
 
+mod args;
 mod budget;
+mod failures;
 mod known_failures;
 mod report;
 mod runs_to_failure;
+mod shard;
 mod stats;
 mod table;
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
-use clap::Args;
-use scenarios::format::{AssertionKind, ChaosSettings, Scenario, TraceLevel, parse_range};
+use scenarios::format::{ChaosSettings, TraceLevel};
 use scenarios::registry::Registry;
 use scenarios::run::{RunOptions, Verdict, run};
-use scenarios::search::{
-    Chaos, FaultFamily, MinimizedScenario, ScenarioLoader, Search, SearchSeeds,
-};
-use scenarios::storage::run_directory::write_atomically;
+use scenarios::search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchSeeds};
 use scenarios::sweep::Shard;
-use sim_core::kernel::time::SimDuration;
 
-use crate::args::{
-    OverrideArgs, SEARCH_SEEDS, parse_duration, parse_integer, parse_positive, resolve_shard,
-};
+use crate::args::{OverrideArgs, SEARCH_SEEDS, resolve_shard};
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
-use crate::output::ci::{CiArgs, Location};
 use crate::output::console::{Console, Style};
 use crate::output::progress::Progress;
 use crate::output::run_report::NONDETERMINISM_CAUSES;
 use crate::plan::{PlannedRun, plan_runs_in_ci, require_reproducible};
-use crate::runner::minimize::{failures_dir, minimize, print_and_run, save_and_run};
+use crate::runner::minimize::failures_dir;
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
-use crate::saved::search::{FoundFailure, Minimized, SCHEMA, ScenarioResult, SearchResults};
+use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
 
+pub use args::CheckArgs;
 use budget::Budget;
-use stats::{FailureGroup, SearchStats, group_failures};
+use shard::{save_shard, search_id};
+use stats::SearchStats;
 use table::format_summary_table;
 
-/// Maximum number of distinct failures that are shrunk per scenario.
-const MAX_FAILURES: usize = 8;
 /// The distance between the seeds of the first runs of two consecutive values of `--seed`.
 const RUNS_PER_SEARCH_SEED: u64 = 1_000_000_000;
 /// An example scenario with event-triggered faults.
 const TRIGGER_EXAMPLE: &str = "double-vote";
-
-/// Arguments of `stormglass check`.
-#[derive(Clone, Debug, Args)]
-pub struct CheckArgs {
-    /// Scenario files or directories
-    #[arg(required = true, value_name = "PATH")]
-    pub files: Vec<PathBuf>,
-    /// Overrides
-    #[command(flatten)]
-    pub overriding: OverrideArgs,
-    /// Number of runs per scenario, or a range of seeds such as `1001..5000`
-    #[arg(long, value_name = "N", default_value = "1000", value_parser = parse_seeds)]
-    pub seeds: SearchSeeds,
-    /// Time budget for the whole command, instead of a number of runs: `--for 60s`
-    #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, conflicts_with = "seeds")]
-    pub long: Option<SimDuration>,
-    /// Exit with code 3 if more than this percentage of the runs are inconclusive
-    #[arg(long, value_name = "PERCENT", default_value = "25", value_parser = clap::value_parser!(u64).range(0..=100))]
-    pub max_inconclusive: u64,
-    /// Stop each search at the first failure
-    #[arg(long = "fail-fast")]
-    pub first: bool,
-    /// Repeat the search with N sets of seeds, and report the median number of runs to the first failure. Requires
-    /// `--fail-fast`.
-    #[arg(long, value_name = "N", requires = "first", value_parser = parse_positive)]
-    pub searches: Option<usize>,
-    /// Repeat only the Nth run of the search, check every assertion, and print the full report
-    #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first", "shard", "junit"])]
-    pub only: Option<u64>,
-    /// Inject random faults within the protocol's fault model. Overrides `Chaos(..)` in the scenario. [possible values:
-    /// all, crashes, restarts, partitions, pauses, delays, targeted-delays, losses, clocks, disks, byzantine]
-    #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = parse_fault_families)]
-    pub chaos: Option<FaultFamilies>,
-    /// Exceed the protocol's fault model: make up to N nodes Byzantine, wipe their disks or partition them permanently
-    #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
-    pub faulty: Option<u32>,
-    /// Randomize the protocol settings that the scenario leaves unset, and add random operations to the workload.
-    /// Implies `--chaos`.
-    #[arg(long)]
-    pub vary_settings: bool,
-    /// Run one shard of the search: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine
-    /// or MPI
-    #[arg(long, value_name = "I/N|auto")]
-    pub shard: Option<String>,
-    /// Total number of shards, if the scheduler does not provide it
-    #[arg(long, value_name = "N", requires = "shard", value_parser = parse_integer::<u32>)]
-    pub shards: Option<u32>,
-    /// Number of parallel jobs [default: number of CPUs]
-    #[arg(short, long, value_name = "N", value_parser = parse_positive)]
-    pub jobs: Option<usize>,
-    /// Print one JSON document
-    #[arg(long, conflicts_with = "only")]
-    pub json: bool,
-    /// Reports for CI
-    #[command(flatten)]
-    pub ci: CiArgs,
-    /// Directory for minimized scenarios [default: the directory of the scenario]
-    #[arg(short = 'o', long = "output", value_name = "DIR")]
-    pub out: Option<PathBuf>,
-    /// Directory in which runs are saved
-    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
-    pub runs: PathBuf,
-    /// Whether to inject faults of all families unless the scenario or `--chaos` selects some
-    #[arg(skip)]
-    pub implies_chaos: bool,
-    /// Whether the search is meant to fail, so that it neither runs nor adds to the saved failures
-    #[arg(skip)]
-    pub expects_failure: bool,
-}
-
-impl CheckArgs {
-    /// Returns the fault injection settings, if any. The command line overrides the file.
-    fn chaos_settings(&self, scenario: &Scenario) -> Option<ChaosSettings> {
-        let file_settings = scenario.chaos();
-        let families = match (&self.chaos, file_settings) {
-            (Some(FaultFamilies(families)), _) | (None, Some(ChaosSettings { families, .. })) => {
-                families.clone()
-            }
-            (None, None) if self.faulty.is_some() || self.vary_settings || self.implies_chaos => {
-                FaultFamily::ALL.map(|(_, family)| family).to_vec()
-            }
-            (None, None) => return None,
-        };
-        let max_faulty = self
-            .faulty
-            .or(file_settings.and_then(|chaos| chaos.max_faulty));
-        let is_explicit = match &self.chaos {
-            Some(_) => families.len() < FaultFamily::ALL.len(),
-            None => file_settings.is_some_and(|chaos| chaos.is_explicit),
-        };
-        Some(ChaosSettings {
-            families,
-            max_faulty,
-            is_explicit,
-        })
-    }
-}
-
-/// The fault families that `--chaos` selects.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FaultFamilies(Vec<FaultFamily>);
-
-fn parse_fault_families(text: &str) -> Result<FaultFamilies, String> {
-    if text == "all" {
-        return Ok(FaultFamilies(
-            FaultFamily::ALL.map(|(_, family)| family).to_vec(),
-        ));
-    }
-    let parse_family = |name: &str| {
-        let found = FaultFamily::ALL
-            .iter()
-            .find(|(known, _)| known.eq_ignore_ascii_case(name.trim()));
-        let names = FaultFamily::ALL.map(|(name, _)| name).join(", ");
-        found.map(|(_, family)| *family).ok_or_else(|| {
-            let is_file = name.ends_with(".ron");
-            let hint = if is_file {
-                "; put the file before `--chaos`"
-            } else {
-                ""
-            };
-            format!("unknown fault family `{name}`: expected all, or some of {names}{hint}")
-        })
-    };
-    let all: Result<Vec<FaultFamily>, String> = text.split(',').map(parse_family).collect();
-    all.map(FaultFamilies)
-}
-
-fn parse_seeds(text: &str) -> Result<SearchSeeds, String> {
-    let (first, last) = match parse_range(text) {
-        Some(bounds) => bounds,
-        None => (1, parse_integer(text)?),
-    };
-    match first > 0 && first <= last {
-        true => Ok(SearchSeeds::unsharded(first, last)),
-        false => Err("expected a count such as 1000, or a range such as 1001..5000".to_owned()),
-    }
-}
 
 /// Runs the search for each scenario.
 pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit, Error> {
@@ -299,51 +156,6 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
         ));
     }
     Ok(worst_exit)
-}
-
-/// Returns a checksum of everything that the shards of one search have in common.
-fn search_id(planned: &[PlannedRun], args: &CheckArgs, shard: Shard) -> String {
-    let mut hasher = crc32fast::Hasher::new();
-    for PlannedRun { scenario, .. } in planned {
-        hasher.update(
-            format!(
-                "{}{:?}",
-                scenario.resolved_text(),
-                args.chaos_settings(scenario)
-            )
-            .as_bytes(),
-        );
-    }
-    let seed = args.overriding.seed.map(|seed| seed.value);
-    let options = (
-        seed,
-        args.seeds,
-        args.long,
-        args.vary_settings,
-        args.first,
-        args.max_inconclusive,
-        shard.count,
-    );
-    hasher.update(format!("{options:?}").as_bytes());
-    format!("{:08x}", hasher.finalize())
-}
-
-/// Saves the results of a shard for `stormglass merge`.
-fn save_shard(
-    out: Console,
-    results: &SearchResults,
-    runs_dir: &Path,
-    shard: Shard,
-) -> Result<(), Error> {
-    let dir = results.directory(runs_dir);
-    let path = dir.join(format!("check-{}-of-{}.json", shard.index, shard.count));
-    fs::create_dir_all(&dir).map_err(|error| Error::file(&dir, error))?;
-    write_atomically(&path, results.to_json().as_bytes()).map_err(Error::io)?;
-    out.note(format_args!(
-        "note: saved shard {shard} for `merge` as {}",
-        path.display()
-    ));
-    Ok(())
 }
 
 /// The search for one scenario.
@@ -473,104 +285,6 @@ impl ScenarioCheck<'_> {
         false
     }
 
-    /// Shrinks, saves and reports each distinct failure, the smallest first.
-    fn report_failures(
-        &self,
-        search: &Search<'_>,
-        stats: SearchStats,
-        dir: &Path,
-        result: &mut ScenarioResult,
-    ) -> Exit {
-        let (out, mut exit) = (self.out, Exit::Violated);
-        let mut groups = group_failures(stats.failures);
-        let all = groups.len().min(MAX_FAILURES);
-        let omitted = groups.split_off(all);
-        let groups = (1..=all).zip(groups);
-        let mut groups: Vec<_> = groups
-            .map(|(index, group)| (self.shrink(search, &group, index, all), group))
-            .collect();
-        groups.sort_by_key(|(shrunk, _)| {
-            shrunk
-                .as_ref()
-                .map_or(u64::MAX, |minimized| minimized.deliveries)
-        });
-        for (index, (shrunk, mut group)) in (1..).zip(groups) {
-            let Some(shrunk) = shrunk else {
-                let (reported, reproduce) = (
-                    group.occurrences.summary(stats.runs),
-                    self.reproduce_line(group.occurrences.first_run()),
-                );
-                out.print(format_args!(
-                    "\n{reported}: {}\n{reproduce}",
-                    group.failure.property
-                ));
-                self.report_related_failures(&group, stats.runs);
-                result.failures.push(self.found_failure(&group, None));
-                continue;
-            };
-            group.set_main_failure(&shrunk.failure);
-            let reported = group.occurrences.summary(stats.runs);
-            let label = match shrunk.is_minimal {
-                true => "minimized",
-                false => "partly minimized",
-            };
-            out.print(format_args!("\n{reported}, {label}:\n"));
-            let args = RunnerArgs {
-                has_more_runs: self.has_more_scenarios || index < all,
-                ..RunnerArgs::with_runs_dir(self.runs_dir())
-            };
-            let (run_exit, file) = match self.args.expects_failure {
-                true => (print_and_run(out, self.loader, &shrunk), None),
-                false => match save_and_run(out, self.loader, dir, &shrunk, &args) {
-                    Ok((exit, file)) => (exit, Some(file)),
-                    Err(error) => (out.report(error), None),
-                },
-            };
-            exit = exit.worst(run_exit);
-            self.report_related_failures(&group, stats.runs);
-            let minimized = Minimized {
-                file,
-                messages: shrunk.deliveries,
-                is_minimal: shrunk.is_minimal,
-                scenario: shrunk.text(),
-            };
-            result
-                .failures
-                .push(self.found_failure(&group, Some(minimized)));
-        }
-        if !omitted.is_empty() {
-            out.print(format_args!("\n{} more distinct failures\n", omitted.len()));
-        }
-        result
-            .failures
-            .extend(omitted.iter().map(|group| self.found_failure(group, None)));
-        exit
-    }
-
-    fn found_failure(&self, group: &FailureGroup, minimized: Option<Minimized>) -> FoundFailure {
-        let (name, first_run) = (&group.failure.property, group.occurrences.first_run());
-        let mut assertions = self
-            .planned_run
-            .scenario
-            .expect
-            .iter()
-            .filter(|it| it.is_enabled());
-        let assertion = assertions.find(|assertion| match &assertion.kind {
-            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
-                property == name
-            }
-            _ => assertion.text == *name,
-        });
-        FoundFailure {
-            property: name.clone(),
-            location: assertion.and_then(|it| Location::of(self.loader.sources, it.span)),
-            runs: group.occurrences.runs.len(),
-            first_run,
-            reproduce: self.reproduce_command(first_run),
-            minimized,
-        }
-    }
-
     /// Returns the seed of a run. Without `--seed`, it equals the number of the run.
     fn seed_of(&self, run: u64) -> u64 {
         let block = self
@@ -579,41 +293,6 @@ impl ScenarioCheck<'_> {
             .seed
             .map_or(0, |seed| seed.value % SEARCH_SEEDS);
         run.saturating_add(block * RUNS_PER_SEARCH_SEED)
-    }
-
-    /// Shrinks one group of failures. Returns `None` after Ctrl-C.
-    fn shrink(
-        &self,
-        search: &Search<'_>,
-        group: &FailureGroup,
-        index: usize,
-        all: usize,
-    ) -> Option<MinimizedScenario> {
-        if interrupt::is_requested() {
-            return None;
-        }
-        let candidates = group.shrink_candidates().into_iter();
-        let scenarios = candidates.filter_map(|(run, failure)| {
-            Some((
-                search.scenario_to_shrink(self.seed_of(run), failure)?,
-                failure,
-            ))
-        });
-        let scenarios: Vec<_> = scenarios.collect();
-        let property = &group.failure.property;
-        let message = match all {
-            1 => format!("shrinking {property}"),
-            _ => format!("shrinking {property} ({index} of {all})"),
-        };
-        let deadline = self.budget.map(Budget::shrink_deadline);
-        minimize(
-            self.loader,
-            &scenarios,
-            self.jobs(),
-            deadline,
-            self.out,
-            &message,
-        )
     }
 
     /// Repeats one run of the search, with a full report and a run directory.

@@ -4,8 +4,9 @@ use std::fmt::Write;
 
 use scenarios::search::{FaultFamily, Search};
 
+use super::ScenarioCheck;
+use super::args::FaultFamilies;
 use super::stats::{FailureGroup, SearchStats};
-use super::{FaultFamilies, ScenarioCheck};
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::console::Style;
