@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use sim_core::kernel::id::NodeId;
 
-use super::{MEMORY_MAX, REQUESTS_MAX};
+use super::MEMORY_MAX;
 use crate::event_loop::LoopError;
 use crate::keys::KeyError;
 use crate::store::StoreError;
@@ -46,9 +46,6 @@ pub enum HostError {
     /// In-flight messages and pending timers exceeded [`MEMORY_MAX`] bytes.
     #[error("in-flight messages and pending timers use more than {} MiB", MEMORY_MAX >> 20)]
     MemoryLimit,
-    /// The request queue is full.
-    #[error("the request queue is full ({REQUESTS_MAX} pending requests)")]
-    RequestQueueFull,
     /// The node has stopped.
     #[error("the node has stopped")]
     Stopped,

@@ -6,9 +6,7 @@ use std::io;
 use std::marker::PhantomData;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::mpsc::{
-    Receiver, RecvTimeoutError, SyncSender, TryRecvError, TrySendError, sync_channel,
-};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TryRecvError, sync_channel};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
@@ -209,19 +207,6 @@ impl<O: Port> RequestSender<O> {
         let result = self.request_tx.send(wire::encode(request));
         self.waker.wake();
         result.map_err(|_| HostError::Stopped)
-    }
-
-    /// Submits a request without blocking.
-    ///
-    /// # Errors
-    /// Fails if the request queue is full or the node has stopped.
-    pub fn try_request(&self, request: &Req<O>) -> Result<(), HostError> {
-        let result = self.request_tx.try_send(wire::encode(request));
-        self.waker.wake();
-        result.map_err(|error| match error {
-            TrySendError::Full(_) => HostError::RequestQueueFull,
-            TrySendError::Disconnected(_) => HostError::Stopped,
-        })
     }
 }
 
