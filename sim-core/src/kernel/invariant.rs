@@ -172,7 +172,7 @@ impl Invariant {
     /// Creates an invariant over state transitions. `project` extracts a value from a node's state before each event,
     /// and `rule` receives that value and the state after the event. States are not compared across a crash and restart.
     ///
-    /// Extract only what the rule needs. Cloning a growing state before every event makes a run quadratic.
+    /// Keep the value small. Cloning a growing state before every event makes a run quadratic.
     pub fn step<P: Protocol, V: 'static>(
         name: &'static str,
         description: &'static str,
