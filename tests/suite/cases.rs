@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use builtin::builtin_registry;
+use scenarios::run::FaultReport;
 use scenarios::testing::runs;
 
 #[test]
@@ -14,6 +15,13 @@ fn small_cases_have_expected_verdicts() {
         "expected at least 12 runs, found {}",
         results.len()
     );
+    // A protocol change can keep a fault from firing. The case then passes without testing anything.
+    let vacuous: Vec<&str> = results
+        .iter()
+        .filter(|result| result.run().faults.iter().any(FaultReport::is_vacuous))
+        .map(|result| result.title())
+        .collect();
+    assert_eq!(vacuous, ["idle-fault/idle"], "a fault never fired");
 }
 
 #[test]
