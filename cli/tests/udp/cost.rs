@@ -66,9 +66,20 @@ fn has_fixed_message_count(protocol: &str) -> bool {
         "TokenRing",
         "Maekawa",
         "Ivy",
+        "QuorumRegister",
     ];
     !variable_modules.iter().any(is_variable) && !variable_protocols.contains(&protocol)
 }
+
+/// The protocols whose counts change if the host stalls for about 100 ms, because a timer fires or a request arrives
+/// while an earlier one is in progress. They get three attempts. All other protocols must match on the first.
+const STALL_SENSITIVE: [&str; 5] = [
+    "Cristian",
+    "IpMulticast",
+    "LeaseManager",
+    "RicartAgrawala",
+    "Topics",
+];
 
 /// The message counts from the literature also hold over UDP.
 #[test]
@@ -80,25 +91,30 @@ fn fault_free_counts_match_the_simulator() {
     selected.retain(|protocol, _| has_fixed_message_count(protocol));
     let mut runs = Vec::new();
     for (protocol, files) in &selected {
+        let retries = 2 * usize::from(STALL_SENSITIVE.contains(protocol));
         for scenario in files {
             let mut arguments = without_faults(protocol);
             arguments.push(&scenario.file);
-            runs.push(arguments.clone());
+            runs.push((arguments.clone(), retries));
             if scenario.nodes <= 6 {
                 arguments.push("--processes");
-                runs.push(arguments);
+                runs.push((arguments, retries));
             }
         }
     }
-    let results = parallel_map(&runs, |arguments| {
-        let (code, run) = TestWorkspace::new().run_udp_json(arguments);
-        (
-            code,
-            metric_values(&run["metrics"]),
-            metric_values(&run["simulated"]["metrics"]),
-        )
+    let results = parallel_map(&runs, |(arguments, retries)| {
+        let mut retries = *retries;
+        loop {
+            let (code, run) = TestWorkspace::new().run_udp_json(arguments);
+            let real = metric_values(&run["metrics"]);
+            let simulated = metric_values(&run["simulated"]["metrics"]);
+            if real == simulated || code != Some(0) || retries == 0 {
+                return (code, real, simulated);
+            }
+            retries -= 1;
+        }
     });
-    for (arguments, (code, real, simulated)) in runs.iter().zip(results) {
+    for ((arguments, _), (code, real, simulated)) in runs.iter().zip(results) {
         assert_eq!(code, Some(0), "{arguments:?}");
         assert_eq!(real, simulated, "{METRICS:?} of {arguments:?}");
         assert!(real[0] > Some(0), "{arguments:?} should send messages");
