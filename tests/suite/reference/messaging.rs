@@ -35,8 +35,8 @@ fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<MessageEvent>> {
 }
 
 /// Returns whether a history meets the preconditions of the reference checks. A producer publishes each message once,
-/// before any other event for that message. It announces a change before the change is committed or processed. A
-/// rejected message is never accepted later.
+/// before any other event for that message except the choice of its partition. It announces a change before the change
+/// is committed or processed. A rejected message is never accepted later.
 pub fn is_well_formed(h: &History) -> bool {
     let events = flatten(&h.all_indications());
     events.iter().all(|e| {
@@ -45,14 +45,27 @@ pub fn is_well_formed(h: &History) -> bool {
         let is_own = |id: MessageId| id.producer.node == e.node && id.producer.queue == 0;
         match e.value {
             Announced(id) => {
-let is_processed = earlier.iter().any(|x| matches!(x.value, Processed { id: of, .. } | Read { id: of, .. } if of.in_queue(0) == id));
-is_own(id) && !is_processed
-}
-Committed(id) => has_occurred(Announced(id)),
-            Published(id) => is_own(id) && !has_occurred(Published(id)),Requested(id) => is_own(id) && !has_occurred(Replied(id)) && !has_occurred(Rejected(id)),
-            Accepted(id) => is_own(id) && has_occurred(Published(id)) && !has_occurred(Rejected(id)),
-Rejected(id) => is_own(id) && has_occurred(Published(id)),
-Processed { id, .. } | Read { id, .. } | Removed { id, .. } | Routed { id, .. } => has_occurred(Published(id.in_queue(0))),
+                let is_processed = earlier.iter().any(|x| match x.value {
+                    Processed { id: of, .. } | Read { id: of, .. } => of.in_queue(0) == id,
+                    _ => false,
+                });
+                is_own(id) && !is_processed
+            }
+            Committed(id) => has_occurred(Announced(id)),
+            Partitioned { id, .. } => {
+                is_own(id) && !has_occurred(Published(id)) && partition_of(earlier, id).is_none()
+            }
+            Published(id) => is_own(id) && !has_occurred(Published(id)),
+            Requested(id) => {
+                is_own(id) && !has_occurred(Replied(id)) && !has_occurred(Rejected(id))
+            }
+            Accepted(id) => {
+                is_own(id) && has_occurred(Published(id)) && !has_occurred(Rejected(id))
+            }
+            Rejected(id) => is_own(id) && has_occurred(Published(id)),
+            Processed { id, .. } | Read { id, .. } | Removed { id, .. } | Routed { id, .. } => {
+                has_occurred(Published(id.in_queue(0)))
+            }
             _ => true,
         }
     })
@@ -110,8 +123,10 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             _ => Holds,
         }),
         "no_duplicate_effect" => {
+            // The record of a Byzantine producer also belongs to a partition, whose new leader may report it again.
+            let all_events = flatten(&h.all_indications());
             let may_repeat = |effect: &Event<Effect>| {
-                let (x, partition) = (effect.point, partition_of(&events, effect.value.id));
+                let (x, partition) = (effect.point, partition_of(&all_events, effect.value.id));
                 h.is_recovering(x)
                     || is_replaced(&events, x, partition)
                     || takeovers(&events, x.index, partition)
@@ -133,7 +148,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                         .filter(|y| y.value.id == id && (is_first(y) || !is_repeat(y)))
                         .count();
                     let published = first_report(Published(id.in_queue(0)));
-                    let partition = partition_of(&events, id);
+                    let partition = partition_of(&all_events, id);
                     let is_replay = |e: &&Event<MessageEvent>| {
                         let (replay, scope) = match e.value {
                             Replayed {

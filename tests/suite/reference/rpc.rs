@@ -37,15 +37,30 @@ pub fn is_well_formed(h: &History) -> bool {
         _ => None,
     });
     events.iter().all(|e| {
-        let begin = |key: IdempotencyKey| events_before(&begins, e.index).iter().find(|begin| begin.value.0 == key);
+        let begin = |key: IdempotencyKey| {
+            events_before(&begins, e.index)
+                .iter()
+                .find(|begin| begin.value.0 == key)
+        };
         match &e.value {
-            Either::Left(CallEvent::Started { key, .. }) => key.client == e.node && begin(*key).is_none(),
+            Either::Left(CallEvent::Started { key, .. }) => {
+                key.client == e.node && begin(*key).is_none()
+            }
             Either::Left(CallEvent::Finished { key, .. }) => {
-                let is_end = |other: &Event<Ind<Port>>| matches!(other.value, Either::Left(CallEvent::Finished { key: ended, .. }) if ended == *key);
-                first_point(&events, is_end) == Some(e.point) && begin(*key).is_some_and(|begin| begin.node == e.node && h.same_incarnation(begin.point, e.index))
+                let is_end = |other: &Event<Ind<Port>>| match other.value {
+                    Either::Left(CallEvent::Finished { key: ended, .. }) => ended == *key,
+                    _ => false,
+                };
+                first_point(&events, is_end) == Some(e.point)
+                    && begin(*key).is_some_and(|begin| {
+                        begin.node == e.node && h.same_incarnation(begin.point, e.index)
+                    })
             }
             Either::Right(Executed { key, request, .. }) => {
-                h.is_byzantine(key.client, e.index) || begin(IdempotencyKey { subcall: 0, ..*key }).is_some_and(|begin| Services::is_read_only(begin.value.1) == Services::is_read_only(request))
+                h.is_byzantine(key.client, e.index)
+                    || begin(IdempotencyKey { subcall: 0, ..*key }).is_some_and(|begin| {
+                        Services::is_read_only(begin.value.1) == Services::is_read_only(request)
+                    })
             }
         }
     })
