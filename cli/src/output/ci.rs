@@ -8,12 +8,12 @@ use clap::Args;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 use scenarios::format::{SourceSpan, Sources};
-use scenarios::storage::run_directory::write_atomically;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::{Console, sanitize};
+use crate::output::write::is_safe_to_overwrite;
 
 /// Options that request reports for a CI system.
 #[derive(Clone, Debug, Default, Args)]
@@ -87,11 +87,18 @@ impl CiArgs {
         let Some(path) = &self.junit else {
             return Ok(());
         };
+        let name = path.display();
+        if !is_safe_to_overwrite(path) {
+            return Err(Error::usage(format!(
+                "{name}: this file was not created by Stormglass; pass another path to --junit"
+            )));
+        }
+        // Write in place, because the path may be a pipe, a device or a symbolic link.
         let write = || {
             path.parent().map_or(Ok(()), fs::create_dir_all)?;
-            write_atomically(path, &junit(cases)?)
+            fs::write(path, junit(cases)?)
         };
-        write().map_err(|error| Error::io(format!("cannot write the JUnit report: {error}")))
+        write().map_err(|error| Error::io(format!("cannot write the JUnit report {name}: {error}")))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Writes output files without overwriting files that Stormglass did not create.
 
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io::Read;
 use std::path::Path;
 
 use scenarios::storage::bundle::MANIFEST_FILE;
@@ -11,12 +11,13 @@ use crate::error::Error;
 use crate::output::console::Console;
 
 /// Signatures of the files that Stormglass writes: a prefix, and a marker near the start.
-const SIGNATURES: [(&[u8], &[u8]); 12] = [
+const SIGNATURES: [(&[u8], &[u8]); 13] = [
     (
         b"<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" aria-label=\"",
         b"",
     ),
     (b"\x89PNG", b"Software\0Stormglass"),
+    (b"<?xml", b"<testsuite name=\"stormglass\""),
     (b"PK", MANIFEST_FILE.as_bytes()),
     (b"<!DOCTYPE html>", b"<title>Stormglass</title>"),
     (b"sequenceDiagram", b"made by Stormglass"),
@@ -30,13 +31,12 @@ const SIGNATURES: [(&[u8], &[u8]); 12] = [
 ];
 
 /// Returns whether a path can be overwritten: it is a Stormglass file, empty, or not a regular file.
-fn is_safe_to_overwrite(path: &Path) -> io::Result<bool> {
-    match fs::metadata(path) {
-        Ok(about) if about.is_file() && about.len() > 0 => (),
-        _ => return Ok(true),
+pub fn is_safe_to_overwrite(path: &Path) -> bool {
+    if !fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0) {
+        return true;
     }
     let mut start = Vec::new();
-    File::open(path)?.take(1_000).read_to_end(&mut start)?;
+    let read = File::open(path).and_then(|file| file.take(1_000).read_to_end(&mut start));
     let contains = |marker: &[u8]| {
         start
             .windows(marker.len().max(1))
@@ -45,12 +45,12 @@ fn is_safe_to_overwrite(path: &Path) -> io::Result<bool> {
     let has_signature = |(prefix, marker): &(&[u8], &[u8])| {
         start.starts_with(prefix) && (marker.is_empty() || contains(marker))
     };
-    Ok(SIGNATURES.iter().any(has_signature))
+    read.is_ok() && SIGNATURES.iter().any(has_signature)
 }
 
 /// Fails if `path` is a file that Stormglass did not create, unless `force` is set.
 pub fn check_overwrite(path: &Path, force: bool) -> Result<(), Error> {
-    if force || is_safe_to_overwrite(path).unwrap_or(false) {
+    if force || is_safe_to_overwrite(path) {
         return Ok(());
     }
     let error = format!(

@@ -118,7 +118,8 @@ pub fn save_and_run(
             program_name(),
             shell_quote(&path_text)
         ));
-        let run_exit = match out.is_captured() {
+        // The report of a saved run refers to the file, so the file must exist.
+        let run_exit = match out.is_captured() || write_result.is_err() {
             true => run_without_saving(out, &sources, &planned.scenario),
             false => run_all(out, args, &OverrideArgs::default(), &sources, &[planned]),
         };

@@ -52,7 +52,8 @@ pub fn read_shard_files(dir: &Path) -> Result<Vec<(String, Vec<u8>)>, Error> {
 
 /// Returns the name and content of a shard file.
 fn read_shard(path: &Path) -> Result<(String, Vec<u8>), Error> {
-    let bytes = fs::read(path).map_err(|error| Error::file(path, error))?;
+    let bytes = fs::read(path)
+        .map_err(|error| Error::read(run_directory::error_with_path(path, &error)))?;
     Ok((path.display().to_string(), bytes))
 }
 

@@ -106,6 +106,44 @@ fn inconclusive_run_is_not_a_passing_test_case() {
 }
 
 #[test]
+fn junit_report_replaces_only_an_earlier_report() {
+    let directory = project();
+    for _ in 0..2 {
+        assert_eq!(run(&directory, "run cast.ron --junit out.xml").1, Some(0));
+    }
+    let (output, code) = run(&directory, "run cast.ron --junit cast.ron");
+    assert_eq!(code, Some(2), "{output}");
+    let scenario = fs::read_to_string(directory.path().join("cast.ron"));
+    assert_eq!(scenario.expect("the scenario should exist"), SCENARIO);
+}
+
+#[cfg(unix)]
+#[test]
+fn junit_report_is_written_through_a_symbolic_link() {
+    let directory = project();
+    std::os::unix::fs::symlink("out.xml", directory.path().join("link.xml"))
+        .expect("the directory should be writable");
+    assert_eq!(run(&directory, "run cast.ron --junit link.xml").1, Some(0));
+    assert_eq!(
+        junit_cases(&directory.path().join("out.xml")),
+        ["cast pass"]
+    );
+}
+
+#[test]
+fn report_does_not_refer_to_a_minimized_file_that_was_not_written() {
+    let command = "check cast.ron --variant lossy --seeds 100 -o cast.ron/out";
+    let (output, code) = run(&project(), command);
+    assert_eq!(code, Some(74), "{output}");
+    assert!(!output.contains(" run cast.ron/out"), "{output}");
+}
+
+#[test]
+fn missing_shard_is_a_usage_error() {
+    assert_eq!(run(&project(), "merge missing.json").1, Some(2));
+}
+
+#[test]
 fn snapshot_fails_until_it_is_accepted() {
     let directory = project();
     let path = directory.path().join("snapshots/cast.snap");
