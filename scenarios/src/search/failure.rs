@@ -71,6 +71,7 @@ impl Failure {
 
     fn new(property: &str, message: &str) -> Failure {
         // Drop quoted strings and capitalized words, which are user data and protocol identifiers.
+        let message = message.replace(r"\\", "").replace(r#"\""#, "");
         let unquoted: Vec<&str> = message.split('"').step_by(2).collect();
         let unquoted = unquoted.join(" ");
         let words = unquoted
@@ -98,6 +99,10 @@ mod tests {
         assert_eq!(
             first,
             failure("1 of 3 correct nodes did not deliver \"a b\": node 2")
+        );
+        assert_eq!(
+            failure(r#"node 1 delivered "\"red" before "blue\\" twice"#),
+            failure(r#"node 1 delivered "a" before "b" twice"#)
         );
         assert_ne!(first, failure("node 3 delivered \"hello\" twice"));
         assert_eq!(
