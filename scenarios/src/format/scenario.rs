@@ -120,13 +120,13 @@ impl Scenario {
     #[must_use]
     pub fn roles(&self) -> Vec<String> {
         let role = |node| self.protocol.role(NodeId(node));
-        if self.names.sets().next().is_none() && (1..self.nodes).all(|node| role(node) == role(0)) {
+        let has_roles = (1..self.nodes).any(|node| role(node) != role(0));
+        if self.names.sets().next().is_none() && !has_roles {
             return Vec::new();
         }
         let name = |node| {
-            self.names
-                .name_of(node)
-                .unwrap_or_else(|| role(node).to_owned())
+            let role = if has_roles { role(node) } else { "node" };
+            self.names.name_of(node).unwrap_or_else(|| role.to_owned())
         };
         (0..self.nodes).map(name).collect()
     }

@@ -282,6 +282,13 @@ fn names_resolve_to_node_sets() {
 }
 
 #[test]
+fn unnamed_peers_of_a_named_node_have_no_role() {
+    let text = r#"(name: "s", nodes: 3, names: {"a": 0}, protocol: PushGossip)"#;
+    let scenario = Fixture::with_path("s.ron", text).scenario();
+    assert_eq!(scenario.roles(), ["a", "node", "node"]);
+}
+
+#[test]
 fn regions_are_names_but_never_appear_in_output() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(
