@@ -17,6 +17,7 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use alloc::collections::BTreeMap;
+use alloc::format;
 
 use macros::payload;
 use sim_core::kernel::prelude::*;
@@ -26,6 +27,7 @@ use crate::MAX_COUNT;
 
 /// Settings for Ben-Or's algorithm. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+#[settings(validate = Self::validate)]
 #[marks(
     coin_tossed = "a node saw no majority and flipped a coin",
     consensus_message_rejected = "a node received an unexpected message"
@@ -43,6 +45,16 @@ impl Settings {
     #[must_use]
     pub fn max_faulty(&self, nodes: u32) -> u32 {
         self.max_faulty.unwrap_or(nodes.saturating_sub(1) / 2)
+    }
+
+    fn validate(&self, reader: &dyn Reader) {
+        // A node must wait for at least one message per phase.
+        let nodes = reader.nodes();
+        if self.max_faulty.is_some_and(|f| f >= nodes) {
+            let title = "`f` must be less than the number of nodes";
+            let label = format!("the cluster has {nodes} nodes");
+            reader.error(ErrorKind::OutOfRange, "f", title, label);
+        }
     }
 }
 
