@@ -184,7 +184,7 @@ pub enum MessageComplexity {
     Approximate(&'static str),
 }
 
-/// The exact cost of one operation. The formulas are scenario expressions over `n` and the protocol's parameters.
+/// The exact cost of one operation. The formulas are scenario expressions over the number of nodes, `n`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageCost {
     /// The protocol arguments that this cost applies to, such as `originator: Textbook`. Empty if the cost applies to
