@@ -28,6 +28,8 @@ impl RepeatTracker {
             Observation::Indicated(_, &MessageEvent::Partitioned { id, partition }) => {
                 self.partitions.insert(id, partition);
             }
+            // A Byzantine node's claim to lead must not excuse the duplicates of a correct leader.
+            Observation::Indicated(node, _) if self.is_untrusted(node) => (),
             Observation::Indicated(node, &MessageEvent::TookOver { epoch, partition }) => {
                 let (old, new) = match self.last_takeovers.get(&partition).copied() {
                     Some(last) if last.0 > epoch => (Some(node), last),

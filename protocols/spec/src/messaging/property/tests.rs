@@ -391,6 +391,25 @@ fn deposed_leader_may_repeat_results_only_in_its_former_partition() {
     assert!(with_lost(1));
 }
 
+/// Node 1 reads a record again after node 2 takes over its partition.
+#[test]
+fn takeover_excuses_a_duplicate_unless_the_new_leader_is_byzantine() {
+    let history = [
+        took_over(1, 1, Some(0)),
+        partitioned(0, 0),
+        read(1, 0, 0, 0),
+        took_over(2, 2, Some(0)),
+        read(1, 0, 0, 0),
+    ];
+    let is_violated = |byzantine| {
+        let mut observations = observations(&history);
+        observations.insert(0, Observation::Byzantine(byzantine));
+        violated_properties(ASSERTABLE, checker, &observations).contains(&"no_duplicate_effect")
+    };
+    assert!(is_violated(NodeId(2)));
+    assert!(!is_violated(PRODUCER));
+}
+
 #[test]
 fn replay_does_not_excuse_duplicates_before_its_offset() {
     let with_start = |start_offset| {
