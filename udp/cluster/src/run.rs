@@ -137,9 +137,10 @@ pub fn bind_addresses(bind: IpAddr, port: Option<u16>, nodes: u32) -> io::Result
 /// topologies.
 #[must_use]
 pub fn multicast_group(scenario: &Scenario, bind: IpAddr) -> Option<SocketAddr> {
+    // The port is below the ephemeral range of every platform. Otherwise, any socket on the host could be assigned it.
     let group = match bind {
-        IpAddr::V4(_) => "239.77.83.71:41999",
-        IpAddr::V6(_) => "[ff15::4d53]:41999",
+        IpAddr::V4(_) => "239.77.83.71:21999",
+        IpAddr::V6(_) => "[ff15::4d53]:21999",
     };
     (scenario.topology == TopologySpec::Bus)
         .then(|| group.parse().expect("the group address should parse"))
