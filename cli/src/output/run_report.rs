@@ -23,7 +23,7 @@ pub struct RunReport<'a> {
     pub scenario: &'a Scenario,
     /// The result.
     pub run: &'a Run,
-    /// The command that reproduces the run.
+    /// The command that reproduces the run. Empty if there is no scenario file.
     pub reproduce_command: &'a str,
     /// Whether a trace was recorded.
     pub has_trace: bool,
@@ -473,7 +473,7 @@ impl RunReport<'_> {
             )?;
         }
         if run.verdict != Verdict::Pass && !out.is_captured() {
-            if is_reproducible {
+            if is_reproducible && !self.reproduce_command.is_empty() {
                 writeln!(text, "reproduce  {}", self.reproduce_command)?;
             }
             let first_violation = run

@@ -135,7 +135,7 @@ fn report_does_not_refer_to_a_minimized_file_that_was_not_written() {
     let command = "check cast.ron --variant lossy --seeds 100 -o cast.ron/out";
     let (output, code) = run(&project(), command);
     assert_eq!(code, Some(74), "{output}");
-    assert!(!output.contains(" run cast.ron/out"), "{output}");
+    assert!(!output.contains("\nreproduce "), "{output}");
 }
 
 #[test]
