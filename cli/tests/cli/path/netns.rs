@@ -9,11 +9,11 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::common::{PROGRAM, stormglass, temp_dir};
-use crate::pair::{
+use super::pair::{
     LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
     scenario_path,
 };
+use crate::common::{PROGRAM, stormglass, temp_dir};
 use serde_json::Value;
 
 /// Exit code of `path.sh` if it cannot set up the path.
@@ -89,7 +89,7 @@ fn run_over_path(faulty_path: FaultyPath, arguments: &[String]) -> Option<PathRe
     let directory = temp_dir();
     let root = directory.path();
     let peers = generate_peers(root);
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/path/path.sh");
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/path/path.sh");
     let numbers = [
         faulty_path.loss,
         faulty_path.duplication,

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
+use super::workspace::{COMMAND_TIMEOUT, RunningCommand, TestWorkspace, pause, wait_until};
 use crate::common::to_text;
-use crate::workspace::{COMMAND_TIMEOUT, RunningCommand, TestWorkspace, pause, wait_until};
 
 /// A scenario that retransmits forever and never becomes quiescent.
 const ENDLESS: &str = r#"Scenario(

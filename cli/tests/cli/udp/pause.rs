@@ -1,6 +1,6 @@
 //! Checks that a process resumes from a pause in the same way over UDP as in a simulation.
 
-use crate::workspace::TestWorkspace;
+use super::workspace::TestWorkspace;
 
 /// A scenario that pauses node 0 for longer than its heartbeat timeout.
 const PAUSE_SCENARIO: &str = r#"Scenario(

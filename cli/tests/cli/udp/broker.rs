@@ -6,9 +6,9 @@ use std::time::Duration;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::cluster::Cluster;
-use crate::kill::kill_repeatedly;
-use crate::workspace::{COMMAND_TIMEOUT, pause};
+use super::cluster::Cluster;
+use super::kill::kill_repeatedly;
+use super::workspace::{COMMAND_TIMEOUT, pause};
 
 const BROKER: u32 = 0;
 const CONSUMER: u32 = 1;

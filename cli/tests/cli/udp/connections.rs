@@ -1,6 +1,6 @@
 //! Checks that the model of TCP runs over UDP, as a link and below the connection pools of services.
 
-use crate::workspace::TestWorkspace;
+use super::workspace::TestWorkspace;
 
 fn assert_passes_over_udp(text: &str) {
     let workspace = TestWorkspace::new();

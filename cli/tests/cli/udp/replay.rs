@@ -7,7 +7,7 @@ use serde_json::Value;
 use sim_core::sim::Output;
 use udp::recording::{Entry, ParsedRecording, RecordingWriter, read};
 
-use crate::workspace::{CommandOutput, TestWorkspace, parallel_map};
+use super::workspace::{CommandOutput, TestWorkspace, parallel_map};
 
 /// Library scenarios with extra arguments that cover all fault kinds, with all nodes in one process.
 const FAULT_SCENARIOS: [&str; 14] = [

@@ -17,7 +17,7 @@ pub const LINKS: [(&str, Option<&str>); 3] = [
 
 /// Returns the path of the scenario file.
 pub fn scenario_path() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/path/pair.ron")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/path/pair.ron")
 }
 
 /// Returns the arguments that select this link.

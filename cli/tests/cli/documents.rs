@@ -1,13 +1,11 @@
 //! Runs the commands in the documentation, compares their output, and checks the links between documents.
 
-mod common;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use trycmd::TestCases;
 
-use common::{add_library, repository_root, temp_dir};
+use crate::common::{add_library, repository_root, temp_dir};
 
 /// Reads a page, with LF line endings.
 fn read_page(page: &Path) -> String {

@@ -2,11 +2,11 @@
 
 use std::net::UdpSocket;
 
-use crate::common::{stormglass, temp_dir};
-use crate::pair::{
+use super::pair::{
     LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
     scenario_path,
 };
+use crate::common::{stormglass, temp_dir};
 use serde_json::Value;
 
 /// Loss and duplication rates of the parameter grid.

@@ -1,6 +1,6 @@
 //! Node processes that crash and restart, with both the native and the portable event loop.
 
-use crate::workspace::TestWorkspace;
+use super::workspace::TestWorkspace;
 
 /// A scenario without retransmission, so that a message sent to a node's previous port is lost.
 const RESTARTS: &str = r#"Scenario(

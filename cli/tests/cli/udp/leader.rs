@@ -9,8 +9,8 @@ use serde_json::Value;
 use sim_core::sim::Output;
 use udp::recording::{Entry, read};
 
-use crate::cluster::Cluster;
-use crate::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
+use super::cluster::Cluster;
+use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
 
 const SERVERS: u32 = 3;
 const CLIENTS: u32 = 2;

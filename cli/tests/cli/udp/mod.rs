@@ -1,8 +1,6 @@
 //! End-to-end tests of the UDP runtime. They run scenarios over loopback, kill and interrupt the command, pass it
 //! invalid files, and replay its recordings.
 
-#[path = "../common/mod.rs"]
-mod common;
 mod connections;
 mod cost;
 mod encryption;

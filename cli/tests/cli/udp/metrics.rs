@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 use udp::stats::LoopStats;
 
-use crate::workspace::TestWorkspace;
+use super::workspace::TestWorkspace;
 
 /// Reads a metrics file and returns each line with its counters.
 fn read_metrics(path: &Path) -> Vec<(Value, LoopStats)> {

@@ -1,7 +1,5 @@
 //! The test harness: paths in the repository, temporary directories, and ways to run the command.
 
-#![allow(dead_code, reason = "each test binary uses only some of the helpers")]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};

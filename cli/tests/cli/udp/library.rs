@@ -9,8 +9,8 @@ use builtin::builtin_registry;
 use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
 use scenarios::run::RunOptions;
 
+use super::workspace::{CommandOutput, TestWorkspace, parallel_map};
 use crate::common::library_dir;
-use crate::workspace::{CommandOutput, TestWorkspace, parallel_map};
 
 /// Maximum cluster size in these tests.
 const NODES_MAX: u32 = 10;

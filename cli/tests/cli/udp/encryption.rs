@@ -1,6 +1,6 @@
 //! Tests encrypted links across processes.
 
-use crate::workspace::TestWorkspace;
+use super::workspace::TestWorkspace;
 
 /// Node 1 restarts between two messages, so it no longer has the session that node 0 uses.
 const RESTART: &str = r#"Scenario(

@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant};
 
-use crate::common::stormglass;
-use crate::pair::{
+use super::pair::{
     LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
     scenario_path,
 };
+use crate::common::stormglass;
 use rand::seq::{IndexedMutRandom, IndexedRandom};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

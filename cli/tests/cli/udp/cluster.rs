@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use crate::workspace::{RunningCommand, TestWorkspace, loopback_peers};
+use super::workspace::{RunningCommand, TestWorkspace, loopback_peers};
 
 /// A cluster's scenario and the directory for its nodes' recordings.
 pub struct Cluster {

@@ -3,8 +3,8 @@
 use builtin::builtin_registry;
 use serde_json::Value;
 
-use crate::library::{by_protocol, small_scenarios};
-use crate::workspace::{TestWorkspace, parallel_map};
+use super::library::{by_protocol, small_scenarios};
+use super::workspace::{TestWorkspace, parallel_map};
 
 /// The metrics to compare.
 const METRICS: [&str; 4] = ["messages", "messages_with_self", "deliveries", "received"];

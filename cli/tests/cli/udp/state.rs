@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::workspace::{CommandOutput, TestWorkspace, loopback_peers};
+use super::workspace::{CommandOutput, TestWorkspace, loopback_peers};
 
 /// A short scenario.
 const SHORT_SCENARIO: &str = r#"Scenario(
@@ -172,8 +172,8 @@ fn second_instance_of_a_node_is_rejected() {
         .concat(),
     );
     let recording = node.workspace.path("out/n0-0.recording");
-    assert!(crate::workspace::wait_until(
-        crate::workspace::COMMAND_TIMEOUT,
+    assert!(super::workspace::wait_until(
+        super::workspace::COMMAND_TIMEOUT,
         || recording.exists()
     ));
     node.assert_fails(&[], 74, &["127.", ":4000", "in use"]);

@@ -11,8 +11,8 @@ use serde_json::Value;
 use sim_core::sim::Output;
 use udp::recording::{Entry, ParsedRecording, read};
 
-use crate::cluster::Cluster;
-use crate::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
+use super::cluster::Cluster;
+use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
 
 /// The node that is killed.
 const VICTIM: u32 = 2;
