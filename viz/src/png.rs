@@ -76,6 +76,7 @@ impl Painter for Canvas {
             (position.0 - anchor_offset) * self.scale,
             position.1 * self.scale,
         );
+        let color = self.theme.color(role);
         for glyph in font::outlines(text, size * self.scale, x, y) {
             let corner = glyph.px_bounds().min;
             glyph.draw(|x, y, fraction| {
@@ -83,7 +84,7 @@ impl Painter for Canvas {
                     f64::from(corner.x) + f64::from(x),
                     f64::from(corner.y) + f64::from(y),
                 );
-                self.blend(x, y, role, f64::from(fraction).min(1.0));
+                self.blend(x, y, color, f64::from(fraction).min(1.0));
             });
         }
     }
@@ -113,13 +114,14 @@ impl Canvas {
                 rasterizer.draw_line(position(*from), position(*to));
             }
         }
+        let color = self.theme.color(role);
         rasterizer.for_each_pixel_2d(|x, y, fraction| {
             let fraction = f64::from(fraction).min(1.0) * opacity;
-            self.blend(left + f64::from(x), top + f64::from(y), role, fraction);
+            self.blend(left + f64::from(x), top + f64::from(y), color, fraction);
         });
     }
 
-    fn blend(&mut self, x: f64, y: f64, role: ColorRole, fraction: f64) {
+    fn blend(&mut self, x: f64, y: f64, Rgb(red, green, blue): Rgb, fraction: f64) {
         if fraction <= 0.0 || x < 0.0 || y < 0.0 {
             return;
         }
@@ -128,7 +130,12 @@ impl Canvas {
             return;
         }
         let start = (y as usize * self.width as usize + x as usize) * 3;
-        let Rgb(red, green, blue) = self.theme.color(role);
+        // Most pixels belong to the opaque background.
+        if fraction == 1.0 {
+            let pixels = self.pixels.as_mut_slice();
+            (pixels[start], pixels[start + 1], pixels[start + 2]) = (red, green, blue);
+            return;
+        }
         for (old, new) in self.pixels[start..start + 3]
             .iter_mut()
             .zip([red, green, blue])

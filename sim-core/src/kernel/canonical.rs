@@ -220,9 +220,7 @@ fn encode<T: Serialize + ?Sized, W: WordSink>(value: &T, words: W) -> CanonicalE
         kind: None,
         accepts_cached: false,
     };
-    value
-        .serialize(&mut encoder)
-        .expect("payload serialization should not fail");
+    let Ok(()) = value.serialize(&mut encoder);
     encoder
 }
 
@@ -302,21 +300,19 @@ impl<W: WordSink> CanonicalEncoder<W> {
     }
 
     fn write_length(&mut self, length: Option<usize>) -> Result<&mut Self, EncodeError> {
-        let length = length.ok_or(EncodeError(
-            "cannot encode a sequence of unknown length".into(),
-        ))?;
+        let length = length.expect("a payload's sequences should have a known length");
         self.put(length as u64, 4)?;
         Ok(self)
     }
 }
 
-/// An encoding failure: the value's `Serialize` implementation failed, or a sequence has an unknown length.
+/// The encoder's error type. A failure panics instead, so no type's serialization code is compiled with error paths.
 #[derive(Debug)]
-struct EncodeError(String);
+enum EncodeError {}
 
 impl fmt::Display for EncodeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+    fn fmt(&self, _: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {}
     }
 }
 
@@ -324,7 +320,7 @@ impl core::error::Error for EncodeError {}
 
 impl ser::Error for EncodeError {
     fn custom<T: fmt::Display>(message: T) -> EncodeError {
-        EncodeError(message.to_string())
+        panic!("payload serialization should not fail: {message}")
     }
 }
 

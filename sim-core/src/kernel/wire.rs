@@ -24,7 +24,9 @@ use serde::de::DeserializeOwned;
 /// Panics if the value's `Serialize` implementation fails.
 #[must_use]
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("payload serialization should not fail")
+    let mut bytes = Vec::new();
+    write(value, Some(&mut bytes));
+    bytes
 }
 
 /// Encodes `value` into `buffer`, replacing its contents and reusing its allocation.
@@ -33,8 +35,7 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
 /// Panics if the value's `Serialize` implementation fails.
 pub fn encode_into<T: Serialize + ?Sized>(value: &T, buffer: &mut Vec<u8>) {
     buffer.clear();
-    *buffer = postcard::to_extend(value, core::mem::take(buffer))
-        .expect("payload serialization should not fail");
+    write(value, Some(buffer));
 }
 
 /// Returns the encoded size of `value` in bytes.
@@ -43,8 +44,7 @@ pub fn encode_into<T: Serialize + ?Sized>(value: &T, buffer: &mut Vec<u8>) {
 /// Panics if the value's `Serialize` implementation fails.
 #[must_use]
 pub fn size<T: Serialize + ?Sized>(value: &T) -> usize {
-    postcard::serialize_with_flavor(value, ByteCounter(0))
-        .expect("payload serialization should not fail")
+    write(value, None)
 }
 
 /// Decodes a value. Returns `None` if the encoding is invalid or has trailing bytes.
@@ -56,23 +56,44 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     }
 }
 
-struct ByteCounter(usize);
+/// Appends the encoding of `value` to `bytes`, if present, and returns its size.
+fn write<T: Serialize + ?Sized>(value: &T, bytes: Option<&mut Vec<u8>>) -> usize {
+    let output = Output { bytes, size: 0 };
+    let mut serializer = postcard::Serializer { output };
+    assert_serialized(value.serialize(&mut serializer));
+    serializer.output.size
+}
 
-impl Flavor for ByteCounter {
-    type Output = usize;
+fn assert_serialized(result: postcard::Result<()>) {
+    result.expect("payload serialization should not fail");
+}
 
-    fn try_push(&mut self, _: u8) -> postcard::Result<()> {
-        self.0 += 1;
-        Ok(())
+/// A sink that counts bytes and optionally stores them. Every type's `Serialize` implementation is compiled once per sink
+/// type, so encoding and measuring share this one.
+struct Output<'a> {
+    bytes: Option<&'a mut Vec<u8>>,
+    size: usize,
+}
+
+impl Flavor for Output<'_> {
+    type Output = ();
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.try_extend(&[byte])
     }
 
+    #[inline]
     fn try_extend(&mut self, data: &[u8]) -> postcard::Result<()> {
-        self.0 += data.len();
+        self.size += data.len();
+        if let Some(bytes) = &mut self.bytes {
+            bytes.extend_from_slice(data);
+        }
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<usize> {
-        Ok(self.0)
+    fn finalize(self) -> postcard::Result<()> {
+        Ok(())
     }
 }
 

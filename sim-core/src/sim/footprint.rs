@@ -32,7 +32,8 @@ impl Hasher for ByteCounter {
 /// Returns the accounted size in bytes of a node with the given state.
 pub(super) fn accounted_size(state: &impl Hash) -> u64 {
     let mut counter = ByteCounter(BYTES_PER_NODE);
-    state.hash(&mut counter);
+    // Exploration hashes states through the same type, so each `Hash` implementation is compiled once.
+    state.hash(&mut (&mut counter as &mut dyn Hasher));
     counter.finish()
 }
 
