@@ -18,6 +18,9 @@ const BUFFER_SIZE: usize = 1 << 18;
 /// Returns a hash of the running executable. Call this function before the runs start, because the executable may be
 /// rebuilt while they are in progress. If the executable is unreadable, prints a warning and returns a value that
 /// matches no stored result.
+///
+/// `STORMGLASS_TEST_BUILD_ID` replaces the hash. The tests set it, because hashing an unoptimized executable takes ten
+/// times as long as a short run.
 pub fn build_id(out: Console) -> &'static str {
     BUILD_ID.get_or_init(|| match hash_executable() {
         Ok(build) => build,
@@ -39,6 +42,9 @@ pub fn note_if_other_build(out: Console, file: &Path) {
 }
 
 fn hash_executable() -> io::Result<String> {
+    if let Ok(build) = std::env::var("STORMGLASS_TEST_BUILD_ID") {
+        return Ok(build);
+    }
     checksum_and_length(File::open(std::env::current_exe()?)?)
 }
 

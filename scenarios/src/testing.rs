@@ -28,7 +28,7 @@ const EDGE_LINES: usize = 20;
 /// The node count above which a scenario runs only in release builds.
 pub const LARGE_NODE_COUNT: u32 = 20_000;
 
-/// Returns whether a scenario file is too large for the regular library tests. The release suite runs such scenarios.
+/// Returns whether a scenario file is too large for the regular library tests. The slow tier runs such scenarios.
 ///
 /// # Panics
 /// Panics if the file cannot be read or is not a valid scenario for these protocols.

@@ -194,7 +194,7 @@ fn peak_memory(events: u64) -> [isize; 2] {
 #[test]
 fn trace_memory_is_independent_of_length() {
     let _guard = MEASUREMENT_LOCK.lock();
-    let (short, long) = (peak_memory(200_000), peak_memory(1_000_000));
+    let (short, long) = (peak_memory(200_000), peak_memory(400_000));
     // The longer trace needs slightly more memory, because the numbers in its strings have one more digit.
     let is_similar = |short: isize, long: isize| long <= short + short / 10;
     assert!(

@@ -103,16 +103,16 @@ fn assert_near_minimal(pairs: &[(&str, &str)]) {
 fn common_bugs_shrink_to_near_minimal_size() {
     assert_near_minimal(&[
         ("appends-before-elected", "appends-before-elected"),
-        ("most-common-index", "most-common-index"),
         ("truncates-log", "stale-append"),
-        ("stale-response", "stale-response"),
     ]);
 }
 
 #[test]
-#[ignore = "takes a minute: cargo test --release -p stormglass-tests --test suite -- --ignored rare_bugs"]
+#[ignore = "slow: thousands of runs"]
 fn rare_bugs_shrink_to_near_minimal_size() {
     assert_near_minimal(&[
+        ("most-common-index", "most-common-index"),
+        ("stale-response", "stale-response"),
         ("counts-voter-twice", "counts-voter-twice"),
         ("counts-old-votes", "counts-old-votes"),
         ("forgets-vote", "forgets-vote"),

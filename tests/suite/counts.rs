@@ -135,8 +135,7 @@ impl ProtocolVariant {
 /// Failure-free costs match the published formulas. The message counts, with and without self-sends, are checked for
 /// all delay distributions. The number of communication steps until the last delivery is checked only for constant
 /// delays.
-#[test]
-fn operation_cost_matches_formula() {
+fn operation_cost_matches_formula(max_nodes: u64) {
     let variants = protocol_variants();
     assert!(
         variants.len() >= 3,
@@ -144,7 +143,7 @@ fn operation_cost_matches_formula() {
     );
     for variant in &variants {
         let (name, cost) = (variant.protocol_text(), variant.cost);
-        for n in 2..=20 {
+        for n in 2..=max_nodes {
             let expected = (
                 variant.evaluate_formula(n, cost.to_others),
                 variant.evaluate_formula(n, cost.with_self),
@@ -176,6 +175,8 @@ fn operation_cost_matches_formula() {
         }
     }
 }
+
+in_both_tiers!(operation_cost_matches_formula, 5, 20);
 
 fn scenario(text: String) -> Scenario {
     let mut sources = Sources::new();
@@ -240,8 +241,7 @@ fn gossip_cost_matches_fanout() {
 }
 
 /// Agreement and messaging costs match theory for any delays, if all processes propose the same value and none fails.
-#[test]
-fn agreement_cost_matches_formula() {
+fn agreement_cost_matches_formula(max_nodes: u64) {
     // The session timeout is long enough that the consumer sends no other messages during the run.
     const LOG: &str = "PartitionedLog(session: \"1h\")";
     let (all, one) = ("at: \"1ms\", node: All", "at: \"1ms\", node: 1");
@@ -286,7 +286,7 @@ fn agreement_cost_matches_formula() {
         } else {
             2
         };
-        for n in min_nodes..=20 {
+        for n in min_nodes..=max_nodes {
             let fields = format!("protocol: {protocol}, links: {links}, workload: [{workload}]");
             let lookup = |name: &str| (name == "n").then_some(n as f64);
             let expected =
@@ -307,6 +307,8 @@ fn agreement_cost_matches_formula() {
         }
     }
 }
+
+in_both_tiers!(agreement_cost_matches_formula, 7, 20);
 
 /// The cost per request to a broker or service is independent of the number of requests.
 #[test]
@@ -478,8 +480,7 @@ fn leader_based_log_cost_matches_formula() {
 }
 
 /// Failure detectors and SWIM have a constant cost per period, so ten more periods add ten times that cost.
-#[test]
-fn detector_period_cost_matches_formula() {
+fn detector_period_cost_matches_formula(max_nodes: u64) {
     let detectors = [
         (
             "PerfectDetector(period: \"1s\")",
@@ -504,7 +505,7 @@ fn detector_period_cost_matches_formula() {
         ),
     ];
     for (protocol, links, cost) in detectors {
-        for n in 3..=20 {
+        for n in 3..=max_nodes {
             let until = |ms: u64| {
                 let stop = format!("stop: (at: \"{ms}ms\", when: Never)");
                 let fields = format!("protocol: {protocol}, links: {links}, {stop}");
@@ -527,3 +528,5 @@ fn detector_period_cost_matches_formula() {
         }
     }
 }
+
+in_both_tiers!(detector_period_cost_matches_formula, 6, 20);

@@ -10,7 +10,7 @@ use scenarios::format::{
 };
 use scenarios::run::RunOptions;
 
-use crate::golden::library_runs;
+use crate::golden::run_prefixes;
 
 /// Creates a directory with the graph file that an example refers to.
 fn create_example_directory() -> PathBuf {
@@ -24,8 +24,7 @@ fn create_example_directory() -> PathBuf {
 }
 
 /// Every example in `stormglass explain` runs unchanged and deterministically.
-#[test]
-fn every_example_runs() {
+fn every_example_runs(max_events: u64) {
     let directory = create_example_directory();
     let options = RunOptions {
         check_determinism: true,
@@ -55,9 +54,10 @@ fn every_example_runs() {
                 )
             })
             .collect();
-        let Some(scenario) = parsed.scenario else {
+        let Some(mut scenario) = parsed.scenario else {
             panic!("{path}:\n{}\n{text}", errors.join("\n"))
         };
+        scenario.stop.events = scenario.stop.events.min(max_events);
         let run = scenarios::run::run(&scenario, options.clone());
         assert_eq!(run.panicked, None, "{path}\n{text}");
         assert_eq!(run.divergence, None, "{path}\n{text}");
@@ -69,6 +69,8 @@ fn every_example_runs() {
     }
     assert!(count > 70, "expected more than 70 examples, found {count}");
 }
+
+in_both_tiers!(every_example_runs, 2_000, u64::MAX);
 
 /// Every scenario in the guide is a valid file and has assertions.
 #[test]
@@ -140,8 +142,8 @@ fn keywords_by_field(scenario: &Scenario) -> [(&'static str, BTreeSet<String>); 
 fn library_covers_every_format_feature() {
     let mut used: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     let mut fields = BTreeSet::new();
-    for tested in library_runs() {
-        let scenario = tested.scenario();
+    for tested in run_prefixes() {
+        let scenario = &tested.scenario;
         for (path, keywords) in keywords_by_field(scenario) {
             used.entry(path).or_default().extend(keywords);
         }

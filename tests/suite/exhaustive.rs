@@ -207,10 +207,9 @@ fn explore(
     )
 }
 
-#[test]
-fn every_state_of_a_timed_run_is_explored() {
+fn every_state_of_a_timed_run_is_explored(protocols: u64) {
     let mut compared = 0;
-    for protocol in 0..PROTOCOLS {
+    for protocol in 0..protocols {
         let (_, explored) = explore(simulation(protocol, Setup::new(NODES, 0)), BOUNDS, true);
         for seed in 0..200 {
             let counters = simulation(protocol, random_setup(seed)).run().counters;
@@ -226,16 +225,17 @@ fn every_state_of_a_timed_run_is_explored() {
         }
     }
     assert!(
-        compared > 100 * PROTOCOLS,
+        compared > 100 * protocols,
         "only {compared} runs were within the bounds"
     );
 }
 
+in_both_tiers!(every_state_of_a_timed_run_is_explored, 3, super::PROTOCOLS);
+
 /// The same snapshots imply the same verdict for every invariant.
-#[test]
-fn reduction_preserves_the_reachable_node_states() {
+fn reduction_preserves_the_reachable_node_states(protocols: u64) {
     let mut smaller = 0;
-    for protocol in (0..PROTOCOLS).step_by(2) {
+    for protocol in (0..protocols).step_by(2) {
         let [(reduced, reduced_states), (full, full_states)] = [true, false].map(|may_reduce| {
             explore(
                 simulation(protocol, Setup::new(NODES, 0)),
@@ -246,12 +246,17 @@ fn reduction_preserves_the_reachable_node_states() {
         assert_eq!(reduced_states, full_states, "protocol {protocol}");
         smaller += u64::from(reduced.progress.states < full.progress.states);
     }
-    assert_eq!(smaller, PROTOCOLS / 2);
+    assert_eq!(smaller, protocols / 2);
 }
 
+in_both_tiers!(
+    reduction_preserves_the_reachable_node_states,
+    4,
+    super::PROTOCOLS
+);
+
 /// Forbids one explored state at a time, from the start and from the middle of a run.
-#[test]
-fn timed_engine_reproduces_every_counterexample() {
+fn timed_engine_reproduces_every_counterexample(states_per_protocol: usize) {
     let mut actions = BTreeSet::new();
     for (protocol, from) in (0..PROTOCOLS).map(|protocol| (protocol, protocol % 3 * 4)) {
         let setup = if from == 0 {
@@ -268,7 +273,10 @@ fn timed_engine_reproduces_every_counterexample() {
         };
         FORBIDDEN.set(0);
         let (_, states) = explore(paused(), BOUNDS, true);
-        for state in states.iter().step_by(states.len().div_ceil(8)) {
+        for state in states
+            .iter()
+            .step_by(states.len().div_ceil(states_per_protocol))
+        {
             FORBIDDEN.set(digest(state).hash);
             let ExplorationEnd::Violated(found) = explore(paused(), BOUNDS, true).0.end else {
                 panic!("protocol {protocol} should reach {state:?}");
@@ -280,7 +288,10 @@ fn timed_engine_reproduces_every_counterexample() {
                     .flat_map(|text| text.split(' '))
                     .map(str::to_owned),
             );
-            let steps = texts.iter().map(|text| text.parse().unwrap()).collect();
+            let steps = texts
+                .iter()
+                .map(|text| text.parse().expect("the step should parse"))
+                .collect();
             let mut setup = setup.clone();
             setup.interleaving = Some(Interleaving {
                 after: found.after,
@@ -316,3 +327,5 @@ fn timed_engine_reproduces_every_counterexample() {
         assert!(actions.contains(action), "no counterexample has `{action}`");
     }
 }
+
+in_both_tiers!(timed_engine_reproduces_every_counterexample, 2, 8);

@@ -4,18 +4,32 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{LazyLock, Mutex};
-use std::thread;
+use std::sync::LazyLock;
 
 use builtin::builtin_registry;
-use scenarios::testing::{TestRun, is_large, runs};
+use scenarios::format::{Overrides, Scenario, Sources, read};
+use scenarios::run::{Run, RunOptions, Verdict, run};
+use scenarios::testing::{is_large, snapshot};
+use sim_core::sim::StopReason;
 use sim_core::trace::format_fingerprint;
+
+/// The number of events after which the regular tier cuts a run short.
+const REGULAR_EVENTS: u64 = 10_000;
+
+/// The run of a library scenario or one of its variants.
+pub struct LibraryRun {
+    pub file: PathBuf,
+    pub scenario: Scenario,
+    pub run: Run,
+    /// Whether the run was cut short, so that its verdict is unknown.
+    is_prefix: bool,
+}
 
 pub fn library_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library")
 }
 
-/// Returns the library's scenario files, sorted by path. Large scenarios belong to the release suite and are excluded.
+/// Returns the library's scenario files, sorted by path. Large scenarios belong to the slow tier and are excluded.
 /// The list is computed once for all tests.
 pub fn files() -> &'static [PathBuf] {
     static FILES: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
@@ -26,39 +40,76 @@ pub fn files() -> &'static [PathBuf] {
     &FILES
 }
 
-/// Returns the runs of [`files`] and their variants, by path. The runs are computed once for all tests, on two threads.
-pub fn runs_by_file() -> &'static BTreeMap<PathBuf, Vec<TestRun>> {
-    static RUNS: LazyLock<BTreeMap<PathBuf, Vec<TestRun>>> = LazyLock::new(|| {
-        let remaining = Mutex::new(files().iter());
-        let next = || {
-            remaining
-                .lock()
-                .expect("the lock should not be poisoned")
-                .next()
+/// Runs a file and its variants for at most `max_events` events each. A complete run must pass.
+fn run_file(file: &Path, max_events: u64) -> Vec<LibraryRun> {
+    let file = file.canonicalize().expect("the file should exist");
+    let text = std::fs::read_to_string(&file).expect("the file should be readable");
+    let mut sources = Sources::new();
+    let source = sources.add(file.display().to_string(), text);
+    let entries = builtin_registry().entries();
+    let mut parsed = vec![read(&sources, source, &Overrides::default(), entries)];
+    for variant in parsed[0].variants.clone() {
+        let overrides = Overrides {
+            variant: Some(sources.add("variant", variant.name.as_str())),
+            ..Overrides::default()
         };
-        let worker = || {
-            let mut results = Vec::new();
-            while let Some(file) = next() {
-                results.push((
-                    file.canonicalize().expect("the file should exist"),
-                    runs(builtin_registry(), file),
-                ));
-            }
-            results
-        };
-        thread::scope(|scope| {
-            let other_results = scope.spawn(worker);
-            let own_results = worker();
-            let other_results = other_results.join().expect("every run should pass");
-            own_results.into_iter().chain(other_results).collect()
-        })
+        parsed.push(read(&sources, source, &overrides, entries));
+    }
+    let runs = parsed.into_iter().map(|parsed| {
+        let scenario = parsed.scenario;
+        let mut scenario = scenario.unwrap_or_else(|| panic!("{file:?}: {:?}", parsed.diagnostics));
+        let limit = scenario.stop.events;
+        scenario.stop.events = limit.min(max_events);
+        let run = run(&scenario, RunOptions::default());
+        scenario.stop.events = limit;
+        let is_prefix = run.stop_reason == StopReason::Events && limit > max_events;
+        assert!(
+            is_prefix || run.verdict == Verdict::Pass,
+            "{} does not pass: {:?} {:#?}",
+            scenario.name,
+            run.panicked,
+            Vec::from_iter(run.assertions.iter().filter(|it| !it.is_as_expected()))
+        );
+        LibraryRun {
+            file: file.clone(),
+            scenario,
+            run,
+            is_prefix,
+        }
     });
+    runs.collect()
+}
+
+fn run_library(max_events: u64) -> Vec<LibraryRun> {
+    let run_files = |files: &[PathBuf]| -> Vec<LibraryRun> {
+        let runs = files.iter().flat_map(|file| run_file(file, max_events));
+        runs.collect()
+    };
+    let (first, second) = files().split_at(files().len() / 2);
+    std::thread::scope(|scope| {
+        let second = scope.spawn(|| run_files(second));
+        let mut runs = run_files(first);
+        runs.extend(second.join().expect("every run should pass"));
+        runs
+    })
+}
+
+/// Returns the runs of [`files`] and their variants. Long runs are cut short. The runs are computed once for all tests.
+pub fn run_prefixes() -> &'static [LibraryRun] {
+    static RUNS: LazyLock<Vec<LibraryRun>> = LazyLock::new(|| run_library(REGULAR_EVENTS));
     &RUNS
 }
 
-/// Returns the library's runs as a flat list.
-pub fn library_runs() -> impl Iterator<Item = &'static TestRun> {
-    runs_by_file().values().flatten()
+/// Returns the complete runs that have at most `max_events` events. A limit above 10,000 is for the slow tier.
+pub fn library_runs(max_events: u64) -> impl Iterator<Item = &'static LibraryRun> {
+    static COMPLETE: LazyLock<Vec<LibraryRun>> = LazyLock::new(|| run_library(u64::MAX));
+    let runs = if max_events <= REGULAR_EVENTS {
+        run_prefixes()
+    } else {
+        &COMPLETE
+    };
+    runs.iter()
+        .filter(move |it| !it.is_prefix && it.run.metrics.events <= max_events)
 }
 
 /// Returns every scenario file in the library.
@@ -90,34 +141,59 @@ pub fn all_files() -> Vec<PathBuf> {
     paths_found
 }
 
+fn fingerprint_table<'a>(runs: impl IntoIterator<Item = &'a LibraryRun>) -> String {
+    let mut table = format!("{:56} {:>8}  fingerprint\n", "scenario", "events");
+    for LibraryRun {
+        scenario,
+        run,
+        is_prefix,
+        ..
+    } in runs
+    {
+        let (title, fingerprint) = (&scenario.name, format_fingerprint(run.fingerprint));
+        let note = if *is_prefix { "  (prefix)" } else { "" };
+        table += &format!("{title:56} {:8}  {fingerprint}{note}\n", run.metrics.events);
+    }
+    table
+}
+
 /// Snapshots a table with one fingerprint per run. A changed fingerprint means that some event of that run changed.
 #[test]
 fn fingerprints() {
-    let mut table = format!("{:56} {:>8}  fingerprint\n", "scenario", "events");
-    for tested in library_runs() {
-        let (title, run) = (tested.title(), tested.run());
-        let fingerprint = format_fingerprint(run.fingerprint);
-        table += &format!("{title:56} {:8}  {fingerprint}\n", run.metrics.events);
-    }
-    assert_golden("fingerprints", &table);
+    assert_golden("fingerprints", &fingerprint_table(run_prefixes()));
+}
+
+/// Snapshots the complete runs for which the table above has only a prefix.
+#[test]
+#[ignore = "slow: ten million events"]
+fn fingerprints_of_long_runs() {
+    let runs = library_runs(u64::MAX).zip(run_prefixes());
+    let long = runs.filter_map(|(complete, short)| short.is_prefix.then_some(complete));
+    assert_golden("fingerprints_of_long_runs", &fingerprint_table(long));
 }
 
 /// Snapshots the shortest nontrivial trace of each protocol. Base scenarios are preferred over variants.
 #[test]
 fn one_trace_per_protocol() {
+    let mut by_protocol: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for tested in library_runs(REGULAR_EVENTS).filter(|it| it.run.trace.is_some()) {
+        let protocol = tested.scenario.protocol_text.split('(').next();
+        by_protocol.entry(protocol).or_default().push(tested);
+    }
     for entry in builtin_registry().entries() {
         let protocol = entry.info().name;
-        let is_candidate = |tested: &&TestRun| {
-            tested.scenario().protocol_text.split('(').next() == Some(protocol)
-                && tested.run().trace.is_some()
-        };
-        let shortest = library_runs().filter(is_candidate).min_by_key(|tested| {
-            let metrics = &tested.run().metrics;
+        let candidates = by_protocol.remove(&Some(protocol)).unwrap_or_default();
+        let shortest = candidates.into_iter().min_by_key(|tested| {
+            let metrics = &tested.run.metrics;
             let is_readable = metrics.counters.received >= 4 && metrics.events <= 400;
-            (!is_readable, tested.title().contains('/'), metrics.events)
+            (
+                !is_readable,
+                tested.scenario.name.contains('/'),
+                metrics.events,
+            )
         });
-        let shortest = shortest.unwrap_or_else(|| panic!("no scenario uses {protocol}"));
-        assert_golden(protocol, &shortest.snapshot());
+        let shortest = shortest.unwrap_or_else(|| panic!("no short scenario uses {protocol}"));
+        assert_golden(protocol, &snapshot(&shortest.scenario, &shortest.run));
     }
 }
 
@@ -128,22 +204,21 @@ fn assert_golden(name: &str, text: &str) {
 }
 
 /// A run does not depend on its thread or on concurrent runs.
-#[test]
-fn fingerprints_do_not_depend_on_threads() {
-    let rerun_half = |first| {
-        for (file, expected) in runs_by_file().iter().skip(first).step_by(2) {
-            let is_long = |tested: &TestRun| tested.run().metrics.counters.messages > 5_000;
-            if expected.iter().any(is_long) {
-                continue;
-            }
-            for (run, expected) in runs(builtin_registry(), file).iter().zip(expected) {
-                let fingerprints = (run.run().fingerprint, expected.run().fingerprint);
-                assert_eq!(fingerprints.0, fingerprints.1, "{}", run.title());
-            }
+fn fingerprints_do_not_depend_on_threads(max_events: u64) {
+    std::thread::scope(|scope| {
+        for first in [0, 1] {
+            scope.spawn(move || {
+                for tested in library_runs(max_events).skip(first).step_by(2) {
+                    let rerun = run(&tested.scenario, RunOptions::default());
+                    assert_eq!(
+                        rerun.fingerprint, tested.run.fingerprint,
+                        "{}",
+                        tested.scenario.name
+                    );
+                }
+            });
         }
-    };
-    thread::scope(|scope| {
-        scope.spawn(|| rerun_half(0));
-        scope.spawn(|| rerun_half(1));
     });
 }
+
+in_both_tiers!(fingerprints_do_not_depend_on_threads, 300, 20_000);

@@ -3,12 +3,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-fn root() -> PathBuf {
+pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
 /// Returns all Rust files under a directory, with their contents.
-fn rust_sources(directory: &Path) -> Vec<(PathBuf, String)> {
+pub fn rust_sources(directory: &Path) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     for entry in
         fs::read_dir(directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()))

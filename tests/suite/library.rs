@@ -10,7 +10,7 @@ use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{RunOptions, Verdict};
 
-use crate::golden::{all_files, library_runs, runs_by_file};
+use crate::golden::{all_files, library_runs, run_prefixes};
 
 /// Every file starts with a description and a `Look at:` line.
 #[test]
@@ -35,55 +35,54 @@ fn every_scenario_has_description_and_look_at_line() {
 }
 
 /// The resolved scenario, with every default written out, is the same scenario and gives the same run.
-#[test]
-fn the_resolved_scenario_gives_the_same_run() {
-    for (file, runs) in runs_by_file() {
-        for tested in runs {
-            if tested.run().metrics.counters.messages > 10_000 {
-                continue;
-            }
-            let mut sources = Sources::new();
-            // Place the resolved scenario in the original's directory, because scenarios refer to other files by
-            // relative path.
-            let resolved_path = file.with_file_name("resolved.ron").display().to_string();
-            let resolved = sources.add(resolved_path, tested.scenario().resolved_text());
-            let parsed = read(
-                &sources,
-                resolved,
-                &Overrides::default(),
-                builtin_registry().entries(),
-            );
-            let reparsed = parsed
-                .scenario
-                .unwrap_or_else(|| panic!("{}: {:?}", tested.title(), parsed.diagnostics));
-            assert_eq!(
-                reparsed.resolved_text(),
-                tested.scenario().resolved_text(),
-                "{}",
-                tested.title()
-            );
-            let rerun = scenarios::run::run(&reparsed, RunOptions::default());
-            assert_eq!(
-                rerun.fingerprint,
-                tested.run().fingerprint,
-                "{}",
-                tested.title()
-            );
-        }
+fn the_resolved_scenario_gives_the_same_run(max_events: u64) {
+    for tested in library_runs(max_events) {
+        let mut sources = Sources::new();
+        // Place the resolved scenario in the original's directory, because scenarios refer to other files by
+        // relative path.
+        let resolved_path = tested
+            .file
+            .with_file_name("resolved.ron")
+            .display()
+            .to_string();
+        let resolved = sources.add(resolved_path, tested.scenario.resolved_text());
+        let parsed = read(
+            &sources,
+            resolved,
+            &Overrides::default(),
+            builtin_registry().entries(),
+        );
+        let reparsed = parsed
+            .scenario
+            .unwrap_or_else(|| panic!("{}: {:?}", tested.scenario.name, parsed.diagnostics));
+        assert_eq!(
+            reparsed.resolved_text(),
+            tested.scenario.resolved_text(),
+            "{}",
+            tested.scenario.name
+        );
+        let rerun = scenarios::run::run(&reparsed, RunOptions::default());
+        assert_eq!(
+            rerun.fingerprint, tested.run.fingerprint,
+            "{}",
+            tested.scenario.name
+        );
     }
 }
+
+in_both_tiers!(the_resolved_scenario_gives_the_same_run, 500, u64::MAX);
 
 /// Assertions can name every kind of message that is sent. The kinds are derived from the message types.
 #[test]
 fn every_sent_message_kind_is_declared() {
-    for tested in library_runs() {
-        let declared = tested.scenario().protocol.message_kinds();
-        let declared = declared.unwrap_or_else(|| panic!("{}", tested.title()));
-        for (kind, _) in tested.run().metrics.counters.kinds.iter() {
+    for tested in run_prefixes() {
+        let declared = tested.scenario.protocol.message_kinds();
+        let declared = declared.unwrap_or_else(|| panic!("{}", tested.scenario.name));
+        for (kind, _) in tested.run.metrics.counters.kinds.iter() {
             assert!(
                 declared.contains(&kind),
                 "{}: message kind {kind} is not among the declared kinds {declared:?}",
-                tested.title()
+                tested.scenario.name
             );
         }
     }
@@ -107,37 +106,36 @@ pub fn with_seed(file: &Path, variant: Option<&str>, seed: u64) -> Scenario {
 /// Scenarios that fail only for rare seeds, to demonstrate the search.
 const SEED_DEPENDENT_SCENARIOS: [&str; 2] = ["volatile-deduplication", "consensus-bugs"];
 
-/// A scenario's assertions must not depend on its seed. Short runs get 200 seeds, long ones 5.
+/// A scenario's assertions must not depend on its seed. Short runs get 200 seeds, and longer ones fewer.
 #[test]
-#[ignore = "takes minutes: cargo test --release -p stormglass-tests --test suite -- --ignored every_scenario_holds"]
-fn every_scenario_holds_for_200_seeds() {
-    let all = runs_by_file()
-        .iter()
-        .flat_map(|(file, runs)| runs.iter().map(move |run| (file, run)));
-    let remaining = Mutex::new(all);
+#[ignore = "slow: thousands of runs"]
+fn every_scenario_holds_for_many_seeds() {
+    let remaining = Mutex::new(library_runs(u64::MAX));
     let worker = || {
         let mut failures = Vec::new();
         loop {
-            let Some((file, tested)) = remaining
+            let Some(tested) = remaining
                 .lock()
                 .expect("the lock should not be poisoned")
                 .next()
             else {
                 return failures;
             };
-            let name = tested.title().split('/').next().unwrap_or_default();
+            let name = tested.scenario.name.split('/').next().unwrap_or_default();
             if SEED_DEPENDENT_SCENARIOS.contains(&name) {
                 continue;
             }
-            let variant = tested.title().split_once('/').map(|(_, variant)| variant);
-            let seeds = if tested.run().metrics.events > 50_000 {
-                5
-            } else {
-                200
-            };
+            let variant = tested
+                .scenario
+                .name
+                .split_once('/')
+                .map(|(_, variant)| variant);
+            let seeds = (400_000 / tested.run.metrics.events.max(1)).clamp(3, 200);
             let fails = |seed: &u64| {
-                let run =
-                    scenarios::run::run(&with_seed(file, variant, *seed), RunOptions::default());
+                let run = scenarios::run::run(
+                    &with_seed(&tested.file, variant, *seed),
+                    RunOptions::default(),
+                );
                 run.verdict != Verdict::Pass
             };
             let failed_seeds: Vec<u64> = (1..=seeds).filter(fails).collect();
@@ -145,7 +143,7 @@ fn every_scenario_holds_for_200_seeds() {
                 let first = &failed_seeds[..failed_seeds.len().min(5)];
                 failures.push(format!(
                     "{}: {} of {seeds} seeds failed, starting with {first:?}",
-                    tested.title(),
+                    tested.scenario.name,
                     failed_seeds.len()
                 ));
             }

@@ -47,9 +47,7 @@ fn reordering_delay() -> Sampler {
 
 /// At any loss and duplication rate, each message is delivered once, the link becomes quiescent, and the receiver's
 /// state is limited to one window of sequence numbers.
-#[test]
-fn a_perfect_link_delivers_each_message_once() {
-    let messages = 10_000;
+fn a_perfect_link_delivers_each_message_once(messages: u64) {
     for (loss, duplicate) in [0, 10, 30, 50]
         .into_iter()
         .flat_map(|loss| [(loss, 0), (loss, 10)])
@@ -94,6 +92,8 @@ fn a_perfect_link_delivers_each_message_once() {
         assert!(sim.node(NodeId(1)).receiver_state_bytes() <= 152, "{case}");
     }
 }
+
+in_both_tiers!(a_perfect_link_delivers_each_message_once, 1_500, 10_000);
 
 /// The CGR construction: a stubborn link retransmits forever, and the layer above delivers each message once.
 #[test]
@@ -204,6 +204,7 @@ fn every_link_meets_its_guarantee() {
 /// Checks ARQ with independent loss rates p for data and q for acks. With a fixed timeout above the round-trip time and
 /// one message in flight, a message takes 1/((1−p)(1−q)) transmissions and 1/(1−q) acks.
 #[test]
+#[ignore = "slow: statistical"]
 fn transmission_and_ack_counts_match_theory() {
     for (p, permille) in [(10, 1_235), (20, 1_563), (50, 4_000_u64)] {
         for seeds in [1..=4, 5..=8_u64] {

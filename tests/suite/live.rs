@@ -7,7 +7,6 @@ use scenarios::run::{
     AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, keys_from_seed,
     real_time_limitations,
 };
-use scenarios::testing::TestRun;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{AnyEngine, BootState, InstanceConfig, Output, SimOutcome, StopReason};
@@ -83,21 +82,20 @@ fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
     scenarios::run::merge_parts(scenario, parts.collect(), stop_reason, idle_since)
 }
 
-/// Returns the library's short runs, including variants.
-fn short_runs() -> impl Iterator<Item = &'static TestRun> {
-    library_runs().filter(|tested| tested.run().metrics.counters.messages <= 5_000)
-}
-
 /// The suffix of the message from `real_time_limitations` for an invariant that cannot be checked across OS processes.
 const UNOBSERVABLE_INVARIANT: &str = "cannot be checked across processes";
 
-/// Repeats each short run in real-time mode, with the engine instances that `parts` returns. Returns the differences
+/// Repeats each run of at most `max_events` events in real-time mode, with the engine instances that `parts` returns. Returns the differences
 /// from the simulation.
-fn differences(is_split: bool, parts: impl Fn(&Scenario) -> Vec<InstanceConfig>) -> Vec<String> {
+fn differences(
+    max_events: u64,
+    is_split: bool,
+    parts: impl Fn(&Scenario) -> Vec<InstanceConfig>,
+) -> Vec<String> {
     let mut mismatches = Vec::new();
     let mut compared = 0;
-    for tested in short_runs() {
-        let (title, scenario, simulated) = (tested.title(), tested.scenario(), tested.run());
+    for tested in library_runs(max_events) {
+        let (title, scenario, simulated) = (&tested.scenario.name, &tested.scenario, &tested.run);
         let limitations = real_time_limitations(scenario, is_split);
         let invariants = scenario.protocol.invariants();
         // Ignore limitations that concern real links or state invariants.
@@ -144,16 +142,16 @@ fn differences(is_split: bool, parts: impl Fn(&Scenario) -> Vec<InstanceConfig>)
     mismatches
 }
 
-#[test]
-fn real_time_run_matches_simulation() {
-    let mismatches = differences(false, |scenario| {
+fn real_time_run_matches_simulation(max_events: u64) {
+    let mismatches = differences(max_events, false, |scenario| {
         vec![InstanceConfig::all_nodes(scenario.nodes, scenario.seed)]
     });
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
-#[test]
-fn split_cluster_matches_simulation() {
+in_both_tiers!(real_time_run_matches_simulation, 300, 20_000);
+
+fn split_cluster_matches_simulation(max_events: u64) {
     let part = |scenario: &Scenario, node: u32| InstanceConfig {
         local_nodes: BTreeSet::from([NodeId(node)]),
         number_offset: u64::from(node) << 48,
@@ -164,6 +162,8 @@ fn split_cluster_matches_simulation() {
             .map(|node| part(scenario, node))
             .collect()
     };
-    let mismatches = differences(true, parts);
+    let mismatches = differences(max_events, true, parts);
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
+
+in_both_tiers!(split_cluster_matches_simulation, 300, 20_000);

@@ -1,5 +1,23 @@
 //! Stormglass integration tests, with one module per topic.
 
+/// Defines the tests `NAME::regular` and `NAME::slow`. They call the function `NAME` with a small and a large size.
+macro_rules! in_both_tiers {
+    ($name:ident, $regular:expr, $slow:expr) => {
+        mod $name {
+            #[test]
+            fn regular() {
+                super::$name($regular);
+            }
+
+            #[test]
+            #[ignore = "slow: the regular test at a larger size"]
+            fn slow() {
+                super::$name($slow);
+            }
+        }
+    };
+}
+
 mod brokers;
 mod byzantine;
 mod byzantine_broadcast;
@@ -46,6 +64,7 @@ mod services;
 mod stacks;
 mod swarm;
 mod sweep;
+mod tiers;
 mod tour;
 mod traces;
 mod windows;

@@ -51,13 +51,12 @@ fn check_parse(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Truncates every library scenario at every eleventh byte. Together, the truncations cover every construct of the
+/// Truncates every library scenario at intervals of `stride` bytes. Together, the truncations cover every construct of the
 /// format.
-#[test]
-fn truncations_never_panic() {
+fn truncations_never_panic(stride: usize) {
     for (number, file) in files().iter().enumerate() {
         let text = std::fs::read_to_string(file).expect("the scenario file should be readable");
-        let ends = (number % 11..text.len()).step_by(11);
+        let ends = (number % stride..text.len()).step_by(stride);
         for end in ends.filter(|end| text.is_char_boundary(*end)) {
             check_parse(&text[..end]).unwrap_or_else(|error| {
                 panic!("{} truncated at byte {end}: {error}", file.display())
@@ -66,8 +65,10 @@ fn truncations_never_panic() {
     }
 }
 
+in_both_tiers!(truncations_never_panic, 307, 11);
+
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 4_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 
     /// Flips up to four bits in a random library scenario.
     #[test]

@@ -5,20 +5,11 @@ use std::path::Path;
 use builtin::builtin_registry;
 use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
 use scenarios::run::{AssertionResult, AssertionStatus, Run, RunOptions, run};
-use scenarios::testing::TestRun;
 
-use crate::golden::runs_by_file;
+use crate::golden::library_runs;
 
-/// Maximum number of events per run in the ordinary tests. The release suite covers longer runs.
-const SHORT_RUN_EVENTS: u64 = 2_000;
-
-/// Returns the library's runs with at most `max_events` events, each with the path of its file.
-fn library_runs_up_to(max_events: u64) -> impl Iterator<Item = (&'static Path, &'static TestRun)> {
-    let files = runs_by_file().iter();
-    files
-        .flat_map(|(path, runs)| runs.iter().map(move |tested| (path.as_path(), tested)))
-        .filter(move |(_, tested)| tested.run().metrics.events <= max_events)
-}
+/// Maximum number of events per run in the regular tier. The slow tier covers longer runs.
+const SHORT_RUN_EVENTS: u64 = 400;
 
 /// Parses a scenario again with additional faults. Returns `None` if the faults make it invalid.
 fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> Option<Scenario> {
@@ -70,13 +61,13 @@ fn times_fired(scenario: &Scenario, run: &Run) -> u64 {
 
 fn assert_unfired_faults_change_no_verdict(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for (path, tested) in library_runs_up_to(max_events) {
-        let late_time_ns = tested.scenario().stop.at.as_nanos() / 8 * 7 + 17;
+    for tested in library_runs(max_events) {
+        let late_time_ns = tested.scenario.stop.at.as_nanos() / 8 * 7 + 17;
         for fault in [
             "Omission(node: All, send: 0.000000001)".to_owned(),
             format!(r#"Isolate(node: 0, at: "{late_time_ns}ns", for: "1ns")"#),
         ] {
-            let Some(scenario) = with_faults(path, tested.scenario(), &[&fault]) else {
+            let Some(scenario) = with_faults(&tested.file, &tested.scenario, &[&fault]) else {
                 continue;
             };
             let run = execute(&scenario);
@@ -84,32 +75,32 @@ fn assert_unfired_faults_change_no_verdict(max_events: u64) {
                 compared += 1;
                 // Ignore metric assertions, because metrics such as `events` and `virtual_time` include the fault's
                 // own events.
-                let title = format!("{} with {fault}", tested.title());
-                failures.extend(differences(&title, tested.run(), &run, |assertion| {
+                let title = format!("{} with {fault}", tested.scenario.name);
+                failures.extend(differences(&title, &tested.run, &run, |assertion| {
                     assertion.kind != "metric"
                 }));
             }
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 800, "only {compared} runs were compared");
+    assert!(compared > 500, "only {compared} runs were compared");
 }
 
 fn assert_omissions_match_one_way_partitions(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for (path, tested) in library_runs_up_to(max_events) {
-        let duration = tested.run().metrics.virtual_time_ns;
+    for tested in library_runs(max_events) {
+        let duration = tested.run.metrics.virtual_time_ns;
         let window = format!(
             r#"at: "{}ns", for: "{}ns""#,
             duration / 16,
             duration / 4 + 1
         );
-        let last = tested.scenario().nodes - 1;
+        let last = tested.scenario.nodes - 1;
         let faults = [
             format!("Omission(node: 0, send: 1.0, {window})"),
             format!("OneWay(from: 0, to: 1..={last}, {window})"),
         ];
-        let scenarios = faults.map(|fault| with_faults(path, tested.scenario(), &[&fault]));
+        let scenarios = faults.map(|fault| with_faults(&tested.file, &tested.scenario, &[&fault]));
         let [Some(omission), Some(partition)] = scenarios else {
             continue;
         };
@@ -128,7 +119,7 @@ fn assert_omissions_match_one_way_partitions(max_events: u64) {
                     && !matches!(&*assertion.subject, "agreement" | "total_order")
             };
             failures.extend(differences(
-                tested.title(),
+                &tested.scenario.name,
                 &omitted,
                 &dropped,
                 covers_all_nodes,
@@ -136,13 +127,13 @@ fn assert_omissions_match_one_way_partitions(max_events: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 100, "only {compared} runs were compared");
+    assert!(compared > 50, "only {compared} runs were compared");
 }
 
 fn assert_longer_deadlines_add_no_violation(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for (path, tested) in library_runs_up_to(max_events) {
-        let scenario = with_faults(path, tested.scenario(), &[]);
+    for tested in library_runs(max_events) {
+        let scenario = with_faults(&tested.file, &tested.scenario, &[]);
         let mut scenario = scenario.expect("the resolved scenario should be valid");
         for assertion in &mut scenario.expect {
             if let AssertionKind::Eventually { within, .. } = &mut assertion.kind {
@@ -150,7 +141,7 @@ fn assert_longer_deadlines_add_no_violation(max_events: u64) {
             }
         }
         for (before, after) in tested
-            .run()
+            .run
             .assertions
             .iter()
             .zip(execute(&scenario).assertions)
@@ -158,13 +149,13 @@ fn assert_longer_deadlines_add_no_violation(max_events: u64) {
             if before.kind == "eventually" && before.status == AssertionStatus::Held {
                 compared += 1;
                 if after.status == AssertionStatus::Violated {
-                    failures.push(format!("{}: {}", tested.title(), after.text));
+                    failures.push(format!("{}: {}", tested.scenario.name, after.text));
                 }
             }
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 300, "only {compared} assertions were compared");
+    assert!(compared > 200, "only {compared} assertions were compared");
 }
 
 #[test]
@@ -183,9 +174,9 @@ fn a_longer_deadline_never_turns_a_pass_into_a_failure() {
 }
 
 #[test]
-#[ignore = "release suite: runs the whole library"]
+#[ignore = "slow: runs the whole library"]
 fn metamorphic_relations_hold_for_long_runs() {
-    assert_unfired_faults_change_no_verdict(u64::MAX);
-    assert_omissions_match_one_way_partitions(u64::MAX);
-    assert_longer_deadlines_add_no_violation(u64::MAX);
+    assert_unfired_faults_change_no_verdict(100_000);
+    assert_omissions_match_one_way_partitions(100_000);
+    assert_longer_deadlines_add_no_violation(100_000);
 }

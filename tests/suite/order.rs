@@ -209,18 +209,17 @@ fn lamport() -> impl Node<Offers = Multicast<u32, TotalOrder>> {
 const SEEDS: u64 = 200;
 
 /// Returns how many runs violate the ordering named `order`.
-fn count_violations(order: &str, run: impl Fn(u64) -> Vec<&'static str>) -> usize {
-    (0..SEEDS)
+fn count_violations(seeds: u64, order: &str, run: impl Fn(u64) -> Vec<&'static str>) -> usize {
+    (0..seeds)
         .filter(|seed| run(*seed).contains(&order))
         .count()
 }
 
-#[test]
-fn each_ordering_holds_for_any_delays() {
+fn each_ordering_holds_for_any_delays(seeds: u64) {
     use MulticastKind::{BestEffort, Eager, MajorityAck};
     for underlying in [BestEffort, Eager, MajorityAck] {
         assert_eq!(
-            count_violations("fifo_order", |seed| run_random_workload(
+            count_violations(seeds, "fifo_order", |seed| run_random_workload(
                 seed,
                 false,
                 || fifo(underlying)
@@ -229,15 +228,19 @@ fn each_ordering_holds_for_any_delays() {
         );
         for order in ["fifo_order", "causal_order"] {
             assert_eq!(
-                count_violations(order, |seed| run_random_workload(seed, false, || {
-                    causal_waiting(underlying)
-                })),
+                count_violations(seeds, order, |seed| run_random_workload(
+                    seed,
+                    false,
+                    || { causal_waiting(underlying) }
+                )),
                 0
             );
             assert_eq!(
-                count_violations(order, |seed| run_random_workload(seed, false, || {
-                    causal_past(underlying)
-                })),
+                count_violations(seeds, order, |seed| run_random_workload(
+                    seed,
+                    false,
+                    || { causal_past(underlying) }
+                )),
                 0
             );
         }
@@ -247,23 +250,29 @@ fn each_ordering_holds_for_any_delays() {
         SequencerVariant::Bb,
         SequencerVariant::Uub,
     ] {
-        let violation_count = count_violations("total_order", |seed| {
+        let violation_count = count_violations(seeds, "total_order", |seed| {
             run_random_workload(seed, false, || sequencer(variant))
         });
         assert_eq!(violation_count, 0, "{variant:?}");
     }
     assert_eq!(
-        count_violations("total_order", |seed| run_random_workload(seed, false, isis)),
+        count_violations(seeds, "total_order", |seed| run_random_workload(
+            seed, false, isis
+        )),
         0
     );
     for order in ORDERS {
         assert_eq!(
-            count_violations(order, |seed| run_random_workload(seed, true, lamport)),
+            count_violations(seeds, order, |seed| run_random_workload(
+                seed, true, lamport
+            )),
             0,
             "{order}"
         );
     }
 }
+
+in_both_tiers!(each_ordering_holds_for_any_delays, 10, super::SEEDS);
 
 /// Without its ordering layer, each ordering is violated in a large fraction of runs.
 #[test]
@@ -271,23 +280,25 @@ fn each_ordering_is_violated_without_its_layer() {
     let best_effort = MulticastKind::BestEffort;
     let expected_range = 100..=200;
     assert!(
-        expected_range.contains(&count_violations("fifo_order", |seed| run_random_workload(
-            seed, false, basic
-        )))
+        expected_range.contains(&count_violations(SEEDS, "fifo_order", |seed| {
+            run_random_workload(seed, false, basic)
+        }))
     );
     assert!(
-        expected_range.contains(&count_violations("causal_order", |seed| {
+        expected_range.contains(&count_violations(SEEDS, "causal_order", |seed| {
             run_random_workload(seed, false, || fifo(best_effort))
         }))
     );
-    assert!(expected_range.contains(&count_violations(
-        "total_order",
-        |seed| run_random_workload(seed, false, || { causal_waiting(best_effort) })
-    )));
-    assert!(expected_range.contains(&count_violations(
-        "total_order",
-        |seed| run_random_workload(seed, false, lamport)
-    )));
+    assert!(
+        expected_range.contains(&count_violations(SEEDS, "total_order", |seed| {
+            run_random_workload(seed, false, || causal_waiting(best_effort))
+        }))
+    );
+    assert!(
+        expected_range.contains(&count_violations(SEEDS, "total_order", |seed| {
+            run_random_workload(seed, false, lamport)
+        }))
+    );
 }
 
 /// Every property of an ordered multicast has a checker.

@@ -110,7 +110,7 @@ impl SearchTarget {
     clippy::print_stdout,
     reason = "the printed list is the result of this test"
 )]
-#[ignore = "takes minutes: cargo test --release -p stormglass-tests --test suite -- --ignored --nocapture search_rediscovers"]
+#[ignore = "slow: thousands of runs"]
 fn search_rediscovers_expected_violations() {
     let (mut all, mut found) = (0, 0);
     for file in all_files() {

@@ -6,7 +6,7 @@ use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, TraceLevel, read};
 use scenarios::run::{Replications, RunOptions, run};
 
-use crate::golden::runs_by_file;
+use crate::golden::library_runs;
 
 /// Loads a scenario with tracing disabled. Returns `None` if the scenario needs other files.
 fn scenario(path: &Path, variant: Option<&str>) -> Option<Scenario> {
@@ -28,46 +28,41 @@ fn scenario(path: &Path, variant: Option<&str>) -> Option<Scenario> {
 /// events.
 fn check_engine_reuse(max_events: u64) {
     let mut compared = 0;
-    for (path, runs) in runs_by_file() {
-        for library_run in runs
-            .iter()
-            .filter(|it| it.run().metrics.events <= max_events)
-        {
-            let (_, variant) = library_run.scenario().name_and_variant();
-            let warm_up =
-                scenario(path, variant).and_then(|it| Replications::new(it).with_seed(77));
-            let Some(mut warm_up) = warm_up else {
-                continue;
-            };
-            warm_up.run();
-            let mut reused = warm_up
-                .with_seed(library_run.scenario().seed)
-                .expect("the topology should not depend on the seed");
-            let options = RunOptions {
-                skip_explanations: true,
-                skip_recovery_times: true,
-                ..RunOptions::default()
-            };
-            let fresh_run = run(reused.scenario(), options);
-            assert_eq!(
-                format!("{:?}", reused.run()),
-                format!("{fresh_run:?}"),
-                "{}",
-                library_run.title()
-            );
-            compared += 1;
-        }
+    for library_run in library_runs(max_events) {
+        let (_, variant) = library_run.scenario.name_and_variant();
+        let warm_up =
+            scenario(&library_run.file, variant).and_then(|it| Replications::new(it).with_seed(77));
+        let Some(mut warm_up) = warm_up else {
+            continue;
+        };
+        warm_up.run();
+        let mut reused = warm_up
+            .with_seed(library_run.scenario.seed)
+            .expect("the topology should not depend on the seed");
+        let options = RunOptions {
+            skip_explanations: true,
+            skip_recovery_times: true,
+            ..RunOptions::default()
+        };
+        let fresh_run = run(reused.scenario(), options);
+        assert_eq!(
+            format!("{:?}", reused.run()),
+            format!("{fresh_run:?}"),
+            "{}",
+            library_run.scenario.name
+        );
+        compared += 1;
     }
     assert!(compared > 300, "only {compared} runs were compared");
 }
 
 #[test]
 fn engine_reuse_leaks_no_state_in_short_runs() {
-    check_engine_reuse(2_000);
+    check_engine_reuse(400);
 }
 
 #[test]
-#[ignore = "runs the whole library three more times"]
+#[ignore = "slow: runs the whole library three more times"]
 fn engine_reuse_leaks_no_state_in_any_run() {
     check_engine_reuse(u64::MAX);
 }

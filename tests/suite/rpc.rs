@@ -376,10 +376,9 @@ fn random_faults(seed: u64) -> String {
     text
 }
 
-#[test]
-fn effects_are_exactly_once_on_unreliable_networks() {
+fn effects_are_exactly_once_on_unreliable_networks(seeds: u32) {
     let mut crashed = 0;
-    for seed in 0..1_000 {
+    for seed in 0..u64::from(seeds) {
         let text = unreliable_network_scenario(seed, "", &random_faults(seed));
         let run = run(&text);
         let violations: Vec<_> = run
@@ -390,8 +389,13 @@ fn effects_are_exactly_once_on_unreliable_networks() {
         assert_eq!(run.verdict, Verdict::Pass, "{violations:?}\n{text}");
         crashed += u32::from(!run.crashed.is_empty() || run.metrics.counters.recoveries > 0);
     }
-    assert!(crashed > 500, "the server crashed in only {crashed} runs");
+    assert!(
+        crashed > seeds / 2,
+        "the server crashed in only {crashed} runs"
+    );
 }
+
+in_both_tiers!(effects_are_exactly_once_on_unreliable_networks, 40, 1_000);
 
 /// The write, the indication and the reply are three separate effects, and the server may crash between any two of
 /// them.
@@ -467,11 +471,11 @@ fn exactly_once_requires_keys_persistence_and_retention() {
 
 #[test]
 fn memory_is_bounded_in_many_calls() {
-    check_bounded_memory(200_000);
+    check_bounded_memory(20_000);
 }
 
 #[test]
-#[ignore = "release suite: a million calls"]
+#[ignore = "slow: a million calls"]
 fn memory_is_bounded_in_a_million_calls() {
     check_bounded_memory(1_000_000);
 }

@@ -1,8 +1,4 @@
-//! The largest library scenarios, which need a release build:
-//!
-//! ```text
-//! cargo test --release -p stormglass-tests scale -- --ignored
-//! ```
+//! The largest library scenarios, which need an optimized build.
 
 use builtin::builtin_registry;
 use scenarios::testing::{is_large, runs};
@@ -14,7 +10,7 @@ use crate::golden::all_files;
 const PEAK_MAX_KIB: u64 = 256 << 10;
 
 #[test]
-#[ignore = "release suite: a million nodes"]
+#[ignore = "slow: a million nodes"]
 fn large_scenarios_pass() {
     let large_files: Vec<_> = all_files()
         .into_iter()
@@ -47,7 +43,7 @@ fn peak_kib() -> u64 {
 /// Runs in a separate process, so that the peak memory reflects only this run.
 #[cfg(target_os = "linux")]
 #[test]
-#[ignore = "release suite: a million nodes"]
+#[ignore = "slow: a million nodes"]
 fn million_node_run_fits_memory_limit() {
     let test_executable =
         std::env::current_exe().expect("the path of the test executable should be available");
@@ -66,7 +62,7 @@ fn million_node_run_fits_memory_limit() {
 
 #[cfg(target_os = "linux")]
 #[test]
-#[ignore = "release suite: the test above runs this in a child process"]
+#[ignore = "slow: the test above runs this in a child process"]
 #[expect(clippy::print_stdout, reason = "the parent test reads this output")]
 fn million_node_run_reports_peak_memory() {
     let gossip_runs = runs(

@@ -255,8 +255,8 @@ fn shrink_first_failure(text: &str) -> Scenario {
 fn shrinking_scripts_timers_without_planted_bug() {
     let minimized = shrink_first_failure(
         r#"(name: "s", seed: 4, nodes: 3, protocol: Raft(check_quorum: false), expect: ["always election_safety"],
-            faults: [Partition(groups: [[0], [1, 2]], at: "2s", for: "1s"), Crash(node: [1, 2], at: "2s", for: "10ms", disk: Lost)],
-            stop: (at: "4s", when: Never))"#,
+            faults: [Partition(groups: [[0], [1, 2]], at: "400ms", for: "1s"), Crash(node: [1, 2], at: "400ms", for: "10ms", disk: Lost)],
+            stop: (at: "1s", when: Never))"#,
     );
     assert!(
         matches!(minimized.timing, Timing::Scripted { .. }),

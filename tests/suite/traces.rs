@@ -40,20 +40,17 @@ fn run_streaming(scenario: &Scenario) -> (Run, Vec<u8>) {
     (run, bytes)
 }
 
-#[test]
-fn disk_trace_matches_in_memory_trace() {
-    let is_short =
-        |run: &&scenarios::testing::TestRun| run.run().metrics.counters.messages <= 5_000;
-    for run in library_runs().filter(is_short) {
-        let title = run.title();
-        let (streamed_run, bytes) = run_streaming(run.scenario());
-        assert_eq!(streamed_run.fingerprint, run.run().fingerprint, "{title}");
-        assert_eq!(streamed_run.verdict, run.run().verdict, "{title}");
+fn disk_trace_matches_in_memory_trace(max_events: u64) {
+    for run in library_runs(max_events) {
+        let title = &run.scenario.name;
+        let (streamed_run, bytes) = run_streaming(&run.scenario);
+        assert_eq!(streamed_run.fingerprint, run.run.fingerprint, "{title}");
+        assert_eq!(streamed_run.verdict, run.run.verdict, "{title}");
         assert!(streamed_run.trace.is_none(), "{title}");
         let complete = TraceReader::new(&bytes[..]).and_then(TraceReader::read_all);
         let complete = complete.expect("the trace file should be valid");
         assert!(complete.truncation.is_none(), "{title}");
-        let Some(trace) = &run.run().trace else {
+        let Some(trace) = &run.run.trace else {
             assert!(complete.trace.events.is_empty(), "{title}");
             continue;
         };
@@ -73,6 +70,8 @@ fn disk_trace_matches_in_memory_trace() {
         assert_eq!(complete.trace.faults, trace.faults, "{title}");
     }
 }
+
+in_both_tiers!(disk_trace_matches_in_memory_trace, 200, 20_000);
 
 /// A trace file has the same bytes on every machine, in both debug and release builds. If the expected values below no
 /// longer match, the file format or the behavior of the simulator has changed.

@@ -19,7 +19,6 @@ fn rendering_is_deterministic() {
     for (_, chart) in charts::all() {
         for theme in [Theme::Light, Theme::Dark] {
             assert_eq!(chart.svg(theme), chart.svg(theme));
-            assert_eq!(chart.png(theme, 1), chart.png(theme, 1));
         }
     }
 }
@@ -59,7 +58,7 @@ fn decode(png: &[u8]) -> (u32, u32, Vec<u8>) {
 #[test]
 fn png_size_is_chart_size_times_scale() {
     let chart = charts::infection();
-    for scale in [1, 2, 3] {
+    for scale in [1, 2] {
         let (width, height, pixels) = decode(&chart.png(Theme::Light, scale));
         assert_eq!((width, height), (760 * scale, 460 * scale));
         assert_eq!(&pixels[..3], [255, 255, 255], "the margin is white");

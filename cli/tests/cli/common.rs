@@ -9,10 +9,13 @@ use tempfile::TempDir;
 /// Path of the `stormglass` executable.
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_stormglass");
 
+/// An environment variable that saves the command from hashing its executable.
+pub const BUILD_ID: (&str, &str) = ("STORMGLASS_TEST_BUILD_ID", "00000000-0");
+
 /// Returns a `stormglass` command with empty standard input.
 pub fn stormglass() -> Command {
     let mut command = Command::new(PROGRAM);
-    command.stdin(Stdio::null());
+    command.stdin(Stdio::null()).env(BUILD_ID.0, BUILD_ID.1);
     command
 }
 

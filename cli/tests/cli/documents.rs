@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use trycmd::TestCases;
 
-use crate::common::{add_library, repository_root, temp_dir};
+use crate::common::{BUILD_ID, add_library, repository_root, temp_dir};
 
 /// Reads a page, with LF line endings.
 fn read_page(page: &Path) -> String {
@@ -54,6 +54,7 @@ fn run_cases(pages: &[PathBuf], extra_cases: &[&str]) {
     let cases = TestCases::new();
     // Help text wraps at the terminal width.
     cases.env("COLUMNS", "100");
+    cases.env(BUILD_ID.0, BUILD_ID.1);
     for page in pages {
         cases.case(page);
     }
@@ -81,7 +82,7 @@ fn documented_commands_match_their_output() {
 
 /// Runs the slow commands, which are fenced as `console,ignore`.
 #[test]
-#[ignore = "slow: simulates a million nodes; part of the release suite"]
+#[ignore = "slow: large sweeps, and a million nodes"]
 fn slow_documented_commands_match_their_output() {
     let directory = temp_dir();
     let guide = copy_guide(directory.path());

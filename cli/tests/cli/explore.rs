@@ -63,7 +63,7 @@ fn small_documented_results_are_correct() {
 }
 
 #[test]
-#[ignore = "release suite: explores millions of states"]
+#[ignore = "slow: explores millions of states"]
 fn all_documented_results_are_correct() {
     check_documented_results(u64::MAX);
 }

@@ -1,30 +1,28 @@
 //! Export formats: each has the structure that its consumer expects, and external tools can open it.
 
-use std::ffi::OsStr;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::path::Path;
 
 use serde_json::Value;
 
 use crate::common::{run_in, run_successfully, temp_dir, to_text};
 
 /// Runs a library scenario and ignores its verdict.
-fn run_cases(dir: &Path, arguments: &[&str]) {
+pub fn run_cases(dir: &Path, arguments: &[&str]) {
     let output = run_in(dir, &[&["run", "--trace", "full"], arguments].concat());
     let code = output.status.code();
     assert!(matches!(code, Some(0 | 1)), "{arguments:?}: {output:?}");
 }
 
 /// Exports the latest run and returns the file's contents.
-fn export_bytes(dir: &Path, format_name: &str, extra_args: &[&str]) -> Vec<u8> {
+pub fn export_bytes(dir: &Path, format_name: &str, extra_args: &[&str]) -> Vec<u8> {
     let file = format!("run.{format_name}");
     let arguments = ["export", "latest", "--to", format_name, "-o", &file];
     run_successfully(dir, &[&arguments, extra_args].concat());
     fs::read(dir.join(file)).expect("the file should be readable")
 }
 
-fn export_text(dir: &Path, format_name: &str, extra_args: &[&str]) -> String {
+pub fn export_text(dir: &Path, format_name: &str, extra_args: &[&str]) -> String {
     String::from_utf8(export_bytes(dir, format_name, extra_args))
         .expect("the output should be UTF-8")
 }
@@ -133,7 +131,7 @@ fn failure_diagram_shows_causal_history() {
 fn exports_are_named_after_the_run_and_keep_unrelated_files() {
     let directory = temp_dir();
     let dir = directory.path();
-    run_cases(dir, &["eager-sender-crash"]);
+    run_cases(dir, &["eager-sender-crash", "-p", "n=3", "-p", "k=1"]);
     let formats = [
         ("svg", "svg"),
         ("png", "png"),
@@ -165,159 +163,4 @@ fn exports_are_named_after_the_run_and_keep_unrelated_files() {
     assert_eq!(run_in(dir, &arguments).status.code(), Some(2));
     let rendered = run_in(dir, &["export", "latest", "--to", "csv", "-o", "-"]);
     assert!(rendered.stdout.starts_with(b"id,cause,"), "{rendered:?}");
-}
-
-/// Runs a program on a file. Returns `None` if the program is not installed.
-fn run_tool(program: impl AsRef<OsStr>, arguments: &[&OsStr]) -> Option<Output> {
-    let mut command = Command::new(&program);
-    let output = command.args(arguments).stdin(Stdio::null()).output().ok()?;
-    let (name, printed) = (
-        program.as_ref().display(),
-        String::from_utf8_lossy(&output.stderr),
-    );
-    assert!(output.status.success(), "{name} {arguments:?}: {printed}");
-    Some(output)
-}
-
-/// The runs that external tools must open. They include failing runs and one large run.
-const RUNS: [&[&str]; 10] = [
-    &["eager-sender-crash"],
-    &["eager-sender-crash", "--variant", "no-relay"],
-    &["lost-reply", "--variant", "no-key"],
-    &["raft"],
-    &["minimal-counterexamples", "--variant", "counts-old-votes"],
-    &["outbox", "--variant", "state-first"],
-    &["poison"],
-    &["push"],
-    &["split"],
-    &["eager", "-p", "n=100"],
-];
-
-/// Graphviz, Wireshark, libxml and Mermaid open the exported files. `STORMGLASS_MERMAID` is the path of Mermaid's
-/// browser script.
-#[test]
-#[ignore = "requires large external tools"]
-#[expect(clippy::print_stdout, reason = "reports the skipped checks")]
-fn external_tools_open_exported_files() {
-    let mut missing = Vec::new();
-    for arguments in RUNS {
-        let directory = temp_dir();
-        let dir = directory.path();
-        run_cases(dir, arguments);
-        let sent = export_text(dir, "jsonl", &["--kinds", "send,recv"])
-            .lines()
-            .count();
-        let file = |format_name: &str| -> PathBuf { dir.join(format!("run.{format_name}")) };
-
-        export_bytes(dir, "pcapng", &[]);
-        let packets = file("pcapng");
-        let fields = [
-            "-r".as_ref(),
-            packets.as_os_str(),
-            "-T".as_ref(),
-            "fields".as_ref(),
-            "-e".as_ref(),
-            "udp.length".as_ref(),
-        ];
-        match run_tool("tshark", &fields) {
-            Some(output) => {
-                let all = String::from_utf8_lossy(&output.stdout);
-                assert_eq!(
-                    all.lines().filter(|line| !line.is_empty()).count(),
-                    sent,
-                    "{arguments:?}"
-                );
-            }
-            None => missing.push("tshark"),
-        }
-
-        // A passing run may be too large for a diagram. In that case `export` exits with a usage error, and the test
-        // exports only part of the run.
-        let is_large = run_in(dir, &["export", "--to", "svg", "-o", "x.svg"])
-            .status
-            .code()
-            == Some(2);
-        let filter_args: &[&str] = if is_large {
-            &["--nodes", "0,1", "--kinds", "request,deliver,crash"]
-        } else {
-            &[]
-        };
-        export_bytes(dir, "svg", filter_args);
-        if run_tool("xmllint", &["--noout".as_ref(), file("svg").as_os_str()]).is_none() {
-            missing.push("xmllint");
-        }
-        export_bytes(dir, "dot", filter_args);
-        if run_tool(
-            "dot",
-            &[
-                "-Tsvg".as_ref(),
-                "-o".as_ref(),
-                file("svg").as_os_str(),
-                file("dot").as_os_str(),
-            ],
-        )
-        .is_none()
-        {
-            missing.push("dot");
-        }
-
-        let diagram = export_text(dir, "mermaid", filter_args);
-        match std::env::var_os("STORMGLASS_MERMAID") {
-            Some(script) => assert_mermaid_renders(dir, Path::new(&script), &diagram),
-            None => missing.push("Mermaid"),
-        }
-    }
-    missing.sort();
-    missing.dedup();
-    if !missing.is_empty() {
-        println!(
-            "not checked because these tools are not installed: {}",
-            missing.join(", ")
-        );
-    }
-}
-
-/// Renders a diagram in a browser, as a Markdown page would.
-fn assert_mermaid_renders(dir: &Path, script: &Path, diagram: &str) {
-    let page = format!(
-        "<!DOCTYPE html><meta charset=utf-8><script src=\"file://{}\"></script><pre id=out></pre><script>\n\
-         mermaid.initialize({{ startOnLoad: false }});\n\
-         mermaid.render('drawn', {}).then(({{ svg }}) => document.title = 'drawn ' + svg.length, error => document.title = 'refused ' + error);\n\
-         </script>",
-        script.display(),
-        Value::from(diagram).to_string().replace('<', "\\u003c")
-    );
-    let file = dir.join("page.html");
-    fs::write(&file, page).expect("writing the file should succeed");
-    let address = format!("file://{}", file.display());
-    let mut arguments = vec![
-        "--headless",
-        "--disable-gpu",
-        "--no-first-run",
-        "--disable-background-networking",
-        "--virtual-time-budget=60000",
-        "--dump-dom",
-    ];
-    // The browser does not run as root with its sandbox enabled.
-    #[cfg(unix)]
-    let is_root = rustix::process::geteuid().is_root();
-    #[cfg(not(unix))]
-    let is_root = false;
-    if is_root {
-        arguments.push("--no-sandbox");
-    }
-    let output = Command::new("chromium")
-        .args(&arguments)
-        .arg(address)
-        .output();
-    let output = output.expect("chromium should be installed if STORMGLASS_MERMAID is set");
-    let rendered = String::from_utf8_lossy(&output.stdout);
-    let title = rendered
-        .split("<title>")
-        .nth(1)
-        .and_then(|rest| rest.split("</title>").next());
-    assert!(
-        title.is_some_and(|title| title.starts_with("drawn ")),
-        "Mermaid should render the diagram, but the page title is {title:?}:\n{diagram}"
-    );
 }

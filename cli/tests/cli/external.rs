@@ -1,4 +1,4 @@
-//! Tests of nodes that are external programs. They need Python 3 and a Unix shell.
+//! Tests of nodes that are external programs. They need a Unix shell, and most need Python 3.
 
 #![cfg(unix)]
 
@@ -9,10 +9,10 @@ use std::process::{Command, Stdio};
 use std::thread::park_timeout;
 use std::time::Duration;
 
-use stormglass::external::Mode;
 use tempfile::TempDir;
 
 use crate::common::{repository_root, run_combined, temp_dir};
+use crate::prerequisites::{has_python, has_python_and_ptrace};
 
 /// A node that calls `handle(body)` for each request after `init`, and sends the returned fields as the response.
 const NODE: &str = r#"
@@ -27,11 +27,6 @@ for line in sys.stdin:
     if fields is not None:
         send(message["src"], type=body["type"] + "_ok", in_reply_to=body["msg_id"], **fields)
 "#;
-
-/// Returns whether the supervisor works on this machine. The tests that need it do nothing otherwise.
-fn is_supervised() -> bool {
-    Mode::Supervised.effective() == Mode::Supervised
-}
 
 /// A directory with the executable `node`.
 struct Project(TempDir);
@@ -102,7 +97,7 @@ fn repository_file(path: &str) -> String {
 /// Runs the commands of the guide's first section on the example that it describes.
 #[test]
 fn guide_leads_to_a_minimized_failure() {
-    if !is_supervised() {
+    if !has_python_and_ptrace() {
         return;
     }
     let project = Project::with_python(&repository_file("examples/nodes/python/broadcast.py"));
@@ -137,7 +132,7 @@ fn guide_leads_to_a_minimized_failure() {
 
 #[test]
 fn threads_clocks_and_entropy_depend_only_on_the_seed() {
-    if !is_supervised() {
+    if !has_python_and_ptrace() {
         return;
     }
     let project = Project::with_handler(
@@ -170,7 +165,7 @@ def handle(body):
 
 #[test]
 fn faults_apply_to_programs_and_stderr_is_traced() {
-    if !is_supervised() {
+    if !has_python_and_ptrace() {
         return;
     }
     let project = Project::with_handler(
@@ -215,7 +210,7 @@ def handle(body):
 
 #[test]
 fn forwarded_request_is_answered_only_at_its_client() {
-    if !is_supervised() {
+    if !has_python_and_ptrace() {
         return;
     }
     let project = Project::with_handler(
@@ -234,7 +229,7 @@ def handle(body):
 
 #[test]
 fn misbehaving_programs_are_reported() {
-    if !is_supervised() {
+    if !has_python_and_ptrace() {
         return;
     }
     for (body, expected) in [
@@ -293,6 +288,9 @@ fn misbehaving_programs_are_reported() {
 
 #[test]
 fn library_node_implements_a_standard_port() {
+    if !has_python() {
+        return;
+    }
     let project = Project::with_python(&repository_file("examples/nodes/python/multicast.py"));
     project.write(
         "stormglass.py",
@@ -306,6 +304,9 @@ fn library_node_implements_a_standard_port() {
 
 #[test]
 fn library_node_keeps_its_disk_and_fires_its_timers() {
+    if !has_python() {
+        return;
+    }
     let project = Project::with_python(
         r#"
 from stormglass import Node
@@ -346,13 +347,13 @@ node.run()
 
 #[test]
 fn real_time_run_is_recorded_and_marked_as_not_reproducible() {
-    let project = Project::with_handler("def handle(body): return {'id': 7}");
+    if !has_python() {
+        return;
+    }
+    // The program ends the run by exiting at its third request, so no time limit is involved.
+    let project = Project::with_handler("ids = [7, 7]\ndef handle(body): return {'id': ids.pop()}");
     project.write_scenario("mode: RealTime", "");
-    let report = project.expect(
-        "run s.ron --set stop.at=\"6s\"",
-        1,
-        &["not reproducible", "delivered ok 7"],
-    );
+    let report = project.expect("run s.ron", 5, &["not reproducible", "pop from empty list"]);
     assert!(!report.contains("reproduce  "), "{report}");
     project.expect("trace", 0, &["ok 7"]);
     project.expect("view latest -o run.html", 0, &[]);
@@ -361,6 +362,9 @@ fn real_time_run_is_recorded_and_marked_as_not_reproducible() {
 
 #[test]
 fn bundle_starts_no_program_without_permission() {
+    if !has_python() {
+        return;
+    }
     let project =
         Project::with_python("open('started', 'w')\nfrom stormglass import Node\nNode().run()");
     project.write(

@@ -5,14 +5,16 @@ mod common;
 mod continuous_integration;
 mod contract;
 mod documents;
-mod engines;
 mod explore;
 mod export;
 mod external;
 mod files;
-mod own_crate;
+mod new_crate;
 mod path;
 mod pictures;
+#[cfg(unix)]
+mod prerequisites;
 mod sweep;
+mod tools;
 mod udp;
 mod verdicts;

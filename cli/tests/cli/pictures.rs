@@ -291,6 +291,7 @@ fn runs_are_plotted_from_their_traces() {
 
 /// The images in the README and the guide match the output of the documented commands.
 #[test]
+#[ignore = "slow: sweeps of thousands of runs"]
 fn guide_images_match_their_commands() {
     let directory = temp_dir();
     let dir = directory.path();
@@ -385,6 +386,7 @@ fn guide_images_match_their_commands() {
 
 /// The library's sweeps reproduce the values from the papers that they cite.
 #[test]
+#[ignore = "slow: statistical"]
 fn published_values_appear_next_to_measured_values() {
     let directory = temp_dir();
     let dir = directory.path();

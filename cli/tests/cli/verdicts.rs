@@ -197,14 +197,6 @@ fn explanations_name_the_cause() {
     for (command, fragment) in [
         ("run why-poll-overdue.ron", "did not poll within `poll_max`"),
         (
-            "check why-visibility-timeout.ron --fail-fast",
-            "visibility timeout (`visibility`) expired",
-        ),
-        (
-            "check why-visibility-timeout.ron --fail-fast -o other",
-            r#"visibility: "30s""#,
-        ),
-        (
             "run in-sync --variant unclean --no-expect-violation",
             "a broker truncated records",
         ),
@@ -219,6 +211,14 @@ fn explanations_name_the_cause() {
     ] {
         assert_command(&directory, command, 1, fragment);
     }
+    let search = "check why-visibility-timeout.ron --fail-fast";
+    let report = assert_command(
+        &directory,
+        search,
+        1,
+        "visibility timeout (`visibility`) expired",
+    );
+    assert!(report.contains(r#"visibility: "30s""#), "{report}");
 }
 
 #[test]

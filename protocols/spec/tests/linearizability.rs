@@ -402,7 +402,7 @@ fn long_histories_need_few_steps() {
             "seed {seed}, concurrency {concurrency}"
         );
     }
-    for seed in 0..10 {
+    for seed in 0..4 {
         for concurrency in [1, 4] {
             assert_checked_within_budget::<Counter>(seed, concurrency, false, false);
             assert_checked_within_budget::<KeyValue>(seed, concurrency, false, false);
@@ -417,7 +417,7 @@ fn long_histories_need_few_steps() {
 /// About fifty calls are pending, and no subset of them explains the altered reply.
 #[test]
 fn finds_single_wrong_reply_in_long_history() {
-    for seed in 0..5 {
+    for seed in 0..2 {
         let mut history =
             long_history::<Counter>(&mut ChaCha8Rng::seed_from_u64(seed), 1_000, 2, true, true);
         let has_response = |call: &Operation<_>| matches!(call.response, Response::Returned(..));

@@ -567,6 +567,7 @@ INFO  jepsen.util - 2\t:ok\t:read\tnil";
     }
 
     #[test]
+    #[ignore = "slow: a file of several megabytes"]
     fn a_long_json_history_is_not_rescanned_once_per_line() {
         let pair = r#"{"process":0,"type":"invoke","f":"write","value":1}
             {"process":0,"type":"ok","f":"write","value":1}

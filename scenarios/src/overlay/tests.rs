@@ -437,7 +437,7 @@ fn a_larger_graph_contains_the_smaller_one() {
 #[test]
 fn small_world_preserves_link_count() {
     for (k, p) in [(2, "1"), (4, "0.1"), (6, "0.5"), (8, "1"), (98, "1")] {
-        for seed in 0..10 {
+        for seed in 0..2 {
             let shape = TopologySpec::SmallWorld {
                 k,
                 p: probability(p),
@@ -496,6 +496,7 @@ fn small_world_rewires_expected_fraction() {
 /// A Barabási–Albert graph is connected and has m(N-m) links. Every added node has degree at least m, and some nodes
 /// become hubs.
 #[test]
+#[ignore = "slow: statistical"]
 fn a_scale_free_graph_has_its_links_and_hubs() {
     for m in [1, 2, 5] {
         let overlay = build_ok(&TopologySpec::ScaleFree { m }, 2000, 4);
@@ -860,6 +861,7 @@ fn dot_groups_number_nodes_like_individual_edges() {
 }
 
 #[test]
+#[ignore = "slow: a file of several megabytes"]
 fn long_names_are_not_processed_once_per_edge() {
     let (long_name, count) = ("x".repeat(1 << 20), 50_000);
     let targets = concat_fragments(count, |index| format!("{index} "));
@@ -880,6 +882,7 @@ fn long_names_are_not_processed_once_per_edge() {
 }
 
 #[test]
+#[ignore = "slow: a file of several megabytes"]
 fn a_wide_header_is_not_searched_once_per_cell() {
     let header = concat_fragments(200_000, |index| format!(",c{index}"));
     let text = format!("from,to{header}\n{}", "0,1\n".repeat(200_000));

@@ -496,39 +496,29 @@ mod tests {
         assert!(drifting <= 80, "{drifting}");
     }
 
+    /// The expected values are from `scipy.stats.linregress` (SciPy 1.17) on the logarithms of the first points.
     #[test]
-    fn slope_and_interval_agree_with_linregress() {
-        use linregress::{FormulaRegressionBuilder, RegressionDataBuilder};
-        let mut rng = ChaCha8Rng::seed_from_u64(3);
-        for size in [3, 5, 7] {
-            let points = noisy_points(ComplexityClass::Linearithmic, 0.05, &mut rng);
-            let points = &points[..size];
-            let logs = |coordinate: fn(&(f64, f64)) -> f64| {
-                points
-                    .iter()
-                    .map(|point| ln(coordinate(point)))
-                    .collect::<Vec<f64>>()
-            };
-            let data = vec![("y", logs(|point| point.1)), ("x", logs(|point| point.0))];
-            let data = RegressionDataBuilder::new()
-                .build_from(data)
-                .expect("the data should be finite");
-            let model = FormulaRegressionBuilder::new()
-                .data(&data)
-                .formula("y ~ x")
-                .fit()
-                .expect("the regression should succeed");
-            let power_law = PowerLaw::fit(points).expect("the points should be usable");
-            let (slope, error) = (model.parameters()[1], model.se()[1]);
-            assert!((power_law.exponent - slope).abs() < 1e-9);
-            assert!((power_law.r_squared - model.rsquared()).abs() < 1e-9);
-            let margin = error * t_critical_value(power_law.degrees_of_freedom(), 0.95);
-            let (low, high) = power_law
-                .interval()
-                .expect("three or more points should give an interval");
-            assert!(
-                (low - (slope - margin)).abs() < 1e-9 && (high - (slope + margin)).abs() < 1e-9
-            );
+    fn slope_and_interval_agree_with_scipy() {
+        let points = [
+            (8.0, 25.1),
+            (16.0, 61.7),
+            (32.0, 168.3),
+            (64.0, 371.0),
+            (128.0, 930.5),
+            (256.0, 1977.2),
+            (512.0, 4790.8),
+        ];
+        for (size, expected) in [
+            (3, [1.3726379537, 0.9990043851, 0.8220409313, 1.9232349761]),
+            (5, [1.3012570554, 0.9989682858, 1.2244205841, 1.3780935267]),
+            (7, [1.2571559370, 0.9988997009, 1.2091903223, 1.3051215517]),
+        ] {
+            let fit = PowerLaw::fit(&points[..size]).expect("the points should be usable");
+            let (low, high) = fit.interval().expect("three points should be enough");
+            let actual = [fit.exponent, fit.r_squared, low, high];
+            for (actual, expected) in actual.into_iter().zip(expected) {
+                assert!((actual - expected).abs() < 1e-9, "{actual} != {expected}");
+            }
         }
     }
 

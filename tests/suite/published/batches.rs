@@ -61,16 +61,18 @@ fn measure_batching(rate: u32, max_size: u32, seed: u64) -> (f64, f64) {
     )
 }
 
-fn check_batching(runs: u64, standard_errors: f64) {
+#[test]
+#[ignore = "slow: half a million messages per row"]
+fn published_sizes_and_delays_of_batches() {
     for (rate, max_size, size, wait) in ROWS {
-        for seeds in seed_sets(runs) {
+        for seeds in seed_sets(50) {
             let case = format!("rate {rate}, at most {max_size}, seeds {seeds:?}");
             let (sizes, waits): (Vec<f64>, Vec<f64>) = seeds
                 .map(|seed| measure_batching(rate, max_size, seed))
                 .unzip();
             let check_row = |label: &str, published: f64, values: &[f64]| {
-                let (measured, error) = mean_and_error(values);
-                let tolerance = 0.01 * published + standard_errors * error;
+                let (measured, _) = mean_and_error(values);
+                let tolerance = 0.01 * published;
                 assert_within_tolerance(
                     &format!("{label}, {case}"),
                     published,
@@ -84,15 +86,4 @@ fn check_batching(runs: u64, standard_errors: f64) {
             }
         }
     }
-}
-
-#[test]
-fn batch_size_and_delay_are_as_published() {
-    check_batching(3, 3.0);
-}
-
-#[test]
-#[ignore = "release suite: half a million messages per row"]
-fn published_sizes_and_delays_of_batches() {
-    check_batching(50, 0.0);
 }

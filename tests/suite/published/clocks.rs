@@ -352,6 +352,7 @@ fn run_hlc_group(
 /// Kulkarni et al. 2014, Theorems 1 to 4: happens-before implies a smaller timestamp. The physical component is never
 /// behind the physical clock and is ahead by at most the clock skew (eps). The counter stays below n(eps+1).
 #[test]
+#[ignore = "slow: statistical"]
 fn published_hybrid_clocks_stay_close_to_physical_ones() {
     let (skew, ppm) = (SimDuration::from_millis(20), 1_000);
     // Twice the skew plus twice the drift over one second, in ticks, plus one because readings are truncated to ticks.

@@ -153,7 +153,7 @@ fn maekawa_cost_is_as_published() {
 }
 
 #[test]
-#[ignore = "release suite: 200 runs per row"]
+#[ignore = "slow: 200 runs per row"]
 fn published_cost_of_quorums() {
     check_maekawa_cost(200);
 }

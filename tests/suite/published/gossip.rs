@@ -21,20 +21,20 @@ const PERIOD: SimDuration = SimDuration::from_secs(1);
 
 /// The time budget of a test.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Suite {
+enum Scale {
     /// A fraction of the runs, with a correspondingly wider tolerance.
-    Quick,
+    Reduced,
     /// All runs.
-    Release,
+    Full,
 }
 
-impl Suite {
+impl Scale {
     /// Returns how many runs to execute for an experiment that the paper ran `published_runs` times.
     const fn run_count(self, published_runs: u64) -> u64 {
         match self {
-            Suite::Quick if published_runs > 20 => published_runs.div_ceil(50) + 14,
-            Suite::Quick => 3,
-            Suite::Release => published_runs,
+            Scale::Reduced if published_runs > 20 => published_runs.div_ceil(50) + 14,
+            Scale::Reduced => 3,
+            Scale::Full => published_runs,
         }
     }
 }
@@ -61,11 +61,11 @@ fn run_in_parallel<T: Send>(seeds: &Range<u64>, run: impl Fn(u64) -> T + Sync) -
     })
 }
 
-/// Asserts that the mean is within `tolerance` of the published value. The quick suite widens the tolerance by three
+/// Asserts that the mean is within `tolerance` of the published value. The reduced scale widens the tolerance by three
 /// standard errors.
-fn assert_mean_matches(suite: Suite, label: &str, published: f64, values: &[f64], tolerance: f64) {
+fn assert_mean_matches(scale: Scale, label: &str, published: f64, values: &[f64], tolerance: f64) {
     let (mean, error) = mean_and_error(values);
-    let extra_tolerance = if suite == Suite::Release {
+    let extra_tolerance = if scale == Scale::Full {
         0.0
     } else {
         3.0 * error
@@ -196,9 +196,9 @@ type MetricExtractor = fn(&Epidemic) -> f64;
 /// A table row: k, followed by residue, traffic and time of the last delivery, each with its tolerance.
 type Row = (u32, [(f64, f64); 3]);
 
-fn check_table(suite: Suite, title: &str, rows: &[Row], settings: RumorSettings) {
+fn check_table(scale: Scale, title: &str, rows: &[Row], settings: RumorSettings) {
     for &(k, published) in rows {
-        for seeds in seed_sets(suite.run_count(1_000)) {
+        for seeds in seed_sets(scale.run_count(1_000)) {
             let settings = RumorSettings { k, ..settings };
             let results = run_in_parallel(&seeds, |seed| {
                 run_rumor_mongering(seed, settings, RoundModel::Snapshot, 1_000)
@@ -210,7 +210,7 @@ fn check_table(suite: Suite, title: &str, rows: &[Row], settings: RumorSettings)
             ];
             for ((name, extract), (value, tolerance)) in columns.into_iter().zip(published) {
                 let label = format!("{title}, k={k}: {name}");
-                assert_mean_matches(suite, &label, value, &column(&results, extract), tolerance);
+                assert_mean_matches(scale, &label, value, &column(&results, extract), tolerance);
             }
         }
     }
@@ -218,17 +218,17 @@ fn check_table(suite: Suite, title: &str, rows: &[Row], settings: RumorSettings)
 
 /// Demers et al. 1987, Table 1: push, feedback, counter. The results match only if the counter resets after a useful
 /// contact and decisions use the state at the start of the round.
-fn push_with_feedback_and_counter(suite: Suite) {
+fn push_with_feedback_and_counter(scale: Scale) {
     let rows = [
         (1, [(0.18, 0.01), (1.7, 0.05), (16.8, 0.3)]),
         (2, [(0.037, 0.001), (3.3, 0.05), (16.9, 0.3)]),
         (3, [(0.011, 0.0007), (4.5, 0.05), (17.4, 0.3)]),
     ];
-    check_table(suite, "push, feedback, counter", &rows, PUSH);
+    check_table(scale, "push, feedback, counter", &rows, PUSH);
 }
 
 /// Demers et al. 1987, Table 2: push, blind, coin.
-fn push_blind_with_coin(suite: Suite) {
+fn push_blind_with_coin(scale: Scale) {
     let rows = [
         (1, [(0.96, 0.01), (0.04, 0.01), (38.0, 4.0)]),
         (2, [(0.20, 0.01), (1.6, 0.05), (33.0, 1.0)]),
@@ -239,13 +239,13 @@ fn push_blind_with_coin(suite: Suite) {
         loss_of_interest: LossOfInterest::Coin,
         ..PUSH
     };
-    check_table(suite, "push, blind, coin", &rows, settings);
+    check_table(scale, "push, blind, coin", &rows, settings);
 }
 
 /// Demers et al. 1987, Table 3. The paper does not fully specify its rules, so only two trends are checked: pull leaves
 /// a far smaller residue than push, and the residue shrinks as k grows.
-fn pull_has_smaller_residue(suite: Suite) {
-    for seeds in seed_sets(suite.run_count(1_000)) {
+fn pull_has_smaller_residue(scale: Scale) {
+    for seeds in seed_sets(scale.run_count(1_000)) {
         let residue = |contact, k| {
             let settings = RumorSettings { contact, k, ..PUSH };
             let results = run_in_parallel(&seeds, |seed| {
@@ -273,7 +273,7 @@ fn pull_has_smaller_residue(suite: Suite) {
 
 /// Demers et al. 1987: s = e^(-(k+1)(1-s)) and m = (k+1)(1-s), from the differential equations of rumor spreading. They
 /// hold for decisions made at contact time, with a coin or a counter that does not reset.
-fn residue_formula(suite: Suite) {
+fn residue_formula(scale: Scale) {
     let rows = [
         (1, 0.20319, 0.001, 1.594),
         (2, 0.05952, 0.0002, 2.821),
@@ -286,7 +286,7 @@ fn residue_formula(suite: Suite) {
                 rows.map(|(k, s, last_digit, m)| (loss_of_interest, k, s, last_digit, m))
             })
     {
-        for seeds in seed_sets(suite.run_count(500)) {
+        for seeds in seed_sets(scale.run_count(500)) {
             let settings = RumorSettings {
                 loss_of_interest,
                 k,
@@ -354,12 +354,12 @@ fn run_anti_entropy(seed: u64, nodes: u32, contact: ContactMode, rounds: u64) ->
 }
 
 /// Pittel 1987 and Doerr, Künnemann 2014 for push; Karp et al. 2000 and Doerr, Kostrygin 2017 for pull and push-pull.
-fn rounds_to_inform_all_nodes(suite: Suite) {
-    let sizes: &[u32] = match suite {
-        Suite::Quick => &[64, 256, 1_000],
-        Suite::Release => &[64, 256, 1_000, 4_096, 16_384],
+fn rounds_to_inform_all_nodes(scale: Scale) {
+    let sizes: &[u32] = match scale {
+        Scale::Reduced => &[64, 256, 1_000],
+        Scale::Full => &[64, 256, 1_000, 4_096, 16_384],
     };
-    for seeds in seed_sets(suite.run_count(200)) {
+    for seeds in seed_sets(scale.run_count(200)) {
         let mut offsets: [Vec<f64>; 3] = Default::default();
         let mut copies: [Vec<f64>; 3] = Default::default();
         for &nodes in sizes {
@@ -379,7 +379,7 @@ fn rounds_to_inform_all_nodes(suite: Suite) {
                 if contact == ContactMode::Push {
                     let (low, high) = (log2.floor() + ln - 1.116, log2.ceil() + ln + 2.765);
                     let label = format!("{contact:?}, {nodes} nodes: rounds");
-                    let extra_tolerance = if suite == Suite::Release {
+                    let extra_tolerance = if scale == Scale::Full {
                         0.0
                     } else {
                         3.0 * error
@@ -408,7 +408,7 @@ fn rounds_to_inform_all_nodes(suite: Suite) {
                     (low.min(*offset), high.max(*offset))
                 });
             // Means over few runs have a larger error.
-            let width = if suite == Suite::Release {
+            let width = if scale == Scale::Full {
                 width
             } else {
                 2.0 * width
@@ -435,17 +435,17 @@ fn rounds_to_inform_all_nodes(suite: Suite) {
 /// Checks the time to inform all nodes, in periods, when rounds are not synchronized. With k informed nodes, the next
 /// push to an uninformed node takes (n-1)/(k(n-k)) periods on average. The total is 2(n-1)/n H(n-1) for push, where H
 /// is the harmonic number. Push-pull takes half as long.
-fn time_to_inform_all_nodes(suite: Suite) {
-    let sizes: &[u32] = match suite {
-        Suite::Quick => &[64, 256, 1_000],
-        Suite::Release => &[64, 256, 1_000, 4_096],
+fn time_to_inform_all_nodes(scale: Scale) {
+    let sizes: &[u32] = match scale {
+        Scale::Reduced => &[64, 256, 1_000],
+        Scale::Full => &[64, 256, 1_000, 4_096],
     };
     for (&nodes, (contact, factor)) in sizes.iter().flat_map(|nodes| {
         [(ContactMode::Push, 1.0), (ContactMode::PushPull, 0.5)].map(|row| (nodes, row))
     }) {
         let harmonic = (1..nodes).map(|k| 1.0 / f64::from(k)).sum::<f64>();
         let published = factor * 2.0 * f64::from(nodes - 1) / f64::from(nodes) * harmonic;
-        for seeds in seed_sets(suite.run_count(200)) {
+        for seeds in seed_sets(scale.run_count(200)) {
             let times = run_in_parallel(&seeds, |seed| {
                 asynchronous_spread_time(seed, nodes, contact)
             });
@@ -494,7 +494,7 @@ fn asynchronous_spread_time(seed: u64, nodes: u32, contact: ContactMode) -> f64 
 }
 
 /// Demers et al. 1987: the susceptible fraction after one round of anti-entropy, starting from 10%.
-fn one_round_of_anti_entropy(suite: Suite) {
+fn one_round_of_anti_entropy(scale: Scale) {
     const NODES: u32 = 100_000;
     let p = 0.1_f64;
     let update = Data {
@@ -510,7 +510,7 @@ fn one_round_of_anti_entropy(suite: Suite) {
         (ContactMode::PushPull, p * p * (p - 1.0).exp()),
     ];
     for (contact, published) in rows {
-        for seeds in seed_sets(suite.run_count(20)) {
+        for seeds in seed_sets(scale.run_count(20)) {
             let residues = run_in_parallel(&seeds, |seed| {
                 let settings = AntiEntropySettings {
                     contact,
@@ -566,13 +566,13 @@ fn run_push_gossip(seed: u64, fanout: Fanout, loss: &str) -> (u32, u64) {
 
 /// Checks the fraction of runs that reach every node.
 fn check_atomic_delivery_rate(
-    suite: Suite,
+    scale: Scale,
     label: &str,
     published: f64,
     fanout: Fanout,
     loss: &str,
 ) {
-    for seeds in seed_sets(suite.run_count(3_000)) {
+    for seeds in seed_sets(scale.run_count(3_000)) {
         let results = run_in_parallel(&seeds, |seed| {
             f64::from(run_push_gossip(seed, fanout, loss).0 == NODE_COUNT)
         });
@@ -589,7 +589,7 @@ fn check_atomic_delivery_rate(
 
 /// Kermarrec, Massoulié and Ganesh 2003: the Erdős–Rényi threshold holds for a random fanout with mean ln n + c, for a
 /// fixed fanout, and under message loss.
-fn atomic_delivery_threshold(suite: Suite) {
+fn atomic_delivery_threshold(scale: Scale) {
     let random = [
         (-1, 0.0660),
         (0, 0.3679),
@@ -607,7 +607,7 @@ fn atomic_delivery_threshold(suite: Suite) {
         )]
         let fanout = Fanout::Mean((mean * 1e6).round() as u32);
         check_atomic_delivery_rate(
-            suite,
+            scale,
             &format!("atomic, mean ln n {c:+}"),
             published,
             fanout,
@@ -624,7 +624,7 @@ fn atomic_delivery_threshold(suite: Suite) {
     ];
     for (fanout, published) in fixed {
         check_atomic_delivery_rate(
-            suite,
+            scale,
             &format!("atomic, fanout {fanout}"),
             published,
             Fanout::Fixed(fanout),
@@ -633,7 +633,7 @@ fn atomic_delivery_threshold(suite: Suite) {
     }
     for (loss, published) in [("0.1", 0.8884), ("0.2", 0.7229), ("0.3", 0.4111)] {
         check_atomic_delivery_rate(
-            suite,
+            scale,
             &format!("atomic, fanout 10, loss {loss}"),
             published,
             Fanout::Fixed(10),
@@ -643,7 +643,7 @@ fn atomic_delivery_threshold(suite: Suite) {
 }
 
 /// The fraction of nodes reached satisfies pi = 1 - e^(-f pi), at a cost of f messages per reached node.
-fn fraction_reached(suite: Suite) {
+fn fraction_reached(scale: Scale) {
     for (fanout, published) in [
         (2, 0.7968),
         (3, 0.9405),
@@ -651,7 +651,7 @@ fn fraction_reached(suite: Suite) {
         (5, 0.9930),
         (6, 0.9975),
     ] {
-        for seeds in seed_sets(suite.run_count(300)) {
+        for seeds in seed_sets(scale.run_count(300)) {
             let fractions = run_in_parallel(&seeds, |seed| {
                 let (reached_nodes, messages) = run_push_gossip(seed, Fanout::Fixed(fanout), "0");
                 assert_eq!(
@@ -662,7 +662,7 @@ fn fraction_reached(suite: Suite) {
                 f64::from(reached_nodes) / f64::from(NODE_COUNT)
             });
             assert_mean_matches(
-                suite,
+                scale,
                 &format!("reached, fanout {fanout}"),
                 published,
                 &fractions,
@@ -672,30 +672,31 @@ fn fraction_reached(suite: Suite) {
     }
 }
 
-/// Defines two tests per check: one with fewer runs for the default suite, and one with all runs for the release suite.
+/// Defines two tests per check: one with fewer runs for the slow tier, and one with all runs for the nightly job.
 macro_rules! published {
-    ($($quick:ident, $whole:ident: $check:ident;)+) => {$(
+    ($($reduced:ident, $full:ident: $check:ident;)+) => {$(
         #[test]
-        fn $quick() {
-            $check(Suite::Quick);
+        #[ignore = "slow: statistical"]
+        fn $reduced() {
+            $check(Scale::Reduced);
         }
 
         #[test]
-        #[ignore = "release suite: uses the published number of runs"]
-        fn $whole() {
-            $check(Suite::Release);
+        #[ignore = "nightly: uses the published number of runs"]
+        fn $full() {
+            $check(Scale::Full);
         }
     )+};
 }
 
 published! {
-    published_push_feedback_counter, published_push_feedback_counter_in_all_runs: push_with_feedback_and_counter;
-    published_push_blind_coin, published_push_blind_coin_in_all_runs: push_blind_with_coin;
-    published_pull_feedback_counter, published_pull_feedback_counter_in_all_runs: pull_has_smaller_residue;
-    published_residue_formula, published_residue_formula_in_all_runs: residue_formula;
-    published_rounds, published_rounds_in_all_runs: rounds_to_inform_all_nodes;
-    published_asynchronous_time, published_asynchronous_time_in_all_runs: time_to_inform_all_nodes;
-    published_anti_entropy_round, published_anti_entropy_round_in_all_runs: one_round_of_anti_entropy;
-    published_fanout_threshold, published_fanout_threshold_in_all_runs: atomic_delivery_threshold;
-    published_share_reached, published_share_reached_in_all_runs: fraction_reached;
+    published_push_feedback_counter, published_push_feedback_counter_at_full_scale: push_with_feedback_and_counter;
+    published_push_blind_coin, published_push_blind_coin_at_full_scale: push_blind_with_coin;
+    published_pull_feedback_counter, published_pull_feedback_counter_at_full_scale: pull_has_smaller_residue;
+    published_residue_formula, published_residue_formula_at_full_scale: residue_formula;
+    published_rounds, published_rounds_at_full_scale: rounds_to_inform_all_nodes;
+    published_asynchronous_time, published_asynchronous_time_at_full_scale: time_to_inform_all_nodes;
+    published_anti_entropy_round, published_anti_entropy_round_at_full_scale: one_round_of_anti_entropy;
+    published_fanout_threshold, published_fanout_threshold_at_full_scale: atomic_delivery_threshold;
+    published_share_reached, published_share_reached_at_full_scale: fraction_reached;
 }

@@ -3,11 +3,11 @@
 //!
 //! Acceptance rule: the mean over independent runs must be within the tolerance of the published value. The default
 //! tolerance is three standard errors plus one unit in the last published digit. The tests use two sets of seeds,
-//! neither of which is hand-picked. The default suite executes fewer runs and widens the tolerance by another three
-//! standard errors. The release suite executes all runs:
+//! neither of which is hand-picked. A test with fewer runs than the publication widens the tolerance by another three
+//! standard errors. `.ci/release published` runs the tests whose names end in `at_full_scale`. To print the other rows:
 //!
 //! ```text
-//! cargo test --release -p stormglass-tests --test suite -- --ignored published --nocapture --test-threads=1
+//! .ci/slow published --nocapture --test-threads=1
 //! ```
 
 mod batches;

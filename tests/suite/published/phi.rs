@@ -90,7 +90,7 @@ fn phi_false_suspicion_rate_is_as_published() {
 }
 
 #[test]
-#[ignore = "release suite: a million intervals per threshold"]
+#[ignore = "slow: a million intervals per threshold"]
 fn published_false_suspicions_of_phi() {
     check_false_suspicion_rate(1_000_000);
 }
@@ -139,7 +139,7 @@ fn check_estimation_raises_rate(count: u64) {
 }
 
 #[test]
-#[ignore = "release suite: 18 runs of 300,000 intervals"]
+#[ignore = "slow: 18 runs of 300,000 intervals"]
 fn published_estimation_raises_false_suspicion_rate() {
     check_estimation_raises_rate(300_000);
 }

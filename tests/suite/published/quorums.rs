@@ -74,7 +74,7 @@ fn stale_read_rate_is_as_published() {
 }
 
 #[test]
-#[ignore = "release suite: 20,000 reads per row"]
+#[ignore = "slow: 20,000 reads per row"]
 fn published_stale_reads_of_partial_quorums() {
     check_stale_read_rate(20_000);
 }
@@ -130,7 +130,7 @@ fn ben_or_terminates_in_every_run() {
 }
 
 #[test]
-#[ignore = "release suite: 3,000 runs per row"]
+#[ignore = "slow: 3,000 runs per row"]
 fn published_guarantees_of_ben_or() {
     check_ben_or_guarantees(3_000);
 }

@@ -199,7 +199,7 @@ fn split_vote_rate_is_as_published() {
 }
 
 #[test]
-#[ignore = "release suite: 10,000 elections per row"]
+#[ignore = "slow: 10,000 elections per row"]
 fn published_split_votes_of_raft() {
     check_split_vote_rate(10_000);
 }
@@ -250,7 +250,7 @@ fn first_timeout_is_the_minimum_over_live_nodes() {
 }
 
 #[test]
-#[ignore = "release suite: 10,000 elections per row"]
+#[ignore = "slow: 10,000 elections per row"]
 fn published_first_timeouts_of_raft() {
     check_first_timeout(10_000);
 }
@@ -292,7 +292,7 @@ fn time_without_leader_is_as_published() {
 }
 
 #[test]
-#[ignore = "release suite: 10,000 elections per row"]
+#[ignore = "slow: 10,000 elections per row"]
 fn published_time_without_a_leader() {
     check_time_without_leader(10_000);
 }
@@ -345,7 +345,7 @@ fn election_time_grows_with_failed_servers() {
 }
 
 #[test]
-#[ignore = "release suite: 2,000 elections per row"]
+#[ignore = "slow: 2,000 elections per row"]
 fn published_elections_in_a_wide_area_network() {
     check_wide_area_elections(2_000);
 }
@@ -478,7 +478,7 @@ fn check_downtime_for_seeds(first: u64, runs: u64) {
 }
 
 #[test]
-#[ignore = "release suite: 1,000 crashes per row"]
+#[ignore = "slow: 1,000 crashes per row"]
 fn published_downtime_after_leader_crash() {
     check_leader_crash_downtime(1_000);
 }

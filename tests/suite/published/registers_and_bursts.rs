@@ -73,6 +73,7 @@ fn loses_an_update(seed: u64, per_second: u64, lag: SimDuration, stamping: Times
 
 /// A write is lost if the other node's last write is more recent than the clock skew.
 #[test]
+#[ignore = "slow: statistical"]
 fn lost_update_rate_under_clock_skew_is_as_published() {
     let half_second = SimDuration::from_millis(500);
     for (per_second, published) in [(1, 0.3935), (2, 0.6321), (10, 0.9933)] {
@@ -187,14 +188,14 @@ fn check_burst_loss(runs: u64, messages: u64) {
 }
 
 /// The stationary loss rate is a/(a+b) and the mean burst length is 1/b, where a is `to_bad` and b is `to_good`. This
-/// test uses fewer runs than the release suite, and a correspondingly wider tolerance.
+/// test uses fewer runs than the slow tier, and a correspondingly wider tolerance.
 #[test]
 fn burst_loss_is_as_published() {
     check_burst_loss(50, 10_000);
 }
 
 #[test]
-#[ignore = "release suite: 1,000 runs per seed set"]
+#[ignore = "slow: 1,000 runs per seed set"]
 fn burst_loss_is_as_published_in_a_thousand_runs() {
     check_burst_loss(1_000, 10_000);
 }

@@ -260,6 +260,7 @@ fn assert_mean_matches(case: &str, values: &[f64], published: f64, last_digit: f
 
 /// Uses three attempts, 10% message loss and a server without idempotency keys.
 #[test]
+#[ignore = "slow: statistical"]
 fn published_retries_over_a_lossy_network() {
     for seeds in seed_sets(1) {
         let policy = CallPolicy {
@@ -409,12 +410,13 @@ fn check_single_server_queue(divisor: u64) {
 }
 
 #[test]
+#[ignore = "slow: statistical"]
 fn published_response_times_of_one_server() {
     check_single_server_queue(50);
 }
 
 #[test]
-#[ignore = "release suite: 27 million calls"]
+#[ignore = "nightly: 27 million calls"]
 fn published_response_times_of_one_server_at_full_scale() {
     check_single_server_queue(1);
 }
@@ -487,12 +489,13 @@ fn check_waiting_times(divisor: u64) {
 }
 
 #[test]
+#[ignore = "slow: statistical"]
 fn published_queue_waiting_times() {
     check_waiting_times(50);
 }
 
 #[test]
-#[ignore = "release suite: 70 million calls"]
+#[ignore = "nightly: 70 million calls"]
 fn published_queue_waiting_times_at_full_scale() {
     check_waiting_times(1);
 }
@@ -523,6 +526,7 @@ fn check_blocking_probability(
 }
 
 #[test]
+#[ignore = "slow: statistical"]
 fn published_blocking_probabilities() {
     let with_queue = |thread_count: u32, queue_limit| Capacity {
         queue_limit,
@@ -637,18 +641,20 @@ fn check_fan_out_latency(divisor: u64) {
 }
 
 #[test]
+#[ignore = "slow: statistical"]
 fn published_fan_outs() {
     check_fan_out_latency(40);
 }
 
 #[test]
-#[ignore = "release suite: 30 million messages"]
+#[ignore = "nightly: 30 million messages"]
 fn published_fan_outs_at_full_scale() {
     check_fan_out_latency(1);
 }
 
 /// A response takes 1 unit, or 100 units in 1% of cases. The client sends a hedged request after 2 units.
 #[test]
+#[ignore = "slow: statistical"]
 fn published_hedged_requests() {
     let mut times = vec![UNIT; 100];
     times[0] = SimDuration::from_millis(100);
@@ -722,6 +728,7 @@ fn contention(seed: u64, clients: u32, backoff: Backoff) -> (f64, f64) {
 }
 
 #[test]
+#[ignore = "slow: statistical"]
 fn published_contention_with_backoff_and_jitter() {
     let max_backoff = SimDuration::from_secs(2);
     // The published model starts at the second step of the exponential backoff.

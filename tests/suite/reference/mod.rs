@@ -413,6 +413,18 @@ impl Comparison {
         }
     }
 
+    /// Returns whether both checkers have found each of the scenario's properties held and violated `count` times.
+    fn has_exercised(&self, scenario: &Scenario, count: u64) -> bool {
+        let mut properties = scenario.protocol.properties();
+        properties.retain(|info| !self.invariants.contains(info.name));
+        let reference = reference_for(&properties);
+        properties.iter().all(|info| {
+            let counts = self.agreements.get(&key(reference, info));
+            let is_enough = |verdict| counts.and_then(|it| it.get(verdict)) >= Some(&count);
+            [Verdict::Holds, Verdict::Violated].iter().all(is_enough)
+        })
+    }
+
     /// Asserts that the checkers agree, and that the comparison exercised every property of the registry.
     fn assert_complete(&self) {
         let mut failures = String::new();
@@ -542,16 +554,20 @@ fn small_scenarios(sources: &mut Sources, path: &Path) -> Vec<Scenario> {
 }
 
 /// Compares the checkers on all small scenarios. `seeds` returns how many additional runs with random faults a scenario
-/// gets.
-fn compare_checkers(mutations: u32, seeds: fn(&Scenario) -> u64) {
+/// gets. A scenario is skipped once each of its properties has had both verdicts `enough` times.
+fn compare_checkers(mutations: u32, enough: u64, seeds: fn(&Scenario) -> u64) {
     let mut comparison = Comparison::default();
     let extra = Path::new(env!("CARGO_MANIFEST_DIR")).join("suite/reference/extra.ron");
-    for path in files().iter().chain([&extra]) {
+    for path in [&extra].into_iter().chain(files()) {
         let mut sources = Sources::new();
         for scenario in small_scenarios(&mut sources, path) {
             comparison.invariants.extend(scenario.protocol.invariants());
+            if comparison.has_exercised(&scenario, enough) {
+                continue;
+            }
+            let families = FaultFamily::ALL.map(|(_, family)| family);
             let chaos =
-                Chaos::for_families(&scenario, &FaultFamily::ALL.map(|(_, family)| family), None);
+                (seeds(&scenario) > 0).then(|| Chaos::for_families(&scenario, &families, None));
             let loader = ScenarioLoader {
                 sources: &sources,
                 path: path.to_str().expect("the path should be UTF-8"),
@@ -560,7 +576,7 @@ fn compare_checkers(mutations: u32, seeds: fn(&Scenario) -> u64) {
             let search = Search {
                 loader,
                 scenario: &scenario,
-                chaos: Some(&chaos),
+                chaos: chaos.as_ref(),
                 requested: &[],
             };
             for faulty in (1..=seeds(&scenario)).filter_map(|seed| search.scenario(seed)) {
@@ -576,14 +592,13 @@ fn compare_checkers(mutations: u32, seeds: fn(&Scenario) -> u64) {
 
 #[test]
 fn online_checkers_agree_with_the_reference() {
-    compare_checkers(3, |scenario| 2 * u64::from(scenario.chaos().is_some()));
+    compare_checkers(3, 2, |scenario| 2 * u64::from(scenario.chaos().is_some()));
 }
 
 #[test]
-#[ignore = "release suite: random faults in every scenario, and many more mutations"]
+#[ignore = "slow: random faults in every scenario, and many more mutations"]
 fn online_checkers_agree_with_the_reference_on_many_histories() {
-    compare_checkers(
-        30,
-        |scenario| if scenario.chaos().is_some() { 20 } else { 1 },
-    );
+    compare_checkers(30, u64::MAX, |scenario| {
+        if scenario.chaos().is_some() { 20 } else { 1 }
+    });
 }

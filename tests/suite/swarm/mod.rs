@@ -14,14 +14,17 @@ use scenarios::format::{Scenario, Sources};
 use scenarios::run::{Run, RunOptions, run};
 use scenarios::search::{Chaos, Search, SearchSeeds};
 
-use crate::golden::library_runs;
+use crate::golden::{library_runs, run_prefixes};
 use crate::search::{never_cancel, scenario_loader};
 
 /// Calls `test` for each library scenario that contains `Chaos(..)`. The search passed to `test` varies both settings
 /// and faults.
 fn for_each_search(mut test: impl FnMut(&Search<'_>)) {
     let sources = Sources::new();
-    for scenario in library_runs().map(|library_run| library_run.scenario()) {
+    for scenario in run_prefixes()
+        .iter()
+        .map(|library_run| &library_run.scenario)
+    {
         if let Some(settings) = scenario.chaos() {
             test(&Search {
                 loader: scenario_loader(&sources, builtin_registry().entries()),
@@ -46,7 +49,8 @@ fn check_engine(run: &Run, scenario: &Scenario) -> bool {
         .unwrap_or_else(|error| panic!("{error}\n{}", scenario.resolved_text()))
 }
 
-fn search_every_protocol(runs: u64) {
+/// `.ci/soak` continues this search with new seeds.
+fn every_protocol_passes_with_random_settings_and_faults(runs: u64) {
     let names = builtin_registry()
         .entries()
         .iter()
@@ -95,26 +99,20 @@ fn search_every_protocol(runs: u64) {
     );
 }
 
-#[test]
-fn every_protocol_passes_with_random_settings_and_faults() {
-    search_every_protocol(39);
-}
+in_both_tiers!(
+    every_protocol_passes_with_random_settings_and_faults,
+    8,
+    500
+);
 
-#[test]
-#[ignore = "release suite: 1,000 combinations of settings for each protocol"]
-fn every_protocol_passes_ten_thousand_runs() {
-    search_every_protocol(10_000);
-}
-
-#[test]
-fn random_runs_are_reproducible_and_account_for_every_message() {
+fn random_runs_are_reproducible_and_account_for_every_message(runs: u64) {
     let options = || RunOptions {
         check_determinism: true,
         record: true,
         ..RunOptions::default()
     };
     for_each_search(|search| {
-        for seed in [100, 200, 300] {
+        for seed in (1..=runs).map(|run| 100 * run) {
             let scenario = scenario_for_seed(search, seed);
             let run = run(&scenario, options());
             assert!(run.divergence.is_none(), "{}", scenario.resolved_text());
@@ -123,14 +121,20 @@ fn random_runs_are_reproducible_and_account_for_every_message() {
     });
 }
 
+in_both_tiers!(
+    random_runs_are_reproducible_and_account_for_every_message,
+    1,
+    10
+);
+
 /// The library covers the topologies, network models and faults that a search does not generate.
-#[test]
-fn library_runs_account_for_every_message() {
-    let short = library_runs().filter(|library_run| library_run.run().metrics.events <= 20_000);
-    let traced =
-        short.filter(|library_run| check_engine(library_run.run(), library_run.scenario()));
+fn library_runs_account_for_every_message(max_events: u64) {
+    let short = library_runs(max_events);
+    let traced = short.filter(|library_run| check_engine(&library_run.run, &library_run.scenario));
     assert!(traced.count() > 500);
 }
+
+in_both_tiers!(library_runs_account_for_every_message, 1_000, 20_000);
 
 /// Checks that every setting declared as varied is sampled in some run. The search silently skips values that a
 /// scenario rejects, because some values conflict with other settings. Without this test, a misspelled value would go

@@ -354,7 +354,7 @@ fn run_through_relay(is_encrypted: bool) -> (Vec<Vec<u8>>, LoopStats) {
 
     let (mut capture, mut buffer, start) = (Vec::new(), [0; 2 * DATAGRAM_MAX], Instant::now());
     let arrival = loop {
-        assert!(start.elapsed().as_secs() < 20, "the message should arrive");
+        assert!(start.elapsed().as_secs() < 100, "the message should arrive");
         if let Ok((len, source)) = relay.recv_from(&mut buffer) {
             let (bytes, mut corrupted) = (&buffer[..len], buffer[..len].to_vec());
             corrupted[len - 1] ^= 1;

@@ -1,22 +1,19 @@
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, UdpSocket};
-use std::sync::mpsc;
-use std::thread;
 use std::time::Duration;
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
-use sim_core::sim::{InstanceConfig, Setup, Sim, StopReason};
+use sim_core::sim::{InstanceConfig, Setup, Sim};
 
 use super::journal::WRITES_MAX;
 use super::*;
-use crate::wire::WireLimits;
+use crate::sockets::MAX_READS_PER_SOCKET;
+use crate::wire::{Cluster, Encoder, Message, Recipients, WireLimits};
 
-/// A heartbeat failure detector that suspects any node that is silent for 300 ms.
+/// A heartbeat failure detector that suspects any node that is silent for 700 ms.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Detector {
-    interval: SimDuration,
-}
+struct Detector;
 
 /// The detector's port. It indicates suspected nodes (`Left`) and received heartbeats (`Right`).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -30,7 +27,8 @@ impl Port for DetectorPort {
 /// The detector's timers: `Left` is a node's timeout, and `Right` is the heartbeat interval.
 type DetectorTimer = Either<NodeId, u8>;
 
-const TIMEOUT: SimDuration = SimDuration::from_millis(300);
+const TIMEOUT: SimDuration = SimDuration::from_millis(700);
+const INTERVAL: SimDuration = SimDuration::from_millis(50);
 const HEARTBEAT: DetectorTimer = Either::Right(0);
 
 impl Protocol for Detector {
@@ -47,11 +45,11 @@ impl Protocol for Detector {
                         fx.arm(Either::Left(node), TIMEOUT);
                     }
                 }
-                fx.arm(HEARTBEAT, self.interval);
+                fx.arm(HEARTBEAT, INTERVAL);
             }
             Event::Timer(Either::Right(_)) => {
                 fx.send(Group::Others, 0);
-                fx.arm(HEARTBEAT, self.interval);
+                fx.arm(HEARTBEAT, INTERVAL);
             }
             Event::Indication(Arrival { from, .. }) => {
                 fx.arm(Either::Left(from), TIMEOUT);
@@ -63,157 +61,132 @@ impl Protocol for Detector {
     }
 }
 
-/// A listener that blocks the loop once, like SIGSTOP, and records all suspicions. It blocks on the first heartbeat
-/// from the last node after the warm-up.
-struct SuspendingListener {
-    last_node: NodeId,
-    pause: Option<Duration>,
-    got_heartbeat: bool,
-    suspected: Vec<(NodeId, NodeId)>,
+const CLUSTER: &str = "detectors";
+/// The node whose loop is suspended, and the peer that it must not suspect.
+const OBSERVER: NodeId = NodeId(0);
+const PEER: NodeId = NodeId(2);
+
+/// A listener that suspends the loop like SIGSTOP when the observer receives the peer's first heartbeat. It stops the
+/// loop at the observer's next indication about the peer.
+struct SuspendingListener<F> {
+    /// A callback for the start of the suspension.
+    on_suspend: Option<F>,
+    /// The observer's indications about the peer, starting with its first heartbeat.
+    indications: Vec<Either<NodeId, NodeId>>,
 }
 
-impl Listener for SuspendingListener {
+impl<F: FnOnce()> Listener for SuspendingListener<F> {
     fn on_indication(&mut self, node: NodeId, bytes: &[u8]) {
-        match sim_core::kernel::wire::decode(bytes) {
-            Some(Either::<NodeId, NodeId>::Left(suspect)) => self.suspected.push((node, suspect)),
-            Some(Either::Right(sender)) => self.got_heartbeat |= sender == self.last_node,
-            None => panic!("the indication should decode"),
+        let indication = sim_core::kernel::wire::decode(bytes).unwrap();
+        let is_relevant = match indication {
+            Either::Left(suspect) => suspect == PEER && !self.indications.is_empty(),
+            Either::Right(sender) => sender == PEER,
+        };
+        if node == OBSERVER && is_relevant {
+            self.indications.push(indication);
         }
     }
 
-    fn command(&mut self, status: &LoopStatus) -> LoopCommand {
-        let got_heartbeat = std::mem::take(&mut self.got_heartbeat);
-        let should_pause = got_heartbeat && status.now > SimTime::from_nanos(200_000_000);
-        if let Some(duration) = self.pause.take_if(|_| should_pause) {
-            let (_sender, receiver) = mpsc::channel::<()>();
-            let _ = receiver.recv_timeout(duration);
+    #[expect(clippy::disallowed_methods, reason = "the test suspends the loop")]
+    fn command(&mut self, _: &LoopStatus) -> LoopCommand {
+        if let Some(on_suspend) = self.on_suspend.take_if(|_| !self.indications.is_empty()) {
+            self.indications.truncate(1);
+            on_suspend();
+            // Longer than the detector's timeout, and long enough to count as a pause.
+            std::thread::sleep(Duration::from_millis(1_100));
         }
-        LoopCommand::Continue
+        if self.indications.len() > 1 {
+            LoopCommand::Stop(None)
+        } else {
+            LoopCommand::Continue
+        }
     }
 }
 
-/// A cluster of failure detectors.
-#[derive(Clone)]
-struct DetectorCluster {
-    /// The heartbeat interval of each node.
-    intervals: Vec<SimDuration>,
-    /// The simulated network delay.
-    delay: SimDuration,
-    /// Duration for which the first node's loop is suspended.
-    pause: Duration,
-    addresses: Vec<SocketAddr>,
-    clock: Clock,
+/// Sends a heartbeat to the observer on behalf of a node that has no event loop.
+fn send_heartbeat(to: SocketAddr, from: NodeId, number: u64, delay_ms: u64) {
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let mut send = |bytes: &[u8]| assert_eq!(socket.send_to(bytes, to).unwrap(), bytes.len());
+    let message = Message {
+        from,
+        to: Recipients::One(OBSERVER),
+        incarnation: 0,
+        number,
+        event: number,
+        depth: 0,
+        sent: SimTime::ZERO,
+        delay: SimDuration::from_millis(delay_ms),
+        body: vec![0],
+    };
+    let mut encoder = Encoder::new(&Cluster::new(CLUSTER), &WireLimits::DEFAULT);
+    encoder.push(&message, &mut send).unwrap();
+    encoder.flush(&mut send);
 }
 
-impl DetectorCluster {
-    fn new(intervals: &[u64], delay_ms: u64, pause_ms: u64) -> DetectorCluster {
-        let sockets: Vec<UdpSocket> = intervals
-            .iter()
-            .map(|_| UdpSocket::bind("127.0.0.1:0").unwrap())
-            .collect();
-        DetectorCluster {
-            intervals: intervals
-                .iter()
-                .copied()
-                .map(SimDuration::from_micros)
-                .collect(),
-            delay: SimDuration::from_millis(delay_ms),
-            pause: Duration::from_millis(pause_ms),
-            addresses: sockets.iter().map(|s| s.local_addr().unwrap()).collect(),
-            clock: Clock::start(),
-        }
+/// Runs the first `local_nodes` of three detectors in one loop, and asserts that the observer receives a heartbeat from
+/// the peer after the suspension, before it suspects the peer. `on_suspend` receives the observer's address.
+fn assert_peer_is_not_suspected(local_nodes: u32, on_suspend: impl FnOnce(SocketAddr)) {
+    let sockets = [(); 3].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
+    let addresses = sockets.map(|socket| socket.local_addr().unwrap());
+    let local_nodes: BTreeSet<NodeId> = (0..local_nodes).map(NodeId).collect();
+    let mut setup = Setup::new(3, 1);
+    setup.network.default_channel.latency = Delay::Fixed(SimDuration::ZERO).sampler().unwrap();
+    let instance = InstanceConfig {
+        local_nodes: local_nodes.clone(),
+        ..InstanceConfig::all_nodes(3, 1)
+    };
+    let config = TransportConfig {
+        keys: None,
+        encryption: None,
+        cluster: CLUSTER.to_owned(),
+        addresses: addresses.to_vec(),
+        group: None,
+        local_nodes: local_nodes.clone(),
+        limits: WireLimits::DEFAULT,
+    };
+    let bound = BoundSockets::new(config).unwrap();
+    if !local_nodes.contains(&PEER) {
+        send_heartbeat(addresses[0], PEER, 0, 0);
     }
-
-    /// Runs the given nodes in one loop. Returns their suspicions and the number of pauses.
-    fn run(&self, local_nodes: &[u32]) -> (Vec<(NodeId, NodeId)>, u64) {
-        let nodes = u32::try_from(self.intervals.len()).unwrap();
-        let local_nodes: BTreeSet<NodeId> = local_nodes.iter().copied().map(NodeId).collect();
-        let pause_ns = u64::try_from(self.pause.as_nanos()).unwrap();
-        let mut setup = Setup::new(nodes, 1);
-        setup.network.default_channel.latency = Delay::Fixed(self.delay).sampler().unwrap();
-        setup.limits.max_time =
-            SimDuration::from_millis(700).saturating_add(SimDuration::from_nanos(pause_ns));
-        let instance = InstanceConfig {
-            local_nodes: local_nodes.clone(),
-            ..InstanceConfig::all_nodes(nodes, 1)
-        };
-        let config = TransportConfig {
-            keys: None,
-            encryption: None,
-            cluster: "detectors".to_owned(),
-            addresses: self.addresses.clone(),
-            group: None,
-            local_nodes: local_nodes.clone(),
-            limits: WireLimits::DEFAULT,
-        };
-        let intervals = self.intervals.clone();
-        let mut engine = Sim::real_time(setup, instance, move |node| Detector {
-            interval: intervals[node.index()],
-        });
-        let mut listener = SuspendingListener {
-            last_node: NodeId(nodes - 1),
-            pause: local_nodes.contains(&NodeId(0)).then_some(self.pause),
-            got_heartbeat: false,
-            suspected: Vec::new(),
-        };
-        let boot_states: Vec<BootState> = local_nodes.into_iter().map(BootState::initial).collect();
-        let bound = BoundSockets::new(config).unwrap();
-        let event_loop = bound.into_event_loop(&mut engine, self.clock);
-        let outcome = event_loop.run(&boot_states, &mut listener).unwrap();
-        assert_eq!(outcome.stop_reason, StopReason::Time);
-        assert_eq!(listener.pause, None);
-        (listener.suspected, outcome.stats.pauses)
-    }
-
-    /// Runs each node in its own loop. Returns the suspicions of the first node.
-    fn run_in_separate_loops(&self) -> Vec<(NodeId, NodeId)> {
-        let others: Vec<_> = (1..self.addresses.len())
-            .map(|node| {
-                let (cluster, node) = (self.clone(), u32::try_from(node).unwrap());
-                thread::spawn(move || cluster.run(&[node]))
-            })
-            .collect();
-        let (suspected, pauses) = self.run(&[0]);
-        assert!(pauses > 0, "the suspension should be counted as a pause");
-        for other in others {
-            other
-                .join()
-                .expect("the peer's event loop should not panic");
-        }
-        suspected
-    }
+    let mut listener = SuspendingListener {
+        on_suspend: Some(|| on_suspend(addresses[0])),
+        indications: Vec::new(),
+    };
+    let mut engine = Sim::real_time(setup, instance, |_| Detector);
+    let boot_states: Vec<BootState> = local_nodes.into_iter().map(BootState::initial).collect();
+    let event_loop = bound.into_event_loop(&mut engine, Clock::start());
+    let outcome = event_loop.run(&boot_states, &mut listener).unwrap();
+    assert_eq!(listener.indications[..2], [Either::Right(PEER); 2]);
+    assert!(outcome.stats.pauses > 0);
 }
 
-/// A loop that is suspended for two seconds reads its peer's queued heartbeats before its timeouts fire.
+/// A suspended loop reads its peer's queued heartbeat before its timeouts fire.
 #[test]
 fn suspended_loop_does_not_suspect_live_peers() {
-    assert_eq!(
-        DetectorCluster::new(&[50_000, 50_000], 0, 2_000).run_in_separate_loops(),
-        []
-    );
+    assert_peer_is_not_suspected(1, |observer| send_heartbeat(observer, PEER, 1, 0));
 }
 
-/// Messages with a simulated delay are also delivered before overdue timers. No other message is in flight in this
-/// test.
+/// A message with a simulated delay is also delivered before overdue timers.
 #[test]
 fn suspended_loop_delivers_delayed_messages_before_timers() {
-    let cluster = DetectorCluster::new(&[50_000, 250_000], 40, 2_000);
-    assert_eq!(cluster.run_in_separate_loops(), []);
+    assert_peer_is_not_suspected(1, |observer| send_heartbeat(observer, PEER, 1, 40));
 }
 
-/// The heartbeats are read in time even if they are queued behind more than one read batch of other datagrams.
+/// The heartbeat is read in time even if it is queued behind more than one read batch of other datagrams.
 #[test]
 fn suspended_loop_drains_backlog_before_timers() {
-    let cluster = DetectorCluster::new(&[50_000, 250, 50_000], 0, 2_000);
-    assert_eq!(cluster.run_in_separate_loops(), []);
+    assert_peer_is_not_suspected(1, |observer| {
+        for number in 0..2 * MAX_READS_PER_SOCKET as u64 {
+            send_heartbeat(observer, NodeId(1), number, 0);
+        }
+        send_heartbeat(observer, PEER, 1, 0);
+    });
 }
 
 /// If all nodes run in the suspended loop, the clock skips the pause.
 #[test]
 fn clock_skips_suspension_of_whole_cluster() {
-    let (suspected, pauses) = DetectorCluster::new(&[50_000, 50_000], 0, 1_500).run(&[0, 1]);
-    assert_eq!(suspected, []);
-    assert_eq!(pauses, 1);
+    assert_peer_is_not_suspected(3, |_| ());
 }
 
 /// A protocol that increments a counter on disk during its first incarnation. It writes enough to trigger compaction,

@@ -12,7 +12,8 @@ use tempfile::TempDir;
 use super::*;
 use crate::peers::Peer;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+/// A timeout that only a hung test reaches.
+const TIMEOUT: Duration = Duration::from_secs(100);
 
 const LINK: RetransmissionConfig = RetransmissionConfig {
     rto: Rto::Estimated,
@@ -95,7 +96,8 @@ fn two_nodes_exchange_messages() {
 #[test]
 fn stop_completes_pending_requests() {
     let peers = peers(2, &[]);
-    let node0 = host(NodeId(0), &peers, perfect_link).unwrap();
+    let node0 = Host::new(NodeId(0), &peers).drain_timeout(SimDuration::from_secs(100));
+    let node0 = node0.start(perfect_link).unwrap();
     let node1 = host(NodeId(1), &peers, perfect_link).unwrap();
     for number in 0..100 {
         node0.request(&unicast(1, number)).unwrap();
@@ -113,40 +115,34 @@ fn stop_completes_pending_requests() {
     ));
 }
 
-/// A request wakes the loop without waiting for the next tick, and an idle loop runs few iterations.
+/// A loop that waited for its next tick would submit only one of these sequential requests per tick of 50 ms. The host can
+/// delay any of them, but not all.
 #[test]
-fn requests_wake_loop_and_idle_loop_sleeps() {
-    let peers = peers(2, &[]);
-    let node0 = host(NodeId(0), &peers, perfect_link).unwrap();
-    let mut node1 = host(NodeId(1), &peers, perfect_link).unwrap();
-    let mut times: Vec<Duration> = (0..20)
-        .map(|number| {
-            // Wait after the last ack so that nothing else wakes the loop.
-            assert!(matches!(
-                node1.recv_timeout(Duration::from_millis(15)),
-                Ok(None)
-            ));
-            let start = Instant::now();
-            node0.request(&unicast(1, number)).unwrap();
-            next_indication(&mut node1);
-            start.elapsed()
-        })
-        .collect();
-    times.sort_unstable();
-    assert!(times[5] < Duration::from_millis(10), "{times:?}");
+fn requests_wake_the_loop() {
+    let peers = peers(1, &[]);
+    let mut node = host(NodeId(0), &peers, |_| PanicsOn13).unwrap();
+    let mut round_trip = || {
+        let start = Instant::now();
+        node.request(&unicast(0, 1)).unwrap();
+        node.indications().take(2).for_each(drop);
+        start.elapsed()
+    };
+    assert!(
+        (0..100).any(|_| round_trip() + round_trip() + round_trip() < Duration::from_millis(50))
+    );
+}
 
-    let idle_start = Instant::now();
+#[test]
+fn idle_loop_runs_once_per_tick() {
+    let (peers, start) = (peers(2, &[]), Instant::now());
+    let mut node = host(NodeId(0), &peers, perfect_link).unwrap();
     assert!(matches!(
-        node1.recv_timeout(Duration::from_millis(2_500)),
+        node.recv_timeout(Duration::from_millis(300)),
         Ok(None)
     ));
-    let counts = node1.stop().unwrap().stats;
-    let ticks = idle_start.elapsed().as_millis() / 50;
-    assert!(
-        u128::from(counts.iterations) < ticks + 300,
-        "the idle loop ran {} iterations",
-        counts.iterations
-    );
+    let iterations = node.stop().unwrap().stats.iterations;
+    let ticks = start.elapsed().as_millis() / 50;
+    assert!(u128::from(iterations) < ticks + 10, "{iterations}");
 }
 
 /// A logged link restarts in a new incarnation with its delivery log, so it does not deliver old messages as new ones.

@@ -1,6 +1,6 @@
 //! Socket tests on the loopback interface.
 
-use std::net::UdpSocket;
+use std::net::{SocketAddrV6, UdpSocket};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -11,13 +11,19 @@ const B: NodeId = NodeId(1);
 const V4: &str = "127.0.0.1:0";
 const V6: &str = "[::1]:0";
 /// A timeout far above any loopback latency. A test that reaches it has failed.
-const LONG_TIMEOUT: Duration = Duration::from_secs(10);
+const LONG_TIMEOUT: Duration = Duration::from_secs(100);
 
 /// A received datagram: node, source address, payload and truncation flag.
 type Datagram = (Option<NodeId>, SocketAddr, Vec<u8>, bool);
 
 fn parse_address(address: &str) -> SocketAddr {
     address.parse().unwrap()
+}
+
+/// Prints a notice that the test harness does not capture.
+fn report_skip(reason: &str) {
+    let notice = format!("\nSKIPPED {reason}\n");
+    let _ = io::Write::write_all(&mut io::stderr(), notice.as_bytes());
 }
 
 fn bind_pair(address: &str) -> Sockets {
@@ -76,8 +82,9 @@ fn two_processes_exchange_datagrams_over_ipv4() {
 
 #[test]
 fn two_processes_exchange_datagrams_over_ipv6() {
-    if UdpSocket::bind(V6).is_ok() {
-        check_round_trip(V6);
+    match UdpSocket::bind(V6) {
+        Ok(_) => check_round_trip(V6),
+        Err(error) => report_skip(&format!("datagrams over IPv6: {error}")),
     }
 }
 
@@ -121,24 +128,21 @@ fn flags_truncated_datagrams() {
     assert_eq!(sockets.stats().truncated, 2);
 }
 
-/// Protocol timers can be shorter than a millisecond. No wait may return early. A busy machine can make a wait return
-/// late, so the upper bound is checked only for the median.
+/// Protocol timers can be shorter than a millisecond. No wait may return early, and waits must not be rounded up to a
+/// millisecond. The host can delay any wait, but not all of them.
 #[test]
 fn sub_millisecond_wait_never_returns_early() {
     let mut sockets = bind_pair(V4);
     let timeout = Duration::from_micros(300);
-    let mut elapsed: Vec<_> = (0..20)
-        .map(|_| {
-            let start = Instant::now();
-            sockets.wait(Some(timeout), false).unwrap();
-            start.elapsed()
-        })
-        .collect();
-    elapsed.sort();
-    assert!(elapsed[0] >= timeout, "{elapsed:?}");
+    let mut wait = || {
+        let start = Instant::now();
+        sockets.wait(Some(timeout), false).unwrap();
+        start.elapsed()
+    };
+    assert!((0..20).all(|_| wait() >= timeout));
     // macOS coalesces timers, and Windows rounds them up to its tick.
     if cfg!(target_os = "linux") {
-        assert!(elapsed[10] < Duration::from_millis(2), "{elapsed:?}");
+        assert!((0..10_000).any(|_| wait() < Duration::from_millis(1)));
     }
 }
 
@@ -402,19 +406,23 @@ fn a_group_send_reaches_all_loops_over_ipv4() {
     check_group_send(V4, "239.255.42.1:0").unwrap();
 }
 
-/// IPv6 loopback carries no multicast unless a local route is added, and some hosts have no IPv6. Multicast must work
-/// on every local address for which binding succeeds.
+/// IPv6 loopback carries no multicast unless a local route is added, so this test needs another interface.
 #[test]
 fn a_group_send_reaches_all_loops_over_ipv6() {
-    for interface in if_addrs::get_if_addrs().unwrap() {
-        let address = interface.ip();
-        if address.is_ipv4() || interface.is_link_local() {
-            continue;
-        }
-        for group in ["[ff02::5747:1]:0", "[ff05::5747:1]:0"] {
-            let local = SocketAddr::new(address, 0).to_string();
-            let _may_be_unsupported = check_group_send(&local, group);
-        }
+    // Probe with the standard library, so that an error in `Sockets` fails the test.
+    let has_multicast = |interface: &if_addrs::Interface| -> io::Result<usize> {
+        let (socket, index) = (UdpSocket::bind((interface.ip(), 0))?, interface.index);
+        let group = "ff02::5747:2".parse().unwrap();
+        socket.join_multicast_v6(&group, index.unwrap_or(0))?;
+        socket.send_to(b"", SocketAddrV6::new(group, 9, 0, index.unwrap_or(0)))
+    };
+    let mut interfaces = if_addrs::get_if_addrs().unwrap();
+    interfaces.retain(|it| it.ip().is_ipv6() && !it.is_loopback() && !it.is_link_local());
+    let Some(interface) = interfaces.iter().find(|it| has_multicast(it).is_ok()) else {
+        return report_skip("IPv6 multicast: no interface supports it");
+    };
+    for group in ["[ff02::5747:1]:0", "[ff05::5747:1]:0"] {
+        check_group_send(&SocketAddr::new(interface.ip(), 0).to_string(), group).unwrap();
     }
 }
 
@@ -439,7 +447,7 @@ fn link_local_group_requires_interface() {
 fn reports_kernel_drops() {
     let mut sockets = bind_pair(V4);
     if std::fs::read_to_string("/proc/thread-self/net/udp").is_err() {
-        return;
+        return report_skip("kernel drops: /proc is not mounted");
     }
     rustix::net::sockopt::set_socket_recv_buffer_size(&sockets.sockets[1].udp, 4_096).unwrap();
     let b = sockets.address(B).unwrap();

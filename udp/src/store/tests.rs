@@ -227,6 +227,7 @@ const COMMITS: u32 = 10_000;
 
 /// The child process of the SIGKILL test. It does nothing unless the marker file exists.
 #[test]
+#[ignore = "slow: runs only as the child of `commits_survive_sigkill`"]
 fn sigkill_test_child() {
     let path = Path::new("child.redb");
     if !Path::new("run-as-child").exists() {
@@ -273,7 +274,12 @@ fn commits_survive_sigkill() {
     drop(open(&path, OpenMode::Fresh).unwrap());
     for round in 0..8_u32 {
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "store::tests::sigkill_test_child", "--nocapture"])
+            .args([
+                "--exact",
+                "store::tests::sigkill_test_child",
+                "--ignored",
+                "--nocapture",
+            ])
             .current_dir(directory.path())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -436,7 +442,7 @@ fn corrupted_file_is_rejected_or_intact() {
 }
 
 #[test]
-#[ignore = "release suite: all bits without a checksum"]
+#[ignore = "slow: all bits without a checksum"]
 fn corrupted_file_is_rejected_or_intact_exhaustive() {
     check_bit_rot(1);
 }
@@ -556,11 +562,11 @@ fn after_power_failure(
 /// all completed commits. An interrupted commit must be atomic.
 #[test]
 fn commits_survive_power_failure() {
-    check_power_failures(4);
+    check_power_failures(37);
 }
 
 #[test]
-#[ignore = "release suite: a power failure after every file operation"]
+#[ignore = "slow: a power failure after every file operation"]
 fn commits_survive_power_failure_exhaustive() {
     check_power_failures(1);
 }

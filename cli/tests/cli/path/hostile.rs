@@ -1,9 +1,8 @@
-//! An on-path attacker against two nodes that exchange ten thousand messages each way over authenticated links.
+//! An on-path attacker against two nodes that exchange messages over authenticated links.
 //!
 //! The attacker also has the nodes' datagram keys, so it can pass the transport's authentication and exercise the later
 //! checks. It never computes the link layer's authentication tags.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -12,7 +11,7 @@ use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant};
 
 use super::pair::{
-    LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
+    FEW_MESSAGES, LINKS, MANY_MESSAGES, assert_exactly_once, first_run, link_args, number_at,
     scenario_path,
 };
 use crate::common::stormglass;
@@ -28,9 +27,9 @@ use udp::keys::SecretKey;
 use udp::peers::Peers;
 use udp::wire::{Cluster, DATAGRAM_MAX, Decoder, Encoder, Message, Recipients, WireLimits};
 
-/// Number of hostile datagrams to send while the nodes exchange messages, and after they have become idle.
-const DATAGRAMS_WHILE_BUSY: u64 = 60_000;
-const DATAGRAMS_WHILE_IDLE: u64 = 40_000;
+/// Number of hostile datagrams per legitimate message while the nodes exchange messages, and after they have become idle.
+const DATAGRAMS_WHILE_BUSY: u64 = 6;
+const DATAGRAMS_WHILE_IDLE: u64 = 4;
 /// Number of hostile datagrams between two polls for legitimate traffic.
 const BURST: u64 = 32;
 /// Maximum number of captured datagrams that the attacker keeps.
@@ -38,7 +37,7 @@ const CAPTURED_MAX: usize = 4_096;
 /// The maximum payload of a UDP datagram over IPv4.
 const UDP_PAYLOAD_MAX: usize = 65_507;
 /// Timeout that only a hung test reaches.
-const TIMEOUT: Duration = Duration::from_secs(100);
+const TIMEOUT: Duration = Duration::from_secs(250);
 const CLUSTER: &str = "besieged";
 
 /// A node in a separate process, which is killed when the test ends.
@@ -49,7 +48,7 @@ struct Node {
 }
 
 impl Node {
-    fn start(id: usize, peers: &Path, directory: &Path) -> Node {
+    fn start(id: usize, count: u64, peers: &Path, directory: &Path) -> Node {
         let log = fs::File::create(directory.with_extension("said"))
             .expect("the log file can be created");
         let child = stormglass()
@@ -59,7 +58,7 @@ impl Node {
             .arg(peers)
             .arg("--key")
             .arg(peers.with_file_name(format!("keys/node-{id}.key")))
-            .args(link_args(LINKS[2]))
+            .args(link_args(LINKS[2], count))
             // Nodes in separate processes cannot detect quiescence, so the test stops them.
             .args(["--set", "stop.when=Never", "-o"])
             .arg(directory)
@@ -85,10 +84,11 @@ impl Node {
 
     /// Returns the node's resident memory in bytes.
     fn resident_bytes(&self) -> u64 {
-        let path = format!("/proc/{}/statm", self.child.id());
+        let path = format!("/proc/{}/status", self.child.id());
         let text = fs::read_to_string(path).expect("the node is running");
-        let pages = text.split(' ').nth(1).and_then(|pages| pages.parse().ok());
-        pages.unwrap_or(0_u64) * rustix::param::page_size() as u64
+        let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+        let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
+        kib.expect("the status has the resident size") << 10
     }
 
     fn has_exited(&mut self) -> bool {
@@ -143,7 +143,6 @@ struct Attacker {
     forwarded_bytes: u64,
     /// Hostile and legitimate traffic sent to each node.
     sent: [TrafficStats; 2],
-    hostile_by_kind: BTreeMap<&'static str, u64>,
     hostile_bytes: u64,
     hostile_count: u64,
     buffer: Vec<u8>,
@@ -178,7 +177,6 @@ impl Attacker {
             forwarded: 0,
             forwarded_bytes: 0,
             sent: Default::default(),
-            hostile_by_kind: BTreeMap::new(),
             hostile_bytes: 0,
             hostile_count: 0,
             buffer: vec![0; 2 * DATAGRAM_MAX],
@@ -256,13 +254,13 @@ impl Attacker {
     /// tag.
     fn attack(&mut self, with_valid_tags: bool) {
         self.hostile_count += 1;
-        let (kind, target, datagram) = self.next_hostile_datagram(with_valid_tags);
-        *self.hostile_by_kind.entry(kind).or_default() += 1;
+        let (_kind, target, datagram) = self.next_hostile_datagram(with_valid_tags);
         self.hostile_bytes += datagram.len() as u64;
         let to = self.nodes[target];
         send(&self.attack_socket, to, &datagram, &mut self.sent[target]);
     }
 
+    /// Returns the kind of attack, the target node and the datagram.
     fn next_hostile_datagram(&mut self, with_valid_tags: bool) -> (&'static str, usize, Vec<u8>) {
         let (number, rng) = (self.hostile_count, &mut self.rng);
         let victim = rng.random_range(0..2);
@@ -450,9 +448,62 @@ fn forward_until(
     }
 }
 
-/// Sends 100,000 hostile datagrams during and after an exchange of 10,000 messages in each direction.
+/// Forwards traffic until the nodes have read every datagram that was sent to them so far.
+fn forward_until_read(attacker: &mut Attacker, nodes: &mut [Node; 2]) {
+    let sent = [0, 1].map(|node: usize| attacker.sent[node].datagrams);
+    forward_until("waiting for reads", attacker, nodes, |now, node| {
+        let read = number_at(now, "/counts/sockets/received");
+        read + number_at(now, "/counts/kernel_drops") >= sent[node]
+    });
+}
+
+/// Attacks idle nodes. Returns the number of hostile bytes, and the number of bytes that the nodes sent meanwhile.
+///
+/// The nodes are idle only if no retransmission timer fires. Until then, their traffic is not a response to the attack.
+fn attack_idle_nodes(
+    attacker: &mut Attacker,
+    nodes: &mut [Node; 2],
+    attack: impl Fn(&mut Attacker),
+) -> (u64, u64) {
+    let timers = |nodes: &[Node; 2]| {
+        let metrics = nodes.iter().filter_map(Node::metrics);
+        metrics.map(|it| number_at(&it, "/timers")).sum::<u64>()
+    };
+    let start_time = Instant::now();
+    loop {
+        let before = (
+            timers(nodes),
+            attacker.hostile_bytes,
+            attacker.forwarded_bytes,
+        );
+        attack(attacker);
+        forward_until_read(attacker, nodes);
+        if timers(nodes) == before.0 {
+            return (
+                attacker.hostile_bytes - before.1,
+                attacker.forwarded_bytes - before.2,
+            );
+        }
+        assert!(
+            start_time.elapsed() < TIMEOUT,
+            "the nodes should become idle"
+        );
+    }
+}
+
 #[test]
-fn hostile_datagrams_cause_no_delivery_response_or_memory_growth() {
+fn hostile_datagrams_cause_no_delivery_or_response() {
+    assert_withstands_attack(FEW_MESSAGES);
+}
+
+#[test]
+#[ignore = "slow: 100,000 hostile datagrams"]
+fn many_hostile_datagrams_cause_no_memory_growth() {
+    assert_withstands_attack(MANY_MESSAGES);
+}
+
+/// Sends hostile datagrams during and after an exchange of `count` messages in each direction.
+fn assert_withstands_attack(count: u64) {
     let directory = TempDir::new().expect("a temporary directory can be created");
     let keys = directory.path().join("keys");
     let keygen = stormglass()
@@ -478,7 +529,7 @@ fn hostile_datagrams_cause_no_delivery_response_or_memory_growth() {
     let start = |id: usize| {
         let peers = directory.path().join(format!("peers-{id}.ron"));
         fs::write(&peers, attacker.peer_list(id, &keys)).expect("the peer list can be written");
-        Node::start(id, &peers, &directory.path().join(format!("n{id}")))
+        Node::start(id, count, &peers, &directory.path().join(format!("n{id}")))
     };
     drop(reserved);
     let mut nodes = [start(0), start(1)];
@@ -495,89 +546,48 @@ fn hostile_datagrams_cause_no_delivery_response_or_memory_growth() {
     // Attack during legitimate traffic. Wait for the first legitimate datagrams so that there is something to mutate.
     while attacker.captured.len() < 8 {
         attacker.forward();
+        attacker.pause();
         assert!(start_time.elapsed() < TIMEOUT, "{}", nodes[0].log());
     }
-    let mut polls_with_traffic = 0;
-    while attacker.hostile_count < DATAGRAMS_WHILE_BUSY {
-        polls_with_traffic += u64::from(attacker.forward() > 0);
+    while attacker.hostile_count < DATAGRAMS_WHILE_BUSY * count {
+        attacker.forward();
         attacker.burst(true);
     }
-    let datagrams_read = |now: &Value| {
-        number_at(now, "/counts/sockets/received") + number_at(now, "/counts/kernel_drops")
-    };
     forward_until(
         "waiting for all deliveries",
         &mut attacker,
         &mut nodes,
-        |now, _| number_at(now, "/indications") >= MESSAGES_PER_DIRECTION,
+        |now, _| number_at(now, "/indications") >= count,
     );
-    let datagrams_sent =
-        |attacker: &Attacker| [0, 1].map(|node: usize| attacker.sent[node].datagrams);
-    let expected = datagrams_sent(&attacker);
-    forward_until(
-        "waiting for the nodes to read all datagrams",
-        &mut attacker,
-        &mut nodes,
-        |now, node| datagrams_read(now) >= expected[node],
-    );
-    let bytes_before_idle = attacker.forwarded_bytes;
+    forward_until_read(&mut attacker, &mut nodes);
 
     // Replay datagrams to idle nodes. Their responses go only to each other and are no larger than the replayed
     // traffic.
-    let (before, hostile_bytes_before) = (attacker.forwarded_bytes, attacker.hostile_bytes);
-    for _ in 0..100 {
-        let (sender, datagram) = attacker
-            .captured
-            .choose(&mut attacker.rng)
-            .expect("legitimate datagrams were captured")
-            .clone();
-        attacker.hostile_bytes += datagram.len() as u64;
-        *attacker
-            .hostile_by_kind
-            .entry("replayed, at rest")
-            .or_default() += 1;
-        let to = attacker.nodes[1 - sender];
-        send(
-            &attacker.attack_socket,
-            to,
-            &datagram,
-            &mut attacker.sent[1 - sender],
-        );
-        attacker.forward();
-    }
-    let expected = datagrams_sent(&attacker);
-    forward_until(
-        "waiting for the nodes to read the replayed datagrams",
-        &mut attacker,
-        &mut nodes,
-        |now, node| datagrams_read(now) >= expected[node],
-    );
-    let (response_bytes, replayed_bytes) = (
-        attacker.forwarded_bytes - before,
-        attacker.hostile_bytes - hostile_bytes_before,
-    );
+    let (replayed, responses) = attack_idle_nodes(&mut attacker, &mut nodes, |attacker| {
+        for _ in 0..100 {
+            let captured = attacker.captured.choose(&mut attacker.rng);
+            let (sender, datagram) = captured.expect("datagrams were captured").clone();
+            attacker.hostile_bytes += datagram.len() as u64;
+            let (to, sent) = (attacker.nodes[1 - sender], &mut attacker.sent[1 - sender]);
+            send(&attacker.attack_socket, to, &datagram, sent);
+            attacker.forward();
+        }
+    });
     assert!(
-        response_bytes <= replayed_bytes,
-        "{replayed_bytes} B of replayed datagrams caused {response_bytes} B of responses"
+        responses <= replayed,
+        "{replayed} B of replayed datagrams caused {responses} B of responses"
     );
 
     // Unauthenticated datagrams cause no response and use no memory.
     let memory = [0, 1].map(|node: usize| nodes[node].resident_bytes());
-    let forwarded_before = attacker.forwarded;
-    let end = attacker.hostile_count + DATAGRAMS_WHILE_IDLE;
-    while attacker.hostile_count < end {
-        attacker.burst(false);
-        attacker.forward();
-    }
-    let expected = datagrams_sent(&attacker);
-    forward_until(
-        "waiting for the nodes to read the unauthenticated datagrams",
-        &mut attacker,
-        &mut nodes,
-        |now, node| datagrams_read(now) >= expected[node],
-    );
+    let (_, responses) = attack_idle_nodes(&mut attacker, &mut nodes, |attacker| {
+        for _ in 0..DATAGRAMS_WHILE_IDLE * count / BURST {
+            attacker.burst(false);
+            attacker.forward();
+        }
+    });
     assert_eq!(
-        attacker.forwarded, forwarded_before,
+        responses, 0,
         "a node responded to an unauthenticated datagram"
     );
     let growth =
@@ -596,14 +606,12 @@ fn hostile_datagrams_cause_no_delivery_response_or_memory_growth() {
             node.log()
         );
     }
-    let mut dropped = 0;
     for (node, sent) in nodes.iter().zip(&attacker.sent) {
         let metrics = node.metrics().expect("the node wrote its metrics");
+        assert_eq!(number_at(&metrics, "/indications"), count);
         let count = |path: &str| number_at(&metrics, &format!("/counts/{path}"));
-        assert_eq!(number_at(&metrics, "/indications"), MESSAGES_PER_DIRECTION);
         // Every datagram and every message is counted exactly once. The node itself asserts the invariants between the
         // counters.
-        dropped += count("kernel_drops");
         assert_eq!(
             count("sockets/received") + count("kernel_drops"),
             sent.datagrams,
@@ -641,20 +649,6 @@ fn hostile_datagrams_cause_no_delivery_response_or_memory_growth() {
         .output()
         .expect("the command should start");
     let run = first_run(&collected);
-    assert_exactly_once(&run, "besieged");
+    assert_exactly_once(&run, count, "besieged");
     assert!(run["marks"]["forgery_rejected"]["count"].as_u64() > Some(0));
-    print_statistics(&format!(
-        "{:?}; {} legitimate datagrams; legitimate traffic in {polls_with_traffic} of {} polls; {dropped} dropped by the \
-            kernel; {bytes_before_idle} B sent before going idle; {replayed_bytes} B replayed to idle nodes caused {response_bytes} B of \
-            responses; memory grew by {growth:?} B",
-        attacker.hostile_by_kind,
-        attacker.forwarded,
-        DATAGRAMS_WHILE_BUSY / BURST,
-    ));
-}
-
-/// Prints statistics, which are visible with `--nocapture`.
-#[expect(clippy::print_stderr, reason = "the test harness captures the output")]
-fn print_statistics(text: &str) {
-    eprintln!("{text}");
 }

@@ -3,7 +3,7 @@
 use std::net::UdpSocket;
 
 use super::pair::{
-    LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
+    FEW_MESSAGES, LINKS, MANY_MESSAGES, assert_exactly_once, first_run, link_args, number_at,
     scenario_path,
 };
 use crate::common::{stormglass, temp_dir};
@@ -40,17 +40,15 @@ fn run(loss: f64, duplication: f64, arguments: &[String], expected_code: i32) ->
 fn assert_path_statistics(run: &Value, loss: f64, duplication: f64, context: &str) {
     let metric = |name: &str| number_at(run, &format!("/metrics/{name}"));
     let (messages, lost, duplicated) = (metric("messages"), metric("lost"), metric("duplicated"));
-    // The random draws are seeded, so these assertions are not flaky.
-    let rate = lost as f64 / messages as f64;
-    assert!(
-        (rate - loss).abs() < 0.02,
-        "{context}: lost {lost} of {messages}"
-    );
-    let rate = duplicated as f64 / messages as f64;
-    assert!(
-        (rate - duplication * (1.0 - loss)).abs() < 0.02,
-        "{context}: duplicated {duplicated} of {messages}"
-    );
+    // Each message is an independent trial, so the counts are binomial.
+    for (count, probability) in [(lost, loss), (duplicated, duplication * (1.0 - loss))] {
+        let mean = messages as f64 * probability;
+        let deviation = (mean * (1.0 - probability)).sqrt();
+        assert!(
+            (count as f64 - mean).abs() <= 5.0 * deviation,
+            "{context}: lost {lost} and duplicated {duplicated} of {messages}"
+        );
+    }
     let parts = run["datagrams"]
         .as_array()
         .expect("`datagrams` should be an array");
@@ -72,19 +70,20 @@ fn assert_path_statistics(run: &Value, loss: f64, duplication: f64, context: &st
 
 /// Tests one point of the grid.
 fn test_grid_point(
+    count: u64,
     loss: f64,
     duplication: f64,
     link_spec: (&str, Option<&str>),
     extra_args: &[&str],
 ) {
-    let mut arguments = link_args(link_spec);
+    let mut arguments = link_args(link_spec, count);
     arguments.extend(extra_args.iter().map(|word| (*word).to_owned()));
     let context = format!(
         "{} loss {loss} duplication {duplication} {extra_args:?}",
         link_spec.0
     );
     let run = run(loss, duplication, &arguments, 0);
-    assert_exactly_once(&run, &context);
+    assert_exactly_once(&run, count, &context);
     assert_path_statistics(&run, loss, duplication, &context);
 }
 
@@ -95,16 +94,17 @@ fn has_ipv6() -> bool {
 /// Tests the worst grid point with every link, in one and two processes, over IPv4 and IPv6.
 #[test]
 fn links_deliver_exactly_once_over_a_lossy_path() {
-    test_grid_point(0.5, 0.1, LINKS[0], &[]);
-    test_grid_point(0.3, 0.1, LINKS[1], &["--processes"]);
+    test_grid_point(FEW_MESSAGES, 0.5, 0.1, LINKS[0], &[]);
+    test_grid_point(FEW_MESSAGES, 0.3, 0.1, LINKS[1], &["--processes"]);
     let bind = if has_ipv6() { "::1" } else { "127.0.0.1" };
-    test_grid_point(0.1, 0.1, LINKS[2], &["--bind", bind]);
+    test_grid_point(FEW_MESSAGES, 0.1, 0.1, LINKS[2], &["--bind", bind]);
 }
 
 /// Negative control: the raw network fails the same test.
 #[test]
 fn raw_network_loses_and_duplicates_messages() {
-    let raw_link_args = ["--set".to_owned(), "links=Weaker(FairLoss)".to_owned()];
+    let mut raw_link_args = link_args(LINKS[0], FEW_MESSAGES);
+    raw_link_args.extend(["--set".to_owned(), "links=Weaker(FairLoss)".to_owned()]);
     let run = run(0.3, 0.1, &raw_link_args, 1);
     let verdict = |name: &str| {
         let properties = run["properties"]
@@ -116,19 +116,19 @@ fn raw_network_loses_and_duplicates_messages() {
     assert_eq!(verdict("reliable_delivery"), Some("violated".into()));
     assert_eq!(verdict("no_duplication"), Some("violated".into()));
     assert_eq!(verdict("no_creation"), Some("held".into()));
-    assert!(number_at(&run, "/metrics/deliveries") < 2 * MESSAGES_PER_DIRECTION);
+    assert!(number_at(&run, "/metrics/deliveries") < 2 * FEW_MESSAGES);
 }
 
-/// Tests the whole grid with every link, alternating between one and two processes. Takes minutes.
+/// Tests the whole grid with every link, alternating between one and two processes.
 #[test]
-#[ignore = "slow: cargo test --release -p stormglass --test path lossy_path -- --ignored"]
+#[ignore = "slow: 24 runs of 20,000 messages"]
 fn links_deliver_exactly_once_at_all_fault_rates() {
     let mut process_modes = [&[][..], &["--processes"][..]].into_iter().cycle();
     for loss in LOSSES {
         for duplication in DUPLICATIONS {
             for link in LINKS {
                 let process_mode = process_modes.next().expect("a cycle should never end");
-                test_grid_point(loss, duplication, link, process_mode);
+                test_grid_point(MANY_MESSAGES, loss, duplication, link, process_mode);
             }
         }
     }

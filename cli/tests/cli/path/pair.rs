@@ -1,12 +1,14 @@
-//! Helpers for running two nodes that exchange 10,000 messages in each direction, and for checking the result.
+//! Helpers for running two nodes that exchange messages in each direction, and for checking the result.
 
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use serde_json::Value;
 
-/// Number of messages in each direction.
-pub const MESSAGES_PER_DIRECTION: u64 = 10_000;
+/// Number of messages in each direction in the regular tier.
+pub const FEW_MESSAGES: u64 = 500;
+/// Number of messages in each direction in the slow tier.
+pub const MANY_MESSAGES: u64 = 10_000;
 
 /// Each link and the property that it guarantees in addition to exactly-once delivery.
 pub const LINKS: [(&str, Option<&str>); 3] = [
@@ -20,9 +22,10 @@ pub fn scenario_path() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/path/pair.ron")
 }
 
-/// Returns the arguments that select this link.
-pub fn link_args((protocol, assertion): (&str, Option<&str>)) -> Vec<String> {
+/// Returns the arguments that select this link and the number of messages in each direction.
+pub fn link_args((protocol, assertion): (&str, Option<&str>), count: u64) -> Vec<String> {
     let mut arguments = vec!["--set".to_owned(), format!("protocol={protocol}")];
+    arguments.extend(["-p".to_owned(), format!("count={count}")]);
     if let Some(assertion) = assertion {
         arguments.extend(["--expect".to_owned(), assertion.to_owned()]);
     }
@@ -45,7 +48,7 @@ pub fn number_at(document: &Value, path: &str) -> u64 {
 }
 
 /// Asserts that every property held and every message was delivered.
-pub fn assert_exactly_once(run: &Value, context: &str) {
+pub fn assert_exactly_once(run: &Value, count: u64, context: &str) {
     let unmet: Vec<String> = run["properties"]
         .as_array()
         .unwrap_or_else(|| panic!("{context}: `properties` should be an array"))
@@ -60,9 +63,5 @@ pub fn assert_exactly_once(run: &Value, context: &str) {
     );
     let requests = number_at(run, "/metrics/requests");
     let delivered = number_at(run, "/metrics/deliveries");
-    assert_eq!(
-        (requests, delivered),
-        (2 * MESSAGES_PER_DIRECTION, 2 * MESSAGES_PER_DIRECTION),
-        "{context}"
-    );
+    assert_eq!((requests, delivered), (2 * count, 2 * count), "{context}");
 }

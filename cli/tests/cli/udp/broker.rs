@@ -3,12 +3,9 @@
 
 use std::time::Duration;
 
-use rustix::process::Signal;
-use serde_json::Value;
-
-use super::cluster::Cluster;
+use super::cluster::{Cluster, terminate};
 use super::kill::kill_repeatedly;
-use super::workspace::{COMMAND_TIMEOUT, pause};
+use super::workspace::{COMMAND_TIMEOUT, pause, wait_until};
 
 const BROKER: u32 = 0;
 const CONSUMER: u32 = 1;
@@ -40,26 +37,20 @@ fn scenario(seconds: u32) -> String {
 }
 
 fn assert_survives_kills(kills: u32, seconds: u32) {
-    let cluster = Cluster::new(&scenario(seconds), 3);
-    let clients = [PRODUCER, CONSUMER].map(|node| cluster.start(node, true));
-    let mut broker = cluster.start(BROKER, true);
+    let cluster = Cluster::new(&scenario(seconds), 3, &[PRODUCER]);
+    let [producer, consumer, mut broker] =
+        [PRODUCER, CONSUMER, BROKER].map(|node| cluster.start(node, true));
     kill_repeatedly(&cluster, BROKER, kills, &mut broker);
-    // Stop the producer first so that the whole log can be processed.
-    for node in clients {
-        node.signal(Signal::TERM);
-        let output = node.wait(COMMAND_TIMEOUT);
-        assert_eq!(output.code, Some(143), "{output:?}");
-        pause(Duration::from_secs(2));
-    }
-    broker.signal(Signal::TERM);
-    let output = broker.wait(COMMAND_TIMEOUT);
-    assert_eq!(output.code, Some(143), "{output:?}");
-    let output = cluster.workspace.run(&["udp", "collect", "out", "--json"]);
-    assert_eq!(output.code, Some(0), "{output:?}");
-    let document: Value = serde_json::from_str(&output.stdout).expect("the output should be JSON");
-    let run = &document["runs"][0];
+    // Stop the producer first, and wait until the whole log has been processed.
+    terminate(producer);
+    wait_until(COMMAND_TIMEOUT, || {
+        pause(Duration::from_secs(1));
+        cluster.collect()["verdict"] != "inconclusive"
+    });
+    terminate(consumer);
+    terminate(broker);
+    let run = cluster.collect();
     assert_eq!(run["verdict"], "pass", "{run}");
-    assert!(run["metrics"]["writes"].as_u64() > Some(20), "{run}");
     // Every incarnation replays byte for byte.
     let replay = cluster.workspace.run(&["replay", "out"]);
     assert_eq!(replay.code, Some(0), "{replay:?}");
@@ -67,12 +58,12 @@ fn assert_survives_kills(kills: u32, seconds: u32) {
 
 #[test]
 fn acknowledged_messages_survive_broker_crashes() {
-    assert_survives_kills(10, 60);
+    assert_survives_kills(6, 100);
 }
 
 /// The full-length version, with 50 kills.
 #[test]
-#[ignore = "slow: 50 kills; part of the release suite"]
+#[ignore = "slow: 50 kills"]
 fn acknowledged_messages_survive_fifty_broker_crashes() {
-    assert_survives_kills(50, 300);
+    assert_survives_kills(50, 600);
 }

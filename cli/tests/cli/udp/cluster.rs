@@ -3,22 +3,28 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use super::workspace::{RunningCommand, TestWorkspace, loopback_peers};
+use rustix::process::Signal;
+use serde_json::Value;
+
+use super::workspace::{COMMAND_TIMEOUT, RunningCommand, TestWorkspace, loopback_peers};
 
 /// A cluster's scenario and the directory for its nodes' recordings.
 pub struct Cluster {
     pub workspace: TestWorkspace,
+    clients: &'static [u32],
     start_time: Instant,
 }
 
 impl Cluster {
-    /// Creates a cluster of `nodes` nodes without starting them.
-    pub fn new(scenario: &str, nodes: u32) -> Cluster {
+    /// Creates a cluster of `nodes` nodes without starting them. After SIGTERM, the `clients` wait for their
+    /// outstanding requests, and the other nodes exit immediately.
+    pub fn new(scenario: &str, nodes: u32, clients: &'static [u32]) -> Cluster {
         let workspace = TestWorkspace::new();
         workspace.write("cluster.ron", scenario);
         workspace.write("peers.ron", &loopback_peers("cluster", nodes));
         Cluster {
             workspace,
+            clients,
             start_time: Instant::now(),
         }
     }
@@ -28,14 +34,21 @@ impl Cluster {
         let (id, state) = (node.to_string(), format!("state-{node}.redb"));
         let elapsed = format!("{}ms", self.start_time.elapsed().as_millis());
         let mut arguments = vec!["udp", "node", "cluster.ron", "--peers", "peers.ron"];
-        arguments.extend(["--id", &id, "--state", &state, "-o", "out", "--drain", "3s"]);
-        arguments.push("--quiet");
+        arguments.extend(["--id", &id, "--state", &state, "-o", "out", "--quiet"]);
+        let is_client = self.clients.contains(&node);
+        arguments.extend(["--drain", if is_client { "1h" } else { "0s" }]);
         if fresh {
             arguments.push("--fresh");
         } else {
             arguments.extend(["--start-time", &elapsed]);
         }
         self.workspace.start(&arguments)
+    }
+
+    /// Checks the recordings of all nodes, and returns the JSON result.
+    pub fn collect(&self) -> Value {
+        let output = self.workspace.run(&["udp", "collect", "out", "--json"]);
+        output.first_run()
     }
 
     /// Returns a node's recordings, one per incarnation. An incarnation that was killed before its first step has none.
@@ -46,4 +59,11 @@ impl Cluster {
         });
         paths.filter(|(_, path)| path.exists()).collect()
     }
+}
+
+/// Shuts a node down gracefully.
+pub fn terminate(node: RunningCommand) {
+    node.signal(Signal::TERM);
+    let output = node.wait(COMMAND_TIMEOUT);
+    assert_eq!(output.code, Some(143), "{output:?}");
 }

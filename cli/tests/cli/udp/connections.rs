@@ -21,7 +21,7 @@ fn tcp_link_delivers_in_order() {
         r#"Scenario(name: "connections", nodes: 2, network: (latency: Uniform("1ms", "20ms")), protocol: FifoLink, links: Tcp,
             workload: [(every: "2ms", count: 50, node: 0, do: Send(1, "m"))],
             expect: ["always fifo_delivery", "always no_duplication", "deliveries == 50", "messages(Syn) > 0"],
-            stop: (at: "20s"))"#,
+            stop: (at: "100s"))"#,
     );
 }
 
@@ -37,6 +37,6 @@ fn services_call_each_other_through_pools() {
             },
             workload: [(every: "1ms", count: 10, do: Call("api.put"))],
             expect: ["always at_most_once_effect", "success_ratio == 1", "calls(api->db) == 20", "max(pool_wait(client->api)) > 1ms"],
-            stop: (at: "20s"))"#,
+            stop: (at: "100s"))"#,
     );
 }

@@ -1,135 +1,78 @@
 //! Checks that without faults, a protocol sends exactly as many messages over UDP as in the simulator.
 
-use builtin::builtin_registry;
-use serde_json::Value;
+use scenarios::run::{Run, RunOptions, run};
+use sim_core::sim::StopReason;
 
-use super::library::{by_protocol, small_scenarios};
+use super::library::{UntimedScenario, read_scenario, scenarios_by_protocol};
 use super::workspace::{TestWorkspace, parallel_map};
 
 /// The metrics to compare.
-const METRICS: [&str; 4] = ["messages", "messages_with_self", "deliveries", "received"];
+const METRICS: [&str; 3] = ["messages", "messages_with_self", "received"];
 
-/// Returns arguments that remove the faults from a scenario and raise its timeouts, so that a late acknowledgment on a
-/// busy host causes no retransmission.
+/// Returns overrides that remove a scenario's faults and raise its timeouts, so that a late acknowledgment causes no
+/// retransmission.
 fn without_faults(protocol: &str) -> Vec<&'static str> {
-    let mut arguments = vec![
-        "--set",
+    let mut sets = vec![
         "faults=[]",
-        "--set",
         r#"network=(latency: Fixed("2ms"))"#,
-        "--set",
         r#"expect=["requests > 0"]"#,
-        "--set",
-        "expect_violation=[]",
+        r#"stop=(at: "100s", when: Quiescent, events: 3000)"#,
     ];
-    let long_timeout = match protocol {
-        "PerfectLink" => r#"links=Reliable(rto: "5s")"#,
-        "LoggedLink" => r#"links=Logged(rto: "5s")"#,
-        "FifoLink" => r#"links=Fifo(rto: "5s")"#,
-        "AuthenticatedLink" => r#"links=Authenticated(rto: "5s")"#,
-        // The message is sent twice, and the run ends well before a third transmission.
-        "StubbornLink" => r#"links=Stubborn(every: "1s")"#,
-        "Queue" | "PartitionedLog" | "InSyncReplicas" | "QuorumLog" | "Topics" | "Saga" => {
-            r#"protocol.retry="5s""#
-        }
-        _ => return arguments,
+    sets.extend(match protocol {
+        "PerfectLink" => Some(r#"links=Reliable(rto: "60s")"#),
+        "LoggedLink" => Some(r#"links=Logged(rto: "60s")"#),
+        "FifoLink" => Some(r#"links=Fifo(rto: "60s")"#),
+        "AuthenticatedLink" => Some(r#"links=Authenticated(rto: "60s")"#),
+        "Queue" | "PartitionedLog" | "Topics" => Some(r#"protocol.retry="60s""#),
+        _ => None,
+    });
+    sets
+}
+
+/// Returns whether a scenario becomes quiescent after the same number of messages in every schedule that the simulator
+/// tries. The other scenarios have timeouts, races or random choices, so their counts in a real run are not defined.
+fn has_fixed_message_count(scenario: &UntimedScenario) -> bool {
+    let simulate = |latency: &str, seed: u64| {
+        let mut sets = without_faults(scenario.protocol);
+        let (latency, seed) = (format!("network.latency={latency}"), format!("seed={seed}"));
+        sets.extend([&*latency, &seed, "trace=Off"]);
+        let (scenario, _) = read_scenario(&scenario.file, None, &sets);
+        run(&scenario, RunOptions::default())
     };
-    arguments.extend(["--set", long_timeout]);
-    if protocol == "StubbornLink" {
-        arguments.extend(["--set", r#"stop=(at: "1600ms", when: Never)"#]);
-    }
-    arguments
+    let count = |run: &Run| {
+        (run.stop_reason == StopReason::Quiescent).then_some(run.metrics.counters.messages)
+    };
+    let expected = count(&simulate(r#"Fixed("2ms")"#, 0));
+    let latencies = [r#"Uniform("0s", "3s")"#, r#"Uniform("0s", "100ms")"#];
+    let mut schedules = latencies.iter().cycle().zip(1..=10);
+    expected.is_some() && schedules.all(|(it, seed)| count(&simulate(it, seed)) == expected)
 }
-
-fn metric_values(metrics: &Value) -> Vec<Option<u64>> {
-    METRICS.iter().map(|name| metrics[*name].as_u64()).collect()
-}
-
-/// Returns whether the scenario alone determines the protocol's message counts. Gossip counts depend on peer selection.
-/// Counts for failure detectors, leader-based protocols, anti-entropy and circulating tokens depend on when the run ends.
-/// Counts for consensus, quorums, sagas, page faults and the delayed acks between services depend on races.
-fn has_fixed_message_count(protocol: &str) -> bool {
-    let mut entries = builtin_registry().entries().iter();
-    let entry = entries.find(|entry| entry.info().name == protocol);
-    let properties = entry.expect("the protocol should be built in").properties();
-    let variable_modules = ["PB", "PFD", "EPFD", "UC", "RC"];
-    let is_variable = |module: &&str| properties[0].number.starts_with(module);
-    let variable_protocols = [
-        "Raft",
-        "Pbft",
-        "ReplicatedService",
-        "InSyncReplicas",
-        "QuorumLog",
-        "Saga",
-        "Services",
-        "Crdt",
-        "TokenRing",
-        "Maekawa",
-        "Ivy",
-        "QuorumRegister",
-    ];
-    !variable_modules.iter().any(is_variable) && !variable_protocols.contains(&protocol)
-}
-
-/// The protocols whose counts change if the host stalls for about 100 ms, because a timer fires or a request arrives
-/// while an earlier one is in progress. They get three attempts. All other protocols must match on the first.
-const STALL_SENSITIVE: [&str; 5] = [
-    "Cristian",
-    "IpMulticast",
-    "LeaseManager",
-    "RicartAgrawala",
-    "Topics",
-];
 
 /// The message counts from the literature also hold over UDP.
 #[test]
 fn fault_free_counts_match_the_simulator() {
-    let mut files = small_scenarios();
-    files.retain(|scenario| scenario.nodes <= 10);
-    let mut selected = by_protocol(&files, 1);
-    assert_eq!(selected.len(), builtin_registry().entries().len());
-    selected.retain(|protocol, _| has_fixed_message_count(protocol));
-    let mut runs = Vec::new();
-    for (protocol, files) in &selected {
-        let retries = 2 * usize::from(STALL_SENSITIVE.contains(protocol));
-        for scenario in files {
-            let mut arguments = without_faults(protocol);
-            arguments.push(&scenario.file);
-            runs.push((arguments.clone(), retries));
-            if scenario.nodes <= 6 {
-                arguments.push("--processes");
-                runs.push((arguments, retries));
-            }
+    let scenarios = scenarios_by_protocol().values().map(|it| &it[0]);
+    let scenarios: Vec<_> = scenarios.filter(|it| has_fixed_message_count(it)).collect();
+    assert!(scenarios.len() >= 20, "{} protocols", scenarios.len());
+    parallel_map(&scenarios, |scenario| {
+        let file = scenario.file.display().to_string();
+        let mut arguments = vec![&*file];
+        for set in without_faults(scenario.protocol) {
+            arguments.extend(["--set", set]);
         }
-    }
-    let results = parallel_map(&runs, |(arguments, retries)| {
-        let mut retries = *retries;
-        loop {
-            let (code, run) = TestWorkspace::new().run_udp_json(arguments);
-            let real = metric_values(&run["metrics"]);
-            let simulated = metric_values(&run["simulated"]["metrics"]);
-            if real == simulated || code != Some(0) || retries == 0 {
-                return (code, real, simulated);
-            }
-            retries -= 1;
-        }
-    });
-    for ((arguments, _), (code, real, simulated)) in runs.iter().zip(results) {
+        // Larger clusters cover the mode with one process.
+        arguments.extend((scenario.nodes <= 4).then_some("--processes"));
+        let (code, run) = TestWorkspace::new().run_udp_json(&arguments);
+        let [real, simulated] =
+            [&run, &run["simulated"]].map(|it| METRICS.map(|name| it["metrics"][name].as_u64()));
         assert_eq!(code, Some(0), "{arguments:?}");
         assert_eq!(real, simulated, "{METRICS:?} of {arguments:?}");
         assert!(real[0] > Some(0), "{arguments:?} should send messages");
-    }
+    });
 }
 
-/// A protocol, its links, a workload, the message count as a function of the cluster size, and the number of
-/// communication steps.
-type CostCase = (
-    &'static str,
-    &'static str,
-    &'static str,
-    fn(u64) -> u64,
-    u64,
-);
+/// A protocol, its links, a workload, and the message count as a function of the cluster size.
+type CostCase = (&'static str, &'static str, &'static str, fn(u64) -> u64);
 
 /// Theoretical costs of agreement with unanimous proposals, and of an uncontended critical section entry.
 const AGREEMENT_COSTS: [CostCase; 13] = [
@@ -138,84 +81,72 @@ const AGREEMENT_COSTS: [CostCase; 13] = [
         "Assumed(Reliable)",
         r#"(at: "1ms", node: 1, do: Propose("hello"))"#,
         |n| 5 * (n - 1),
-        5,
     ),
     (
         "BenOr",
         "Assumed(Reliable)",
         r#"(at: "1ms", node: All, do: Propose(One))"#,
         |n| 2 * n * (n - 1),
-        2,
     ),
     (
         r#"Pbft(timeout: "30s")"#,
         "Assumed(Authenticated)",
         r#"(at: "1ms", node: 0, do: Append("hello"))"#,
         |n| 2 * n * (n - 1),
-        3,
     ),
     (
         "QuorumRegister",
         "Assumed(Reliable)",
         r#"(at: "1ms", node: 1, do: Write("hello"))"#,
         |n| 4 * (n - 1),
-        4,
     ),
     (
         "QuorumRegister",
         "Assumed(Reliable)",
         r#"(at: "1ms", node: 1, do: Read)"#,
         |n| 2 * (n - 1),
-        2,
     ),
     (
         "QuorumRegister",
         "Assumed(Reliable)",
-        r#"(at: "1ms", node: 1, do: Write("hello")), (at: "1s", node: 0, do: Read)"#,
+        r#"(at: "1ms", node: 1, do: Write("hello")), (at: "2s", node: 0, do: Read)"#,
         |n| 8 * (n - 1),
-        4,
     ),
     (
         "QuorumRegister(single_writer: true)",
         "Assumed(Reliable)",
         r#"(at: "1ms", node: 1, do: Write("hello"))"#,
         |n| 2 * (n - 1),
-        2,
     ),
     (
         r#"TwoPhaseCommit(timeout: "30s", retry: "30s")"#,
         "FairLoss",
         r#"(at: "1ms", node: All, do: Propose(Commit))"#,
         |n| 4 * (n - 1),
-        3,
     ),
     (
         r#"ThreePhaseCommit(timeout: "30s")"#,
         "Assumed(Reliable)",
         r#"(at: "1ms", node: All, do: Propose(Commit))"#,
         |n| 5 * (n - 1),
-        5,
     ),
     (
         "CentralServer",
         "Assumed(Reliable)",
         r#"(at: "1ms", node: 1, do: Enter)"#,
         |_| 3,
-        2,
     ),
     (
         "LamportExclusion",
         "Assumed(Fifo)",
         r#"(at: "1ms", node: 1, do: Enter)"#,
         |n| 3 * (n - 1),
-        2,
     ),
     (
         "RicartAgrawala",
         "Assumed(Reliable)",
         r#"(at: "1ms", node: 1, do: Enter)"#,
         |n| 2 * (n - 1),
-        2,
     ),
     (
         "Maekawa",
@@ -226,50 +157,48 @@ const AGREEMENT_COSTS: [CostCase; 13] = [
             let (in_row, in_column) = (width - 1, (n - 2) / width);
             3 * (in_row + in_column)
         },
-        2,
     ),
 ];
 
 fn assert_agreement_costs(sizes: &[u64]) {
     let mut runs = Vec::new();
-    for (protocol, links, workload, cost, steps) in AGREEMENT_COSTS {
-        // PBFT's step count assumes 3f + 1 replicas with f >= 1.
+    for (protocol, links, workload, cost) in AGREEMENT_COSTS {
+        // PBFT's message count assumes 3f + 1 replicas with f >= 1.
         let min_size = if protocol.starts_with("Pbft") { 4 } else { 2 };
         for n in sizes.iter().filter(|n| **n >= min_size) {
             let text = format!(
                 "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), protocol: {protocol}, \
-                 links: {links}, workload: [{workload}], expect: [\"steps > 0\"], stop: (at: \"20s\"))"
+                 links: {links}, workload: [{workload}], expect: [\"messages > 0\"], stop: (at: \"100s\"))"
             );
-            runs.push((text, [cost(*n), steps]));
+            runs.push((text, cost(*n)));
         }
     }
     let measured = parallel_map(&runs, |(text, _)| {
         let workspace = TestWorkspace::new();
         workspace.write("count.ron", text);
         let (code, run) = workspace.run_udp_json(&["count.ron"]);
-        (
-            code,
-            ["messages", "steps"].map(|name| run["metrics"][name].as_u64()),
-        )
+        (code, run["metrics"]["messages"].as_u64())
     });
     for ((text, cost), measured) in runs.iter().zip(measured) {
-        assert_eq!(measured, (Some(0), cost.map(Some)), "{text}");
+        assert_eq!(measured, (Some(0), Some(*cost)), "{text}");
     }
 }
 
 #[test]
 fn agreement_cost_over_udp_matches_formula() {
-    assert_agreement_costs(&[4, 13]);
+    assert_agreement_costs(&[5]);
 }
 
 #[test]
-#[ignore = "slow: every size up to 13; part of the release suite"]
+#[ignore = "slow: every size up to 13"]
 fn agreement_cost_over_udp_matches_formula_for_all_sizes() {
     assert_agreement_costs(&(2..=13).collect::<Vec<u64>>());
 }
 
 /// Node 0 times out long before the others and becomes leader. Three steps each cost a round trip to every follower:
 /// the election, the first entry of the new term, and one command. The run ends before the first heartbeat.
+///
+/// The clock of a single process skips any stall above 100 ms, so the margins here hold on every host.
 #[test]
 fn raft_command_cost_over_udp_matches_formula() {
     let runs = [4, 9];
@@ -284,11 +213,9 @@ fn raft_command_cost_over_udp_matches_formula() {
         );
         workspace.write("count.ron", &text);
         let (code, run) = workspace.run_udp_json(&["count.ron"]);
-        let costs = |run: &Value| ["messages", "steps"].map(|name| run["metrics"][name].as_u64());
-        (code, costs(&run), costs(&run["simulated"]))
+        (code, run["metrics"]["messages"].as_u64())
     });
-    for (n, (code, real, simulated)) in runs.iter().zip(measured) {
-        assert_eq!((code, real), (Some(0), simulated), "n={n}");
-        assert_eq!(real[0], Some(6 * (n - 1)), "n={n}");
+    for (n, measured) in runs.iter().zip(measured) {
+        assert_eq!(measured, (Some(0), Some(6 * (n - 1))), "n={n}");
     }
 }

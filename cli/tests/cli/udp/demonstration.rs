@@ -5,13 +5,15 @@ use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::common::{add_library, output_of, repository_root, stormglass, temp_dir, to_text};
+use super::workspace::{COMMAND_TIMEOUT, wait_until};
+use crate::common::{
+    add_library, assert_success, output_of, repository_root, stormglass, temp_dir, to_text,
+};
 
 fn read_guide() -> String {
     let page = fs::read_to_string(repository_root().join("docs/udp.md"));
@@ -39,13 +41,13 @@ fn run_line(directory: &Path, line: &str) -> Output {
     output_of(&mut parse_command(directory, line))
 }
 
-/// Removes the numbers from command output, because they differ between real runs.
+/// Removes the numbers and their units from command output, because they differ between real runs.
 fn mask_numbers(expected_output: &str) -> Vec<String> {
     let mask_word = |word: &str| {
         let mut masked = String::new();
         for c in word.chars() {
             match c {
-                '0'..='9' | '.' if masked.ends_with('#') => (),
+                '0'..='9' | '.' | 'a'..='z' | 'µ' if masked.ends_with('#') => (),
                 '0'..='9' => masked.push('#'),
                 c => masked.push(c),
             }
@@ -138,6 +140,9 @@ fn interrupt(node: &Child) {
     kill_process(pid, Signal::INT).expect("the node should still be running");
 }
 
+const UNTIMED: &str =
+    r#"expect=["eventually reliable_delivery within 1h", "always no_duplication"]"#;
+
 /// Starts two authenticated nodes as separate processes at different times, interrupts them, and checks and replays the
 /// run.
 #[test]
@@ -152,27 +157,20 @@ fn two_terminal_demo_passes() {
     assign_free_ports(&path.join("keys/peers.ron"));
     let spawn = |line: &str| -> Child {
         let mut command = parse_command(path, line);
+        // The scenario's deadline and time limit assume that both nodes start together.
+        command.args(["--set", UNTIMED, "--set", r#"stop.at="1h""#]);
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command.spawn().expect("the command should start")
     };
     let node_0 = spawn(first);
-    let start_time = Instant::now();
     // Start the second node later.
-    while !path.join("runs/node/n0-0.recording").exists() && start_time.elapsed().as_secs() < 20 {
-        std::thread::yield_now();
-    }
+    let recording = path.join("runs/node/n0-0.recording");
+    assert!(wait_until(COMMAND_TIMEOUT, || recording.exists()));
     let node_1 = spawn(second);
     let metrics = path.join("runs/node/n1.metrics.jsonl");
-    while read_counter(&metrics, "indications") < 40 && start_time.elapsed().as_secs() < 60 {
-        std::thread::park_timeout(Duration::from_millis(50));
-    }
-    // Acks are lost too, so wait until the sender has stopped retransmitting.
-    let timers = || read_counter(&path.join("runs/node/n0.metrics.jsonl"), "timers");
-    let mut previous_timers = None;
-    while previous_timers != Some(timers()) && start_time.elapsed().as_secs() < 60 {
-        previous_timers = Some(timers());
-        std::thread::park_timeout(Duration::from_secs(3));
-    }
+    wait_until(COMMAND_TIMEOUT, || {
+        read_counter(&metrics, "indications") >= 40
+    });
     for node in [&node_0, &node_1] {
         interrupt(node);
     }
@@ -187,15 +185,9 @@ fn two_terminal_demo_passes() {
             to_text(&output.stderr)
         );
     }
-    let collected = run_line(path, collect);
-    let printed = to_text(&collected.stdout);
-    assert_eq!(
-        collected.status.code(),
-        Some(0),
-        "{printed}{}",
-        to_text(&collected.stderr)
-    );
-    assert!(printed.contains("deliveries == 40"), "{printed}");
+    let collected = assert_success(parse_command(path, collect).arg("--json"));
+    let document: Value = serde_json::from_slice(&collected.stdout).expect("the output is JSON");
+    assert_eq!(document["runs"][0]["metrics"]["deliveries"], 40);
     let replayed = run_line(path, replay);
     let printed = to_text(&replayed.stdout);
     assert_eq!(replayed.status.code(), Some(0), "{printed}");

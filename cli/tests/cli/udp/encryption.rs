@@ -8,9 +8,9 @@ const RESTART: &str = r#"Scenario(
     nodes: 2,
     protocol: LoggedLink,
     links: Encrypted(Logged),
-    workload: [(at: "1ms", node: 0, do: Send(1, "before")), (at: "1500ms", node: 0, do: Send(1, "after"))],
+    workload: [(at: "1ms", node: 0, do: Send(1, "before")), (at: "500ms", node: 0, do: Send(1, "after"))],
     faults: [Crash(node: 1, when: AfterReceipts(1), for: "100ms")],
-    expect: ["eventually reliable_delivery within 20s"],
+    expect: ["eventually reliable_delivery within 1h"],
 )"#;
 
 #[test]

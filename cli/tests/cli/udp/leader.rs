@@ -5,11 +5,10 @@ use std::time::Duration;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustix::process::Signal;
-use serde_json::Value;
 use sim_core::sim::Output;
 use udp::recording::{Entry, read};
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, terminate};
 use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
 
 const SERVERS: u32 = 3;
@@ -76,7 +75,7 @@ fn wait_for_leader(cluster: &Cluster) -> usize {
 }
 
 fn assert_survives_kills(kills: u32, seconds: u32) {
-    let cluster = Cluster::new(&scenario(seconds), SERVERS + CLIENTS);
+    let cluster = Cluster::new(&scenario(seconds), SERVERS + CLIENTS, &[3, 4]);
     let mut nodes: Vec<RunningCommand> = (0..SERVERS + CLIENTS)
         .map(|node| cluster.start(node, true))
         .collect();
@@ -95,17 +94,12 @@ fn assert_survives_kills(kills: u32, seconds: u32) {
     }
     wait_for_leader(&cluster);
     // Stop the clients first so that they receive their responses.
-    for node in nodes.into_iter().rev() {
-        node.signal(Signal::TERM);
-        let output = node.wait(COMMAND_TIMEOUT);
-        assert_eq!(output.code, Some(143), "{output:?}");
-    }
-    let output = cluster.workspace.run(&["udp", "collect", "out", "--json"]);
-    let document: Value = serde_json::from_str(&output.stdout).expect("the output should be JSON");
-    let properties = document["runs"][0]["properties"]
+    nodes.into_iter().rev().for_each(terminate);
+    let run = cluster.collect();
+    let properties = run["properties"]
         .as_array()
         .expect("`properties` should be an array");
-    assert_eq!(properties.len(), 4, "{document}");
+    assert_eq!(properties.len(), 4, "{run}");
     for property in properties {
         // A call can still be in flight when its client stops. Such a call was never acknowledged, so it need not take
         // effect.
@@ -120,12 +114,12 @@ fn assert_survives_kills(kills: u32, seconds: u32) {
 
 #[test]
 fn acknowledged_calls_survive_leader_crashes() {
-    assert_survives_kills(5, 120);
+    assert_survives_kills(2, 100);
 }
 
 /// The full-length version, with 50 kills.
 #[test]
-#[ignore = "slow: 50 kills; part of the release suite"]
+#[ignore = "slow: 50 kills"]
 fn acknowledged_calls_survive_fifty_leader_crashes() {
     assert_survives_kills(50, 600);
 }

@@ -1,295 +1,273 @@
-//! Checks that the library scenarios of every registered protocol pass over UDP. New protocols are included
-//! automatically.
+//! Runs library scenarios of every registered protocol over UDP. New protocols are included automatically.
+//!
+//! A host can stall a process at any time, so a real run is an asynchronous system. These tests therefore keep only the
+//! assertions that assume no bound on delays: safety properties, and liveness properties without their deadlines.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use builtin::builtin_registry;
-use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
-use scenarios::run::RunOptions;
+use scenarios::format::{
+    Assertion, AssertionKind, FaultFamily, Overrides, Scenario, Sources, read,
+};
+use scenarios::run::{RunOptions, run};
+use serde_json::Value;
+use sim_core::sim::StopReason;
 
-use super::workspace::{CommandOutput, TestWorkspace, parallel_map};
+use super::workspace::{TestWorkspace, parallel_map};
 use crate::common::library_dir;
 
-/// Maximum cluster size in these tests.
+/// Maximum number of nodes in the regular tier, and with one process per node.
 const NODES_MAX: u32 = 10;
-/// Maximum run duration in these tests, in virtual time.
-const DURATION_MAX_NS: u64 = 2_500_000_000;
+/// Maximum number of nodes in the slow tier. Each node needs a file descriptor.
+const SLOW_NODES_MAX: u32 = 100;
+/// The time at which a longer run is cut short.
+const DURATION_MAX_NS: u64 = 2_000_000_000;
 
-/// A library scenario.
-pub struct LibraryScenario {
-    /// The path, relative to the test directory.
-    pub file: String,
-    pub protocol: String,
-    pub nodes: u32,
-    /// The duration of the simulated run.
-    pub duration_ns: u64,
-    /// Whether an assertion has a deadline that one scheduling delay on a busy host can exceed.
-    has_short_deadline: bool,
-    /// Paths of the assertions about process state, such as `expect[1]`.
-    state_assertions: Vec<String>,
-    /// Paths of the safety assertions that assume bounded message delays, which a busy host does not provide.
-    synchrony_assertions: Vec<String>,
-}
-
-impl LibraryScenario {
-    /// Returns the arguments of `udp run` for this file.
-    fn arguments(&self, processes: bool) -> Vec<&str> {
-        let mut args = vec![self.file.as_str()];
-        args.extend(processes.then_some("--processes"));
-        // Invariants need the states of all nodes in one process, so remove them if each node has its own process.
-        let invariants = self.state_assertions.iter().filter(|_| processes);
-        for assertion in invariants.chain(&self.synchrony_assertions) {
-            args.extend(["--without", assertion]);
-        }
-        args
-    }
-}
-
-/// Returns the library scenarios that a small host can run, shortest first. Scenarios with short deadlines come last.
-pub fn small_scenarios() -> Vec<LibraryScenario> {
-    let mut scenarios: Vec<LibraryScenario> = files()
-        .iter()
-        .filter_map(|path| load_if_small(path))
-        .collect();
-    scenarios
-        .sort_by_key(|scenario_info| (scenario_info.has_short_deadline, scenario_info.duration_ns));
-    scenarios
-}
-
-fn load_if_small(path: &Path) -> Option<LibraryScenario> {
+/// Returns a library scenario with overrides such as `seed=2`, and the names of its variants.
+pub fn read_scenario(file: &Path, variant: Option<&str>, sets: &[&str]) -> (Scenario, Vec<String>) {
     let mut sources = Sources::new();
-    let text = fs::read_to_string(path).expect("the file exists");
-    let source = sources.add(path.display().to_string(), text);
-    let read_result = read(
-        &sources,
-        source,
-        &Overrides::default(),
-        builtin_registry().entries(),
-    );
-    let scenario: Scenario = read_result.scenario.expect("library scenarios are valid");
-    // Skip scenarios that assert exact deadlines, because a real timer always fires slightly late.
-    let is_exact = scenario
-        .expect
-        .iter()
-        .any(|assertion| assertion.text.contains("deadline_respected"));
-    // Also skip scenarios with `Chaos`, because their results depend on races.
-    if scenario.nodes > NODES_MAX || is_exact || scenario.chaos().is_some() {
-        return None;
-    }
-    let safety_assertions = |names: &[&str]| -> Vec<String> {
-        let all = scenario.expect.iter().enumerate();
-        all.filter_map(|(index, candidate)| match &candidate.kind {
-            AssertionKind::Always { property } if names.contains(&property.as_str()) => {
-                Some(format!("expect[{index}]"))
-            }
-            _ => None,
-        })
-        .collect()
+    let text = fs::read_to_string(file).expect("the scenario should be readable");
+    let source = sources.add(file.display().to_string(), text);
+    let overrides = Overrides {
+        variant: variant.map(|name| sources.add("variant", name)),
+        sets: sets.iter().map(|set| sources.add("set", *set)).collect(),
+        ..Overrides::default()
     };
-    let state_assertions = safety_assertions(&scenario.protocol.invariants());
-    let synchrony_assertions = safety_assertions(scenario.protocol.fault_free_only());
-    let has_short_deadline = scenario.expect.iter().any(|assertion| { matches!(assertion.kind, AssertionKind::Eventually { within, .. } if within.as_nanos() < 50_000_000) });
-    let run = scenarios::run::run(&scenario, RunOptions::default());
-    let duration_ns = run.metrics.virtual_time_ns;
-    let relative = path
-        .strip_prefix(library_dir())
-        .expect("the file is in the library");
-    (duration_ns <= DURATION_MAX_NS).then(|| LibraryScenario {
-        file: Path::new("scenarios/library")
-            .join(relative)
-            .display()
-            .to_string(),
-        protocol: name(&scenario.protocol_text).to_owned(),
-        nodes: scenario.nodes,
-        duration_ns,
-        has_short_deadline,
-        state_assertions,
-        synchrony_assertions,
-    })
+    let parsed = read(&sources, source, &overrides, builtin_registry().entries());
+    let variants = parsed.variants.iter().map(|it| it.name.clone()).collect();
+    let scenario = parsed.scenario;
+    let scenario = scenario.unwrap_or_else(|| panic!("{file:?}: {:?}", parsed.diagnostics));
+    (scenario, variants)
 }
 
-/// Returns the name part of a value such as `EagerMulticast(relay: true)`.
-fn name(text: &str) -> &str {
-    text.split('(').next().unwrap_or(text)
+/// A library scenario without its timing assumptions.
+pub struct UntimedScenario {
+    pub file: PathBuf,
+    variant: Option<String>,
+    pub protocol: &'static str,
+    pub nodes: u32,
+    /// Duration of the simulated run, up to its event limit and [`DURATION_MAX_NS`].
+    duration_ns: u64,
+    /// Whether the simulated run ends because nothing is left to do. A real run can then take as long as it needs.
+    is_quiescent: bool,
+    /// The assertions about the protocol's port.
+    assertions: Vec<String>,
+    /// The assertions about process state, which need all nodes in one process.
+    invariants: Vec<String>,
 }
 
-/// The service graphs that can pass over UDP. The others assert exact latencies or metrics of a time window.
-const SERVICE_GRAPHS: [&str; 2] = ["idempotency-store.ron", "session-guarantees.ron"];
+impl UntimedScenario {
+    /// Loads a file such as `multicast/eager.ron`.
+    pub fn named(file: &str) -> UntimedScenario {
+        let scenario = UntimedScenario::load(&library_dir().join(file), None, NODES_MAX);
+        scenario.unwrap_or_else(|| panic!("{file} should be suitable for a real run"))
+    }
 
-/// Returns the scenario files in sorted order. Of the service graphs, only [`SERVICE_GRAPHS`] are included.
+    /// Returns `None` if the scenario is large, or if it depends on random faults or a particular schedule.
+    fn load(file: &Path, variant: Option<&str>, nodes_max: u32) -> Option<UntimedScenario> {
+        let limits = ["stop.when=Quiescent", "stop.events=1500", "trace=Off"];
+        let (scenario, _) = read_scenario(file, variant, &limits);
+        let needs_schedule = !scenario.expect_violation.is_empty()
+            || scenario.interleaving.is_some()
+            || scenario.network.delivery_script.is_some();
+        if scenario.nodes > nodes_max || scenario.chaos().is_some() || needs_schedule {
+            return None;
+        }
+        let simulated = run(&scenario, RunOptions::default());
+        let duration_ns = simulated.metrics.virtual_time_ns.min(DURATION_MAX_NS);
+        let name = scenario.protocol_text.split('(').next();
+        let mut entries = builtin_registry().entries().iter();
+        let entry = entries.find(|entry| Some(entry.info().name) == name)?;
+        let (mut assertions, mut invariants) = (Vec::new(), Vec::new());
+        for assertion in scenario.expect.iter().filter(|it| it.is_enabled()) {
+            let Some((property, text)) = without_deadline(assertion) else {
+                continue;
+            };
+            if !entry.guarantees(property) || assumes_synchrony(&scenario, property) {
+                continue;
+            }
+            if scenario.protocol.invariants().contains(&property) {
+                invariants.push(text);
+            } else {
+                assertions.push(text);
+            }
+        }
+        Some(UntimedScenario {
+            file: file.to_owned(),
+            variant: variant.map(str::to_owned),
+            protocol: entry.info().name,
+            nodes: scenario.nodes,
+            duration_ns,
+            is_quiescent: simulated.stop_reason == StopReason::Quiescent
+                && duration_ns < DURATION_MAX_NS,
+            assertions,
+            invariants,
+        })
+    }
+
+    /// Runs the scenario with additional arguments of `udp run`, and returns its JSON result.
+    ///
+    /// # Panics
+    /// Panics if an assertion is violated or a message cannot be decoded. An obligation may still be pending only if the
+    /// simulated run does not become quiescent, because such a run ends at a fixed time. `leader` and `broker` test
+    /// the liveness of protocols that never become quiescent.
+    pub fn assert_passes(&self, workspace: &TestWorkspace, options: &[&str]) -> Value {
+        let mut assertions = self.assertions.clone();
+        if !options.contains(&"--processes") {
+            assertions.extend_from_slice(&self.invariants);
+        }
+        let (file, expect) = (
+            self.file.display().to_string(),
+            format!("expect={assertions:?}"),
+        );
+        let mut arguments = vec![&*file, "--set", &expect];
+        if let Some(variant) = &self.variant {
+            arguments.extend(["--variant", variant]);
+        }
+        let stop = if self.is_quiescent {
+            r#"stop=(at: "100s", when: Quiescent)"#.to_owned()
+        } else {
+            format!(r#"stop.at="{}ns""#, self.duration_ns)
+        };
+        arguments.extend(["--set", &stop]);
+        arguments.extend(options);
+        let (code, run) = workspace.run_udp_json(&arguments);
+        let context = format!("{arguments:?}: {:#}", run["properties"]);
+        assert!(matches!(code, Some(0 | 3)), "{code:?} for {context}");
+        let properties = run["properties"].as_array().expect("the run has a list");
+        assert_eq!(properties.len(), assertions.len(), "{context}");
+        let is_pending = properties.iter().any(|it| it["verdict"] == "pending");
+        assert!(!(is_pending && self.is_quiescent), "{context}");
+        for counters in run["datagrams"].as_array().expect("the run has a list") {
+            assert_eq!(counters["messages"]["malformed"], 0, "{arguments:?}");
+        }
+        run
+    }
+}
+
+/// Returns the property of a safety or liveness assertion, and the assertion with a deadline that no test reaches.
+fn without_deadline(assertion: &Assertion) -> Option<(&str, String)> {
+    match &assertion.kind {
+        AssertionKind::Always { property } => Some((property, assertion.text.clone())),
+        AssertionKind::Eventually { property, .. } => {
+            let (claim, _) = assertion.text.split_once(" within ")?;
+            Some((property, format!("{claim} within 1h")))
+        }
+        _ => None,
+    }
+}
+
+/// Returns whether the protocol declares that a delay or a pause can violate the property.
+fn assumes_synchrony(scenario: &Scenario, property: &str) -> bool {
+    let protocol = &scenario.protocol;
+    protocol.timed_properties().contains(&property)
+        || protocol.fault_free_only().contains(&property)
+        || protocol.exclusion_reason(FaultFamily::Pauses).is_some()
+}
+
+/// Returns the scenario files in sorted order.
 fn files() -> Vec<PathBuf> {
-    let mut results = Vec::new();
-    let mut directories = vec![library_dir()];
+    let (mut files, mut directories) = (Vec::new(), vec![library_dir()]);
     while let Some(directory) = directories.pop() {
-        for entry in fs::read_dir(directory).expect("the directory is readable") {
-            let path = entry.expect("the directory entry is readable").path();
+        for entry in fs::read_dir(directory).expect("the directory should be readable") {
+            let path = entry.expect("the entry should be readable").path();
             if path.is_dir() {
                 directories.push(path);
             } else if path.extension().is_some_and(|extension| extension == "ron") {
-                results.push(path);
+                files.push(path);
             }
         }
     }
-    let services = library_dir().join("services");
-    results.retain(|path| {
-        !path.starts_with(&services) || SERVICE_GRAPHS.iter().any(|name| path.ends_with(name))
-    });
-    results.sort();
-    results
+    files.sort();
+    files
 }
 
-/// Returns up to `limit` scenarios for each registered protocol.
-pub fn by_protocol(
-    files: &[LibraryScenario],
-    limit: usize,
-) -> BTreeMap<&'static str, Vec<&LibraryScenario>> {
-    let entries = builtin_registry()
-        .entries()
-        .iter()
-        .map(|entry| entry.info().name);
-    let scenarios_for = |name| {
-        let matching = files.iter().filter(move |file| file.protocol == name);
-        matching.take(limit).collect()
-    };
-    entries.map(|name| (name, scenarios_for(name))).collect()
-}
-
-/// Runs a file up to three times, because a busy host may miss a deadline. A safety violation is never retried.
-fn run_with_retries(
-    args: &[&str],
-    new_workspace: fn() -> TestWorkspace,
-) -> Result<(), CommandOutput> {
-    let run = |args: &[&str]| new_workspace().run(&[&["udp", "run"], args].concat());
-    let mut output = run(args);
-    for _ in 0..2 {
-        let is_unsafe = output.stdout.lines().any(|line| {
-            // `exactly_once_effect` is asserted with `eventually`, but it also detects duplicates. Such a safety
-            // violation is reported as "violated at".
-            let is_safety = line.contains("always ") || line.contains("violated at ");
-            line.starts_with("  ✘ ") && is_safety && !line.contains("(as expected)")
+/// Returns the small scenarios of each registered protocol. Short quiescent runs with assertions come first.
+pub fn scenarios_by_protocol() -> &'static BTreeMap<&'static str, Vec<UntimedScenario>> {
+    static SCENARIOS: LazyLock<BTreeMap<&str, Vec<UntimedScenario>>> = LazyLock::new(|| {
+        let mut by_protocol: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let load = |file: PathBuf| UntimedScenario::load(&file, None, NODES_MAX);
+        let mut all: Vec<_> = files().into_iter().filter_map(load).collect();
+        all.sort_by_key(|it| {
+            // A run that is cut short checks more if it is longer.
+            let time = if it.is_quiescent {
+                it.duration_ns
+            } else {
+                u64::MAX - it.duration_ns
+            };
+            (it.assertions.is_empty(), time)
         });
-        if is_unsafe || !matches!(output.code, Some(1 | 3)) {
-            break;
+        for scenario in all {
+            let scenarios = by_protocol.entry(scenario.protocol).or_default();
+            scenarios.push(scenario);
         }
-        output = run(args);
-    }
-    // On a busy host, it can happen that no node receives a message before it sends one. An ordering property is then
-    // not exercised, which counts as a pass here.
-    let output_contains = |text| output.stdout.contains(text);
-    let was_idle = output.code == Some(3)
-        && output_contains(" not exercised ")
-        && !output_contains("inconclusive");
-    if output.code == Some(0) || was_idle {
-        Ok(())
-    } else {
-        Err(output)
-    }
-}
-
-fn assert_all_pass(runs: &[Vec<&str>], new_workspace: fn() -> TestWorkspace) {
-    let failed = parallel_map(runs, |args| run_with_retries(args, new_workspace).err());
-    let reports = runs.iter().zip(failed).filter_map(|(args, output)| {
-        let CommandOutput {
-            code,
-            stdout,
-            stderr,
-        } = output?;
-        Some(format!("{args:?} ended with {code:?}\n{stdout}\n{stderr}"))
+        for entry in builtin_registry().entries() {
+            let name = entry.info().name;
+            assert!(
+                by_protocol.contains_key(name),
+                "add a library scenario for {name} with at most {NODES_MAX} nodes and no expected violation"
+            );
+        }
+        by_protocol
     });
-    let reports: Vec<String> = reports.collect();
-    assert!(reports.is_empty(), "{}", reports.join("\n"));
+    &SCENARIOS
 }
 
-/// Every built-in protocol must be tested over UDP.
+fn first_scenarios() -> Vec<&'static UntimedScenario> {
+    scenarios_by_protocol().values().map(|it| &it[0]).collect()
+}
+
+/// The protocols alternate between the native event loop and the portable one.
 #[test]
 fn every_protocol_passes_over_udp() {
-    let files = small_scenarios();
-    let selected = by_protocol(&files, 2);
-    for (name, files) in &selected {
-        assert!(
-            !files.is_empty(),
-            "no library scenario with at most {NODES_MAX} nodes and {DURATION_MAX_NS} ns uses {name}: add one to scenarios/"
-        );
-    }
-    // One file of each protocol runs on the native event loop, and one on the portable one.
-    let runs = |pick: fn(&[&LibraryScenario]) -> usize| -> Vec<Vec<&str>> {
-        let files = selected.values().map(|files| files[pick(files)]);
-        files
-            .map(|scenario_info| scenario_info.arguments(false))
-            .collect()
-    };
-    assert_all_pass(&runs(|_| 0), TestWorkspace::new);
-    assert_all_pass(&runs(|files| files.len() - 1), TestWorkspace::portable);
+    let workspaces: [fn() -> TestWorkspace; 2] = [TestWorkspace::new, TestWorkspace::portable];
+    let scenarios = first_scenarios().into_iter();
+    let runs: Vec<_> = scenarios.zip(workspaces.iter().cycle()).collect();
+    parallel_map(&runs, |(scenario, workspace)| {
+        scenario.assert_passes(&workspace(), &[]);
+    });
 }
 
 /// No protocol may depend on memory shared between nodes.
 #[test]
 fn every_protocol_passes_with_one_process_per_node() {
-    let files = small_scenarios();
-    let selected = by_protocol(&files, 1);
-    let runs: Vec<Vec<&str>> = selected
-        .values()
-        .flatten()
-        .map(|scenario_info| scenario_info.arguments(true))
-        .collect();
-    assert_eq!(runs.len(), builtin_registry().entries().len(), "{runs:?}");
-    assert_all_pass(&runs, TestWorkspace::new);
+    parallel_map(&first_scenarios(), |scenario| {
+        scenario.assert_passes(&TestWorkspace::new(), &["--processes"]);
+    });
 }
 
-/// The library scenarios that only a simulator can pass.
-const ONLY_SIMULATED: &[&str] = &[
-    // These clusters are too large for one event loop.
-    "eager-thousand-nodes",
-    "million",
-    // These assert bounds without slack, but a real timer always fires slightly late.
-    "chain",
-    "clock-synchronization",
-    "deadline",
-    "failure-models",
-    "latency",
-    "partial-synchrony",
-    "retry-storm",
-    "roads",
-    // These assert latencies that depend on the speed of the host's disk and processor.
-    "full-queue",
-    "leadership-transfer",
-    "learner",
-    "random-graph-connectivity",
-    // These expect the outcome of one exact schedule.
-    "acceptor-amnesia",
-    "log-consistency-check",
-    "minimal-counterexamples",
-    "residue",
-];
-
-/// Runs the rest of the library, including variants.
+/// Negative control. The sender crashes after its second send in every schedule.
 #[test]
-#[ignore = "slow: runs the whole library in real time; part of the release suite"]
+fn a_violation_fails_the_run() {
+    for mode in [&[][..], &["--processes"]] {
+        let arguments = ["eager-sender-crash", "--variant", "no-relay"];
+        let arguments = [&arguments[..], &["--no-expect-violation"], mode].concat();
+        let (code, run) = TestWorkspace::new().run_udp_json(&arguments);
+        let agreement = &run["properties"][0];
+        assert_eq!(
+            (code, &agreement["name"], &agreement["verdict"]),
+            (Some(1), &"agreement".into(), &"violated".into()),
+            "{run}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "slow: runs every scenario and variant in real time"]
 fn scenario_library_passes_over_udp() {
-    let mut runs: Vec<Vec<String>> = Vec::new();
-    for path in files() {
-        let relative = path
-            .strip_prefix(library_dir())
-            .expect("the file is in the library");
-        let file = Path::new("scenarios/library")
-            .join(relative)
-            .display()
-            .to_string();
-        let has_name = |name: &&str| file.ends_with(&format!("/{name}.ron"));
-        if !ONLY_SIMULATED.iter().any(has_name) {
-            runs.push(vec![file]);
+    let mut scenarios = Vec::new();
+    for file in files() {
+        let (_, variants) = read_scenario(&file, None, &[]);
+        let variants = variants.iter().map(|name| Some(name.as_str()));
+        for variant in [None].into_iter().chain(variants) {
+            scenarios.extend(UntimedScenario::load(&file, variant, SLOW_NODES_MAX));
         }
     }
-    let extra_args = ["--all-variants", "--max-duration", "2s", "--allow-empty"];
-    let runs: Vec<Vec<&str>> = runs
-        .iter()
-        .map(|file| {
-            let file = file.iter().map(String::as_str);
-            file.chain(extra_args).collect()
-        })
-        .collect();
-    assert!(runs.len() > 50, "{} files", runs.len());
-    assert_all_pass(&runs, TestWorkspace::new);
+    assert!(scenarios.len() > 200, "{} scenarios", scenarios.len());
+    parallel_map(&scenarios, |scenario| {
+        scenario.assert_passes(&TestWorkspace::new(), &[]);
+    });
 }

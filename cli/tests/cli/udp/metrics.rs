@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 use udp::stats::LoopStats;
 
+use super::library::UntimedScenario;
 use super::workspace::TestWorkspace;
 
 /// Reads a metrics file and returns each line with its counters.
@@ -58,12 +59,14 @@ fn metrics_are_consistent() {
     let arguments = [
         "scenarios/library/links/stubborn.ron",
         "--set",
-        r#"stop.at="2200ms""#,
+        r#"stop.at="1200ms""#,
+        "--set",
+        r#"expect=["always no_creation"]"#,
     ];
     let (code, run) = workspace.run_udp_json(&arguments);
     assert_eq!(code, Some(0), "{run}");
     let lines = read_metrics(&workspace.latest_path("all.metrics.jsonl"));
-    assert!(lines.len() >= 3, "too few lines: {}", lines.len());
+    assert!(lines.len() >= 2, "too few lines: {}", lines.len());
     assert_consistent(&lines);
     let (last, _) = &lines[lines.len() - 1];
     assert_eq!(last["counts"], run["datagrams"][0]);
@@ -76,13 +79,8 @@ fn metrics_are_consistent() {
 #[test]
 fn per_process_metrics_sum_to_run_totals() {
     let workspace = TestWorkspace::new();
-    let (code, run) = workspace.run_udp_json(&[
-        "scenarios/library/multicast/eager.ron",
-        "-p",
-        "n=4",
-        "--processes",
-    ]);
-    assert_eq!(code, Some(0), "{run}");
+    let scenario = UntimedScenario::named("multicast/eager.ron");
+    let run = scenario.assert_passes(&workspace, &["-p", "n=4", "--processes"]);
     let (mut messages, mut sent, mut received) = (0, 0, 0);
     for node in 0..4 {
         let lines = read_metrics(&workspace.latest_path(&format!("n{node}.metrics.jsonl")));

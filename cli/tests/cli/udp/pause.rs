@@ -1,6 +1,6 @@
 //! Checks that a process resumes from a pause in the same way over UDP as in a simulation.
 
-use super::workspace::TestWorkspace;
+use super::workspace::{TestWorkspace, parallel_map};
 
 /// A scenario that pauses node 0 for longer than its heartbeat timeout.
 const PAUSE_SCENARIO: &str = r#"Scenario(
@@ -18,22 +18,23 @@ const PAUSE_SCENARIO: &str = r#"Scenario(
 
 /// By default, a resumed node handles its inputs in arrival order, so the queued heartbeats precede the timeout. With
 /// `TimersFirst`, the timeout comes first and the node falsely suspects the others.
+///
+/// The default order needs a single process, whose clock skips a stall of the host. Otherwise, a stalled peer would also
+/// be suspected.
 #[test]
 fn resumed_process_handles_queued_inputs() {
-    let variants: [(&[&str], i32); 2] = [(&[], 0), (&["--variant", "timers-first"], 1)];
-    for process_mode in [&[][..], &["--processes"]] {
-        for (variant, code) in variants {
-            let workspace = TestWorkspace::new();
-            workspace.write("sleeper.ron", PAUSE_SCENARIO);
-            let arguments = [&["udp", "run", "sleeper.ron"][..], process_mode, variant].concat();
-            let output = workspace.run(&arguments);
-            assert_eq!(
-                output.code,
-                Some(code),
-                "{arguments:?}\n{}\n{}",
-                output.stdout,
-                output.stderr
-            );
-        }
-    }
+    let cases: [(&[&str], &str); 3] = [
+        (&[], "held"),
+        (&["--variant", "timers-first"], "violated"),
+        (&["--variant", "timers-first", "--processes"], "violated"),
+    ];
+    parallel_map(&cases, |(options, verdict)| {
+        let workspace = TestWorkspace::new();
+        workspace.write("sleeper.ron", PAUSE_SCENARIO);
+        let (_, run) = workspace.run_udp_json(&[&["sleeper.ron"], *options].concat());
+        assert_eq!(
+            run["properties"][0]["verdict"], *verdict,
+            "{options:?}: {run}"
+        );
+    });
 }

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
 use sim_core::sim::Output;
 use udp::recording::{Entry, ParsedRecording, RecordingWriter, read};
 
+use super::library::UntimedScenario;
 use super::workspace::{CommandOutput, TestWorkspace, parallel_map};
 
 /// Library scenarios with extra arguments that cover all fault kinds, with all nodes in one process.
@@ -40,7 +40,7 @@ fn runs_with_faults_replay_byte_for_byte() {
 }
 
 #[test]
-#[ignore = "slow: 50 runs; part of the release suite"]
+#[ignore = "slow: 50 runs"]
 fn fifty_runs_with_faults_replay_byte_for_byte() {
     assert_runs_replay(3, 2, 1_000);
 }
@@ -90,8 +90,7 @@ fn compared_output_count(replay: &CommandOutput) -> u64 {
 /// Executes a run and returns its only recording.
 fn record_run() -> (TestWorkspace, PathBuf) {
     let workspace = TestWorkspace::new();
-    let run = workspace.run(&["udp", "run", "scenarios/library/multicast/eager.ron"]);
-    assert_eq!(run.code, Some(0), "{run:?}");
+    UntimedScenario::named("multicast/eager.ron").assert_passes(&workspace, &[]);
     let path = workspace.latest_path("all-0.recording");
     (workspace, path)
 }
@@ -269,9 +268,7 @@ const BROADCAST_SCENARIO: &str = r#"Scenario(
 /// Returns the total number of deliveries, as reported by the property.
 fn deliveries(workspace: &TestWorkspace) -> String {
     let output = workspace.run(&["udp", "collect", "runs/telling/udp-1", "--json"]);
-    let document: Value =
-        serde_json::from_str(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"));
-    let detail = &document["runs"][0]["properties"][0]["detail"];
+    let detail = &output.first_run()["properties"][0]["detail"];
     detail
         .as_str()
         .expect("`detail` should be a string")

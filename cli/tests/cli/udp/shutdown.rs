@@ -1,19 +1,22 @@
 //! SIGTERM and Ctrl-C: the first signal shuts a run down gracefully, and the second one stops it immediately.
 
 use std::fs;
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
 
 use rustix::process::Signal;
 
-use super::workspace::{COMMAND_TIMEOUT, RunningCommand, TestWorkspace, pause, wait_until};
-use crate::common::to_text;
+use super::workspace::{
+    COMMAND_TIMEOUT, RunningCommand, TestWorkspace, parallel_map, pause, wait_until,
+};
+use crate::common::{assert_success, to_text};
 
 /// A scenario that retransmits forever and never becomes quiescent.
 const ENDLESS: &str = r#"Scenario(
     name: "endless",
     nodes: 3,
     protocol: StubbornLink,
-    links: Stubborn(every: "5ms"),
+    links: Stubborn(every: "50ms"),
     workload: [(at: "1ms", node: 0, do: SendToAll("tick"))],
     expect: ["always no_creation"],
     stop: (at: "60s", when: Never),
@@ -24,10 +27,18 @@ const QUIESCING: &str = r#"Scenario(
     name: "calm",
     nodes: 3,
     protocol: PerfectLink,
-    workload: [(every: "20ms", from: "1ms", until: "60s", node: 0, do: SendToAll("tick"))],
-    expect: ["always no_creation", "always no_duplication", "eventually reliable_delivery within 30s"],
+    workload: [(every: "50ms", from: "1ms", until: "60s", node: 0, do: SendToAll("tick"))],
+    expect: ["always no_creation", "always no_duplication", "eventually reliable_delivery within 1h"],
     stop: (at: "60s", when: Never),
 )"#;
+
+/// A signal, the exit code that it causes, and additional arguments.
+const SIGNALS_AND_MODES: [(Signal, i32, &[&str]); 4] = [
+    (Signal::TERM, 143, &[]),
+    (Signal::INT, 130, &[]),
+    (Signal::TERM, 143, &["--processes"]),
+    (Signal::INT, 130, &["--processes"]),
+];
 
 /// Starts a run and waits until it is running.
 fn start_and_wait(
@@ -38,7 +49,12 @@ fn start_and_wait(
 ) -> RunningCommand {
     let file = format!("{name}.ron");
     workspace.write(&file, text);
-    let arguments = [&["udp", "run", &file], extra_args].concat();
+    let runs = workspace.path("runs").display().to_string();
+    let arguments = [
+        &["udp", "run", &file, "--json", "--runs-dir", &runs],
+        extra_args,
+    ]
+    .concat();
     let mut process = workspace.start(&arguments);
     let directory = workspace.path("runs").join(name).join("udp-1");
     let made_progress = wait_until(COMMAND_TIMEOUT, || {
@@ -46,7 +62,7 @@ fn start_and_wait(
         let mut sizes = recordings.map(|name| fs::metadata(directory.join(name)));
         sizes
             .iter_mut()
-            .any(|size| size.as_ref().is_ok_and(|size| size.len() > 10_000))
+            .any(|size| size.as_ref().is_ok_and(|size| size.len() > 4_000))
             || process.has_exited()
     });
     if !made_progress || process.has_exited() {
@@ -61,39 +77,25 @@ fn start_and_wait(
 /// Interrupting a run loses no data.
 #[test]
 fn interrupted_run_shuts_down_gracefully() {
-    for (signal, code) in [(Signal::TERM, 143), (Signal::INT, 130)] {
-        for extra_args in [&[][..], &["--processes"]] {
-            let workspace = TestWorkspace::new();
-            let process = start_and_wait(&workspace, "calm", QUIESCING, extra_args);
-            process.signal(signal);
-            let output = process.wait(COMMAND_TIMEOUT);
-            assert_eq!(output.code, Some(code), "{extra_args:?}: {output:?}");
-            assert!(
-                output.stderr.contains("interrupted"),
-                "{extra_args:?}: {output:?}"
-            );
-            for expected_line in ["✔ always no_creation", "✔ always no_duplication"] {
-                assert!(
-                    output.stdout.contains(expected_line),
-                    "{extra_args:?}: {output:?}"
-                );
-            }
-            for name in ["result.json", "trace.bin", "scenario.resolved.ron"] {
-                let size = fs::metadata(workspace.latest_path(name)).map(|file| file.len());
-                assert!(size.is_ok_and(|size| size > 100), "{extra_args:?}: {name}");
-            }
-            let replay = workspace.run(&["replay", "latest"]);
-            assert_eq!(replay.code, Some(0), "{extra_args:?}: {replay:?}");
-            assert!(
-                replay.stdout.starts_with("SAME "),
-                "{extra_args:?}: {replay:?}"
-            );
-            assert!(
-                !replay.stderr.contains("killed"),
-                "{extra_args:?}: {replay:?}"
-            );
+    parallel_map(&SIGNALS_AND_MODES, |&(signal, code, mode)| {
+        let workspace = TestWorkspace::new();
+        let process = start_and_wait(&workspace, "calm", QUIESCING, mode);
+        process.signal(signal);
+        let output = process.wait(COMMAND_TIMEOUT);
+        assert_eq!(output.code, Some(code), "{mode:?}: {output:?}");
+        let run = output.first_run();
+        assert_eq!(run["verdict"], "inconclusive", "{run}");
+        for safety in [0, 1] {
+            assert_eq!(run["properties"][safety]["verdict"], "held", "{run}");
         }
-    }
+        for name in ["result.json", "trace.bin", "scenario.resolved.ron"] {
+            let size = fs::metadata(workspace.latest_path(name)).map(|file| file.len());
+            assert!(size.is_ok_and(|size| size > 100), "{mode:?}: {name}");
+        }
+        // A process that was killed would leave a partial recording, which causes a warning.
+        let replay = workspace.run(&["replay", "latest"]);
+        assert_eq!((replay.code, &*replay.stderr), (Some(0), ""), "{mode:?}");
+    });
 }
 
 /// Draining has a time limit, so a run that never becomes quiescent still ends.
@@ -116,47 +118,43 @@ fn drain_times_out_without_quiescence() {
 /// A second signal stops the run immediately and leaves no child processes behind.
 #[test]
 fn second_signal_stops_run_immediately() {
-    for extra_args in [&["--drain", "1h"][..], &["--drain", "1h", "--processes"]] {
-        for (signal, code) in [(Signal::TERM, 143), (Signal::INT, 130)] {
-            let workspace = TestWorkspace::new();
-            let mut process = start_and_wait(&workspace, "endless", ENDLESS, extra_args);
+    parallel_map(&SIGNALS_AND_MODES, |&(signal, code, mode)| {
+        let workspace = TestWorkspace::new();
+        let arguments = [&["--drain", "1h"], mode].concat();
+        let mut process = start_and_wait(&workspace, "endless", ENDLESS, &arguments);
+        let runs = workspace.path("runs").display().to_string();
+        let expected = if mode.is_empty() { 1 } else { 4 };
+        assert_eq!(count_processes(&runs), expected, "{mode:?}");
+        process.signal(signal);
+        pause(Duration::from_millis(300));
+        assert!(
+            !process.has_exited(),
+            "{mode:?}: the run should be draining"
+        );
+        // Repeat the signal, because signals that arrive before the process is scheduled are coalesced.
+        wait_until(COMMAND_TIMEOUT, || {
             process.signal(signal);
-            // Wait before the second signal, because signals that arrive too close together are coalesced.
-            pause(Duration::from_millis(300));
-            if extra_args.len() == 2 {
-                assert!(
-                    !process.has_exited(),
-                    "{extra_args:?}: the run should still be draining"
-                );
-            }
-            process.signal(signal);
-            let start_time = Instant::now();
-            let output = process.wait(COMMAND_TIMEOUT);
-            assert_eq!(output.code, Some(code), "{extra_args:?}: {output:?}");
-            assert!(
-                start_time.elapsed() < Duration::from_secs(30),
-                "{extra_args:?}"
-            );
-            let directory = workspace.path("runs").display().to_string();
-            let all_exited = wait_until(Duration::from_secs(30), || !is_running(&directory));
-            assert!(
-                all_exited,
-                "{extra_args:?}: a child process is still running"
-            );
-        }
-    }
+            pause(Duration::from_millis(100));
+            process.has_exited()
+        });
+        let output = process.wait(COMMAND_TIMEOUT);
+        assert_eq!((output.code, &*output.stdout), (Some(code), ""), "{mode:?}");
+        let all_exited = wait_until(Duration::from_secs(30), || count_processes(&runs) == 0);
+        assert!(all_exited, "{mode:?}: a child process is still running");
+    });
 }
 
-/// Returns whether any process has `pattern` in its command line.
-fn is_running(pattern: &str) -> bool {
-    let Ok(processes) = fs::read_dir("/proc") else {
-        return false;
+/// Returns the number of processes that have `pattern` in their command line.
+fn count_processes(pattern: &str) -> usize {
+    let commands: Vec<String> = if cfg!(target_os = "linux") {
+        let processes = fs::read_dir("/proc").expect("/proc should be mounted");
+        let read = |entry: fs::DirEntry| fs::read(entry.path().join("cmdline")).ok();
+        let commands = processes.flatten().filter_map(read);
+        commands.map(|bytes| to_text(&bytes)).collect()
+    } else {
+        let listing = assert_success(Command::new("ps").args(["-Aww", "-o", "args"]));
+        let listing = to_text(&listing.stdout);
+        listing.lines().map(str::to_owned).collect()
     };
-    let commands = processes.flatten().map(|entry| {
-        let command = fs::read(entry.path().join("cmdline")).unwrap_or_default();
-        to_text(&command)
-    });
-    commands
-        .into_iter()
-        .any(|command| command.contains(pattern))
+    commands.iter().filter(|it| it.contains(pattern)).count()
 }

@@ -16,8 +16,8 @@ use tempfile::TempDir;
 
 use crate::common::{add_library, stormglass, temp_dir, to_text};
 
-/// Timeout for commands, far above the expected duration.
-pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
+/// Timeout that only a hung command reaches.
+pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A temporary directory with the scenario library in `scenarios/` and run directories in `runs/`.
 pub struct TestWorkspace {
@@ -99,14 +99,22 @@ impl TestWorkspace {
             .chain(arguments)
             .collect();
         let output = self.run(&items);
-        let document: Value = serde_json::from_str(&output.stdout)
-            .unwrap_or_else(|error| panic!("{items:?}: {error}\n{output:?}"));
-        (output.code, document["runs"][0].clone())
+        (output.code, output.first_run())
     }
 
     /// Returns a path in the run directory of the scenario's latest UDP run.
     pub fn latest_path(&self, name: &str) -> PathBuf {
         scenarios::storage::run_directory::latest(&self.path("runs")).join(name)
+    }
+}
+
+impl CommandOutput {
+    /// Returns the first run in the output of a command with `--json`.
+    #[track_caller]
+    pub fn first_run(&self) -> Value {
+        let document: Value =
+            serde_json::from_str(&self.stdout).unwrap_or_else(|error| panic!("{error}: {self:?}"));
+        document["runs"][0].clone()
     }
 }
 
@@ -184,7 +192,7 @@ pub fn wait_until(limit: Duration, mut condition: impl FnMut() -> bool) -> bool 
         if start_time.elapsed() > limit {
             return false;
         }
-        pause(Duration::from_millis(5));
+        pause(Duration::from_millis(20));
     }
     true
 }
@@ -194,12 +202,12 @@ pub fn pause(time: Duration) {
     thread::sleep(time);
 }
 
-/// Applies `work` to the items on three threads. Returns the results in input order.
+/// Applies `work` to the items on several threads, because real runs mostly wait. Returns the results in input order.
 pub fn parallel_map<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = Mutex::new(0..items.len());
     let results = Mutex::new(Vec::new());
     thread::scope(|scope| {
-        for _ in 0..3 {
+        for _ in 0..6 {
             scope.spawn(|| {
                 loop {
                     let index = next

@@ -62,6 +62,7 @@ fn assert_robust(text: &str) {
 }
 
 #[test]
+#[ignore = "slow: every byte of a file"]
 fn truncations_and_bit_flips_never_panic() {
     let bytes = EAGER_SENDER_CRASH.as_bytes();
     for end in 0..bytes.len() {
@@ -78,6 +79,17 @@ fn truncations_and_bit_flips_never_panic() {
 
 #[test]
 fn edge_case_values_never_panic() {
+    assert_edge_cases_are_handled(7);
+}
+
+#[test]
+#[ignore = "slow: every value in every field"]
+fn no_combination_of_field_and_edge_case_panics() {
+    assert_edge_cases_are_handled(1);
+}
+
+/// Tries every `stride`th value in each field.
+fn assert_edge_cases_are_handled(stride: usize) {
     let values = [
         "NaN",
         "inf",
@@ -204,8 +216,8 @@ fn edge_case_values_never_panic() {
         "variants",
         "sweep",
     ];
-    for field in fields {
-        for value in values {
+    for (index, field) in fields.into_iter().enumerate() {
+        for value in values.into_iter().skip(index % stride).step_by(stride) {
             assert_robust(&format!(
                 "(name: \"a\", nodes: 5, protocol: EagerMulticast, {field}: {value})"
             ));
@@ -214,7 +226,7 @@ fn edge_case_values_never_panic() {
             ));
         }
     }
-    for value in values {
+    for value in values.into_iter().step_by(stride) {
         assert_robust(&format!(
             "(name: \"a\", nodes: {value}, protocol: PushGossip, network: (latency: {value}, loss: {value}))"
         ));
@@ -252,12 +264,22 @@ fn edge_case_values_never_panic() {
 
 #[test]
 fn depth_and_length_have_limits() {
+    assert_nesting_and_length_are_limited(2_000);
+}
+
+#[test]
+#[ignore = "slow: files of up to 100 MB"]
+fn depth_and_length_have_limits_in_large_files() {
+    assert_nesting_and_length_are_limited(200_000);
+}
+
+fn assert_nesting_and_length_are_limited(size: usize) {
     for open in [
         "(", "[", "{", "a(", "Some(", "[(", "{\"a\":", "/*", "(a:", "\"", "r#", "-", "'", "#![",
         "\\",
     ] {
-        assert_robust(&open.repeat(200_000));
-        assert_robust(&format!("(name: {}", open.repeat(200_000)));
+        assert_robust(&open.repeat(size));
+        assert_robust(&format!("(name: {}", open.repeat(size)));
     }
     for (open, close) in [("(", ")"), ("[", "]"), ("a(", ")"), ("(a:", ")")] {
         for depth in 25..45 {
@@ -268,7 +290,7 @@ fn depth_and_length_have_limits() {
             ));
         }
     }
-    let long_word = "x".repeat(1 << 20);
+    let long_word = "x".repeat(5 * size);
     assert_robust(&format!(
         "(name: \"{long_word}\", nodes: 3, protocol: {long_word}, {long_word}: 1)"
     ));
@@ -277,12 +299,13 @@ fn depth_and_length_have_limits() {
     ));
     assert_robust(&format!(
         "(name: \"a\", nodes: 5, protocol: PushGossip, faults: [{}])",
-        "Krash,".repeat(20_000)
+        "Krash,".repeat(size / 10)
     ));
-    assert_robust(&"x".repeat(100 << 20));
+    assert_robust(&"x".repeat(500 * size));
 }
 
 #[test]
+#[ignore = "slow: files of a megabyte"]
 fn files_with_many_items_parse_quickly() {
     let repeat = |fragment: &dyn Fn(usize) -> String, count: usize| {
         (0..count).map(fragment).collect::<String>()

@@ -197,7 +197,7 @@ mod tests {
     #[test]
     fn discards_completed_calls() {
         let mut harness = Harness::new(AtMostOnceEffect::default());
-        let peak = harness.run_million_calls(|checker| checker.effects.entries());
+        let peak = harness.run_many_calls(|checker| checker.effects.entries());
         assert!(peak <= 12, "{peak}");
     }
 }

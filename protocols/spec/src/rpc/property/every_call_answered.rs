@@ -183,6 +183,6 @@ mod tests {
     #[test]
     fn discards_completed_calls() {
         let mut harness = harness();
-        assert!(harness.run_million_calls(|checker| checker.obligations.pending()) <= 4);
+        assert!(harness.run_many_calls(|checker| checker.obligations.pending()) <= 4);
     }
 }

@@ -240,7 +240,7 @@ mod tests {
         let mut harness = harness();
         let held =
             |checker: &ExactlyOnceEffect<_>| checker.effects.entries() + checker.calls.pending();
-        let peak = harness.run_million_calls(held);
+        let peak = harness.run_many_calls(held);
         assert!(peak <= 12, "{peak}");
     }
 

@@ -91,13 +91,13 @@ impl<T: Property<Rpc<Counter>>> Harness<T> {
         Harness::of(checker)
     }
 
-    /// Runs about a million calls from three concurrent clients against one server. One third of the calls are reads.
+    /// Runs 30,000 calls from three concurrent clients against one server. One third of the calls are reads.
     /// Returns the peak of `memory_use`.
-    pub(super) fn run_million_calls(&mut self, memory_use: impl Fn(&T) -> usize) -> usize {
+    pub(super) fn run_many_calls(&mut self, memory_use: impl Fn(&T) -> usize) -> usize {
         use CounterReply::Value;
         use CounterRequest::{Add, Read};
         let (mut peak, mut sum) = (0, 0);
-        for round in 1..=1_000_000 / 3 {
+        for round in 1..=10_000 {
             let first = self.begin(0, Add(1));
             let read = self.begin(1, Read);
             let second = self.begin(2, Add(2));

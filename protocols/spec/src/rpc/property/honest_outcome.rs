@@ -273,6 +273,6 @@ mod tests {
         let mut harness = harness();
         let memory_use =
             |checker: &HonestOutcome<_>| checker.pending.len() + checker.not_executed.entries();
-        assert!(harness.run_million_calls(memory_use) <= 3);
+        assert!(harness.run_many_calls(memory_use) <= 3);
     }
 }

@@ -143,6 +143,6 @@ mod tests {
     #[test]
     fn discards_completed_calls() {
         let mut harness = harness();
-        assert!(harness.run_million_calls(|checker| checker.calls.pending()) <= 3);
+        assert!(harness.run_many_calls(|checker| checker.calls.pending()) <= 3);
     }
 }

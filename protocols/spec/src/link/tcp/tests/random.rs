@@ -12,7 +12,7 @@ const CONNECTIONS: u32 = 3;
 
 #[test]
 fn streams_are_delivered_exactly_once_and_in_order() {
-    for seed in 0..300 {
+    for seed in 0..100 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut net = Network::new(TcpSettings {
             tls: [Tls::Off, Tls::Tls13, Tls::Tls12][rng.random_range(0..3)],

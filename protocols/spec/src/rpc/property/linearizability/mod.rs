@@ -471,7 +471,7 @@ mod tests {
     #[test]
     fn discards_completed_calls() {
         let mut harness = harness();
-        let peak = harness.run_million_calls(|checker| {
+        let peak = harness.run_many_calls(|checker| {
             let objects = checker.objects.values();
             let entries: usize = objects.map(Object::entries).sum();
             entries + checker.unresolved.len() + checker.retained
@@ -480,7 +480,7 @@ mod tests {
         let CheckResult::Held(message) = harness.finish() else {
             panic!("the history should be linearizable");
         };
-        assert!(message.starts_with("999999 calls, "), "{message}");
+        assert!(message.starts_with("30000 calls, "), "{message}");
     }
 
     /// Half of the additions with unknown outcomes took effect. They are identical, so the checker does not need to

@@ -1,25 +1,15 @@
 //! Runs sweep shards under common job runners and loads sweep tables in common data frame libraries.
 //!
-//! A test is skipped with a notice if its tool is not installed. `.ci/release` installs all tools. `STORMGLASS_PYTHON`
-//! selects a Python interpreter with `hyperqueue`, `pandas` and `polars`. Default: `python3`.
+//! `STORMGLASS_PYTHON` selects a Python interpreter with `hyperqueue`, `pandas` and `polars`. Default: `python3`.
 
-use std::fmt::Write as _;
 use std::fs;
-use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::common::{PROGRAM, assert_success, library_path, stormglass, temp_dir};
+use crate::common::{BUILD_ID, PROGRAM, assert_success, library_path, stormglass, temp_dir};
 
 const FILES: [&str; 4] = ["runs.jsonl", "runs.csv", "points.csv", "sweep.json"];
 const SHARDS: u32 = 5;
-
-/// Prints a skip notice, bypassing the test harness's output capture.
-fn print_skip_notice(check: &str, reason: &str) {
-    let mut line = String::new();
-    let _ = writeln!(line, "\nNOT CHECKED: {check}\n        why: {reason}");
-    let _ = io::stderr().write_all(line.as_bytes());
-}
 
 fn scenario_path() -> String {
     library_path("sweeps/push-gossip-reach.ron")
@@ -61,21 +51,13 @@ fn assert_merge_matches_single_process(shards_dir: &Path) {
     }
 }
 
-fn is_installed(program: &str, arguments: &[&str]) -> bool {
-    let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null());
-    command.output().is_ok_and(|output| output.status.success())
-}
-
 fn python() -> String {
     std::env::var("STORMGLASS_PYTHON").unwrap_or_else(|_| "python3".to_owned())
 }
 
 #[test]
+#[ignore = "needs GNU parallel"]
 fn gnu_parallel_runs_the_shards() {
-    if !is_installed("parallel", &["--version"]) {
-        return print_skip_notice("shards under GNU parallel", "`parallel` is not installed");
-    }
     let shards_dir = temp_dir();
     let mut command = Command::new("parallel");
     command
@@ -92,6 +74,7 @@ fn gnu_parallel_runs_the_shards() {
         .arg(shards_dir.path())
         .args(["--shard", &format!("{{}}/{SHARDS}"), ":::"])
         .args((1..=SHARDS).map(|shard| shard.to_string()))
+        .env(BUILD_ID.0, BUILD_ID.1)
         .stdin(Stdio::null());
     assert_success(&mut command);
     assert_merge_matches_single_process(shards_dir.path());
@@ -116,14 +99,9 @@ with LocalCluster() as cluster:
 "#;
 
 #[test]
+#[ignore = "needs HyperQueue"]
 fn hyperqueue_runs_the_shards() {
     let python = python();
-    if !is_installed(&python, &["-c", "import hyperqueue"]) {
-        return print_skip_notice(
-            "shards under HyperQueue",
-            "the Python package `hyperqueue` is not installed",
-        );
-    }
     let (working_dir, shards_dir) = (temp_dir(), temp_dir());
     let mut command = Command::new(python);
     command
@@ -131,6 +109,7 @@ fn hyperqueue_runs_the_shards() {
         .arg(shards_dir.path())
         .arg(SHARDS.to_string())
         .current_dir(working_dir.path())
+        .env(BUILD_ID.0, BUILD_ID.1)
         .stdin(Stdio::null());
     assert_success(&mut command);
     assert_merge_matches_single_process(shards_dir.path());
@@ -164,6 +143,7 @@ for table in [pl.read_csv(directory + "/runs.csv", infer_schema_length=None), pl
 "#;
 
 #[test]
+#[ignore = "needs pandas and polars"]
 fn tables_load_in_pandas_and_polars() {
     let python = python();
     let out = temp_dir();
@@ -176,14 +156,7 @@ fn tables_load_in_pandas_and_polars() {
         "--runs-dir",
         &runs_dir,
     ]));
-    for (library, script) in [("pandas", PANDAS), ("polars", POLARS)] {
-        if !is_installed(&python, &["-c", &format!("import {library}")]) {
-            print_skip_notice(
-                &format!("tables in {library}"),
-                &format!("the Python package `{library}` is not installed"),
-            );
-            continue;
-        }
+    for script in [PANDAS, POLARS] {
         let mut command = Command::new(&python);
         command.args(["-c", script]).arg(sweep_dir(out.path()));
         assert_success(&mut command);

@@ -8,25 +8,25 @@
 #
 # `{i}` in an ARGUMENT expands to the node ID.
 # Run the script in new namespaces (unshare -nmpf --mount-proc), so that it needs no cleanup. It stops the nodes once both
-# have delivered MESSAGES messages. If it cannot set up the path, it prints the reason to stdout and exits with code 77.
+# have delivered MESSAGES messages. If it cannot set up the path, it prints the reason and fails.
 set -uo pipefail
 kind=$1 loss=$2 dup=$3 stormglass=$4 dir=$5 messages=$6
 shift 6
 
-skip() { echo "$*"; exit 77; }
+fail() { echo "$*"; exit 1; }
 
-mount -t tmpfs tmpfs /run && mkdir /run/netns || skip "no mount namespace"
+mount -t tmpfs tmpfs /run && mkdir /run/netns || fail "no mount namespace"
 for i in 0 1; do
-  ip netns add "h$i" 2>"$dir/ip" || skip "ip netns add: $(cat "$dir/ip")"
+  ip netns add "h$i" 2>"$dir/ip" || fail "ip netns add: $(cat "$dir/ip")"
   ip -n "h$i" link set lo up
 done
 
 case $kind in
 veth)
-  ip link add e0 netns h0 type veth peer name e0 netns h1 2>"$dir/ip" || skip "veth: $(cat "$dir/ip")"
+  ip link add e0 netns h0 type veth peer name e0 netns h1 2>"$dir/ip" || fail "veth: $(cat "$dir/ip")"
   for i in 0 1; do
-    ip -n "h$i" addr add "10.98.0.$((i + 1))/24" dev e0 && ip -n "h$i" link set e0 up || skip "veth: no address"
-    ip netns exec "h$i" nft -f - 2>"$dir/nft" <<RULES || skip "nft: $(head -1 "$dir/nft")"
+    ip -n "h$i" addr add "10.98.0.$((i + 1))/24" dev e0 && ip -n "h$i" link set e0 up || fail "veth: no address"
+    ip netns exec "h$i" nft -f - 2>"$dir/nft" <<RULES || fail "nft: $(head -1 "$dir/nft")"
 table inet lossy {
   chain in { type filter hook input priority 0; udp dport 9000 numgen random mod 100 < $loss counter drop; }
 }
@@ -37,14 +37,14 @@ RULES
   done
   ;;
 tun)
-  [ -r /dev/net/tun ] && [ -w /dev/net/tun ] || skip "no access to /dev/net/tun"
+  [ -r /dev/net/tun ] && [ -w /dev/net/tun ] || fail "no access to /dev/net/tun"
   here=$(dirname "$0")
   fraction() { printf '%d.%02d' $(($1 / 100)) $(($1 % 100)); }
   python3 "$here/tunrouter.py" h0 10.98.0.1 h1 10.98.0.2 1 "$(fraction "$loss")" "$(fraction "$dup")" 0.002 0.002 \
     >"$dir/router" 2>&1 &
   router=$!
   for _ in $(seq 100); do grep -qs ready "$dir/router" && break; sleep 0.05; done
-  grep -qs ready "$dir/router" || skip "tun: $(tail -1 "$dir/router")"
+  grep -qs ready "$dir/router" || fail "tun: $(tail -1 "$dir/router")"
   ;;
 esac
 

@@ -1,23 +1,16 @@
 //! Tests links over a path with real loss, duplication and delay, between nodes in two network namespaces.
 //!
-//! Requires root or unprivileged user namespaces, plus `ip`, `nft`, `python3` and `/dev/net/tun`. If a requirement is
-//! missing, the test prints a skip notice that bypasses output capture.
+//! Requires root or unprivileged user namespaces, plus `ip`, `nft`, `python3` and `/dev/net/tun`.
 
-use std::fmt::Write as _;
 use std::fs;
-use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use super::pair::{
-    LINKS, MESSAGES_PER_DIRECTION, assert_exactly_once, first_run, link_args, number_at,
-    scenario_path,
+use crate::common::{PROGRAM, output_of, stormglass, temp_dir};
+use crate::path::pair::{
+    LINKS, MANY_MESSAGES, assert_exactly_once, first_run, link_args, number_at, scenario_path,
 };
-use crate::common::{PROGRAM, stormglass, temp_dir};
 use serde_json::Value;
-
-/// Exit code of `path.sh` if it cannot set up the path.
-const EXIT_SETUP_FAILED: i32 = 77;
 
 /// A path between two namespaces.
 #[derive(Clone, Copy, Debug)]
@@ -38,31 +31,12 @@ struct PathResult {
 }
 
 /// Runs a command in new namespaces. The command is their init process, so all other processes exit with it.
-fn run_in_namespaces(command: &[&std::ffi::OsStr]) -> Option<Output> {
-    // Try as root first, then in a user namespace.
-    for flags in ["-nmpf", "-Urnmpf"] {
-        let mut unshare = Command::new("unshare");
-        unshare.args([flags, "--kill-child", "--mount-proc", "--"]);
-        let probe = Command::new("unshare")
-            .args([flags, "--mount-proc", "--", "true"])
-            .output();
-        if probe.is_ok_and(|output| output.status.success()) {
-            return Some(
-                unshare
-                    .args(command)
-                    .output()
-                    .expect("`unshare` should start, because the probe succeeded"),
-            );
-        }
-    }
-    None
-}
-
-/// Prints a skip notice, bypassing the test harness's output capture.
-fn print_skip_notice(context: &str, reason: &str) {
-    let mut line = String::new();
-    let _ = writeln!(line, "\nNOT CHECKED: {context}\n        why: {reason}");
-    let _ = io::stderr().write_all(line.as_bytes());
+fn run_in_namespaces(command: &[&std::ffi::OsStr]) -> Output {
+    let is_root = rustix::process::geteuid().is_root();
+    let flags = if is_root { "-nmpf" } else { "-Urnmpf" };
+    let mut unshare = Command::new("unshare");
+    unshare.args([flags, "--kill-child", "--mount-proc", "--"]);
+    output_of(unshare.args(command))
 }
 
 /// Generates keys and a peers file. Returns the file's path.
@@ -83,19 +57,14 @@ fn generate_peers(directory: &Path) -> PathBuf {
     file
 }
 
-/// Exchanges 10,000 messages in each direction over this path. Prints a notice and returns `None` if the path is
-/// unavailable.
-fn run_over_path(faulty_path: FaultyPath, arguments: &[String]) -> Option<PathResult> {
+/// Exchanges 10,000 messages in each direction over this path.
+fn run_over_path(faulty_path: FaultyPath, arguments: &[String]) -> PathResult {
     let directory = temp_dir();
     let root = directory.path();
     let peers = generate_peers(root);
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/path/path.sh");
-    let numbers = [
-        faulty_path.loss,
-        faulty_path.duplication,
-        MESSAGES_PER_DIRECTION,
-    ]
-    .map(|number| number.to_string());
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/tools/path.sh");
+    let numbers =
+        [faulty_path.loss, faulty_path.duplication, MANY_MESSAGES].map(|number| number.to_string());
     let scenario = scenario_path();
     let key = root.join("keys/node-{i}.key");
     let mut command = vec![script.as_os_str(), faulty_path.kind.as_ref()];
@@ -109,20 +78,9 @@ fn run_over_path(faulty_path: FaultyPath, arguments: &[String]) -> Option<PathRe
         command.extend(["--set".as_ref(), set.as_ref()] as [&std::ffi::OsStr; 2]);
     }
     command.extend(arguments.iter().map(std::ffi::OsStr::new));
-    let context =
-        format!("{faulty_path:?} {arguments:?}, {MESSAGES_PER_DIRECTION} messages each way");
-    let Some(output) = run_in_namespaces(&command) else {
-        print_skip_notice(
-            &context,
-            "cannot create namespaces: `unshare` is missing or not permitted",
-        );
-        return None;
-    };
+    let context = format!("{faulty_path:?} {arguments:?}, {MANY_MESSAGES} messages each way");
+    let output = run_in_namespaces(&command);
     let stdout = String::from_utf8_lossy(&output.stdout);
-    if output.status.code() == Some(EXIT_SETUP_FAILED) {
-        print_skip_notice(&context, stdout.trim());
-        return None;
-    }
     let read = |name: &str| fs::read_to_string(root.join(name)).unwrap_or_default();
     assert!(
         output.status.success(),
@@ -143,11 +101,11 @@ fn run_over_path(faulty_path: FaultyPath, arguments: &[String]) -> Option<PathRe
         .args([root.join("n0"), root.join("n1")])
         .output()
         .expect("the command should start");
-    Some(PathResult {
+    PathResult {
         run: first_run(&collected),
         code: collected.status.code(),
         path_stats: read("path"),
-    })
+    }
 }
 
 /// Returns the sum of the numbers that follow `word` in the path's statistics.
@@ -163,14 +121,12 @@ fn sum_after(path: &str, word: &str) -> u64 {
 
 /// Asserts that every message was delivered exactly once and that the path injected its faults.
 fn assert_exactly_once_over(faulty_path: FaultyPath, link_spec: (&str, Option<&str>)) {
-    let Some(result) = run_over_path(faulty_path, &link_args(link_spec)) else {
-        return;
-    };
+    let result = run_over_path(faulty_path, &link_args(link_spec, MANY_MESSAGES));
     let context = format!(
         "{} over {faulty_path:?}: {}",
         link_spec.0, result.path_stats
     );
-    assert_exactly_once(&result.run, &context);
+    assert_exactly_once(&result.run, MANY_MESSAGES, &context);
     assert_eq!(result.code, Some(0), "{context}");
     let (lost, duplicated) = match faulty_path.kind {
         "tun" => (
@@ -197,25 +153,10 @@ const VETH: FaultyPath = FaultyPath {
     loss: 30,
     duplication: 10,
 };
-const TUN: FaultyPath = FaultyPath {
-    kind: "tun",
-    ..VETH
-};
-
-/// The kernel drops and duplicates packets.
-#[test]
-fn links_deliver_exactly_once_over_lossy_devices() {
-    assert_exactly_once_over(VETH, LINKS[2]);
-}
-
-/// A router drops, duplicates and reorders packets.
-#[test]
-fn links_deliver_exactly_once_in_order_through_a_reordering_router() {
-    assert_exactly_once_over(TUN, LINKS[1]);
-}
 
 /// Negative control: the raw network fails the same test.
 #[test]
+#[ignore = "needs network namespaces and nftables"]
 fn raw_network_loses_and_duplicates_messages() {
     let arguments = ["links=Weaker(FairLoss)", "stop.at=4s"];
     let mut arguments: Vec<String> = arguments
@@ -223,10 +164,8 @@ fn raw_network_loses_and_duplicates_messages() {
         .flat_map(|word| ["--set".to_owned(), (*word).to_owned()])
         .collect();
     // Use the link that needs no key.
-    arguments.extend(link_args(LINKS[0]));
-    let Some(result) = run_over_path(VETH, &arguments) else {
-        return;
-    };
+    arguments.extend(link_args(LINKS[0], MANY_MESSAGES));
+    let result = run_over_path(VETH, &arguments);
     let properties = result.run["properties"]
         .as_array()
         .expect("`properties` should be an array");
@@ -239,12 +178,12 @@ fn raw_network_loses_and_duplicates_messages() {
         "{}",
         result.path_stats
     );
-    assert!(number_at(&result.run, "/metrics/deliveries") < 2 * MESSAGES_PER_DIRECTION);
+    assert!(number_at(&result.run, "/metrics/deliveries") < 2 * MANY_MESSAGES);
 }
 
 /// Tests every loss and duplication rate, rotating through the links. Takes minutes.
 #[test]
-#[ignore = "slow: cargo test --release -p stormglass --test path netns -- --ignored"]
+#[ignore = "needs network namespaces and nftables"]
 fn links_deliver_exactly_once_at_all_fault_rates() {
     let mut links = LINKS.into_iter().cycle();
     for kind in ["veth", "tun"] {

@@ -1,0 +1,43 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 3 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  test:
+    name: ${{ matrix.name }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: Slow tests, script: slow }
+          - { name: Published results at full scale, script: release published }
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup update stable --no-self-update
+      - run: .ci/${{ matrix.script }}
+
+  soak:
+    name: Search for failures
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup update stable --no-self-update
+      - run: .ci/soak 2h "$GITHUB_RUN_NUMBER"
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: minimized-failures
+          path: target/soak

@@ -1,0 +1,64 @@
+//! Tests the crate that `stormglass new protocol` generates.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::common::{assert_success, repository_root, stormglass, temp_dir, to_text};
+
+/// Generates the crate `token-ring` in a temporary directory.
+pub fn new_crate() -> (TempDir, PathBuf) {
+    let directory = temp_dir();
+    assert_success(
+        stormglass()
+            .args(["new", "protocol", "token-ring", "--stormglass"])
+            .arg(repository_root())
+            .current_dir(directory.path()),
+    );
+    let crate_dir = directory.path().join("token-ring");
+    (directory, crate_dir)
+}
+
+/// Runs `cargo` in the crate, reusing this workspace's build artifacts. Returns whether it succeeded, and its output.
+pub fn cargo(crate_dir: &Path, arguments: &[&str]) -> (bool, String) {
+    let output = Command::new(env!("CARGO"))
+        .args(arguments)
+        .current_dir(crate_dir)
+        .env("CARGO_TARGET_DIR", repository_root().join("target"))
+        .output()
+        .expect("cargo should start");
+    let printed = [output.stderr, output.stdout].concat();
+    let printed = to_text(&printed);
+    (output.status.success(), printed)
+}
+
+pub fn assert_cargo_succeeds(crate_dir: &Path, arguments: &[&str]) {
+    let (succeeded, printed) = cargo(crate_dir, arguments);
+    assert!(succeeded, "{arguments:?}: {printed}");
+}
+
+#[test]
+fn new_protocol_generates_a_crate() {
+    let (_directory, crate_dir) = new_crate();
+    for file in [
+        "Cargo.toml",
+        "src/lib.rs",
+        "src/main.rs",
+        "tests/scenarios.rs",
+        "scenarios/token-ring.ron",
+    ] {
+        let text = fs::read_to_string(crate_dir.join(file)).expect("the file should be readable");
+        for placeholder in ["crate0", "Protocol0", "{ source }"] {
+            assert!(
+                !text.contains(placeholder),
+                "{file} still contains the placeholder {placeholder}"
+            );
+        }
+    }
+    assert_cargo_succeeds(
+        &crate_dir,
+        &["metadata", "--no-deps", "--format-version", "1"],
+    );
+}

@@ -1,0 +1,58 @@
+//! Probes for the optional prerequisites of some tests. The probes use no Stormglass code, so a bug in Stormglass fails a
+//! test instead of skipping it.
+
+use std::io::{self, Write};
+use std::process::{Command, Stdio};
+
+/// A script that asks the kernel for the features that a supervisor needs. See ptrace(2), seccomp(2) and personality(2).
+const PTRACE_PROBE: &str = r#"
+import ctypes, os, platform, sys
+assert sys.platform == "linux" and platform.machine() == "x86_64"
+libc, word = ctypes.CDLL(None), ctypes.c_ulong
+allow_all = ctypes.c_uint64(0x7FFF0000 << 32 | 0x06)  # BPF_RET with SECCOMP_RET_ALLOW
+program = (word * 2)(1, ctypes.addressof(allow_all))
+if os.fork() == 0:
+    os._exit(any([
+        libc.personality(word(0x40000)) == -1,  # ADDR_NO_RANDOMIZE
+        libc.ptrace(0, 0, None, None),  # PTRACE_TRACEME
+        libc.prctl(38, word(1), word(0), word(0), word(0)),  # PR_SET_NO_NEW_PRIVS
+        libc.prctl(22, word(2), program, word(0), word(0)),  # PR_SET_SECCOMP with SECCOMP_MODE_FILTER
+    ]))
+assert os.wait()[1] == 0
+"#;
+
+/// Returns whether `python3` runs. Otherwise, reports that the current test is skipped.
+pub fn has_python() -> bool {
+    require("python", python_succeeds(""))
+}
+
+/// Returns whether `python3` runs and this host lets a process trace its children. Otherwise, reports that the current
+/// test is skipped.
+pub fn has_python_and_ptrace() -> bool {
+    has_python() && require("ptrace", python_succeeds(PTRACE_PROBE))
+}
+
+fn python_succeeds(script: &str) -> bool {
+    let mut python = Command::new("python3");
+    let output = python.args(["-c", script]).stdin(Stdio::null()).output();
+    output.is_ok_and(|output| output.status.success())
+}
+
+/// Returns `is_present`. If the prerequisite is missing, prints a notice that the test harness does not capture.
+///
+/// # Panics
+/// Panics instead if the comma-separated list in `STORMGLASS_REQUIRE` contains the missing prerequisite.
+fn require(name: &str, is_present: bool) -> bool {
+    if !is_present {
+        let required = std::env::var("STORMGLASS_REQUIRE").unwrap_or_default();
+        assert!(
+            required.split(',').all(|it| it != name),
+            "STORMGLASS_REQUIRE lists `{name}`, which this host lacks"
+        );
+        let thread = std::thread::current();
+        let test = thread.name().unwrap_or_default();
+        let notice = format!("\nSKIPPED {test}: this host lacks `{name}`\n");
+        let _ = io::stderr().write_all(notice.as_bytes());
+    }
+    is_present
+}

@@ -1,0 +1,56 @@
+//! Compiles the crate that `stormglass new protocol` generates, and checks the compiler errors for common mistakes of
+//! protocol authors.
+
+use std::fs;
+use std::path::Path;
+
+use crate::new_crate::{assert_cargo_succeeds, cargo, new_crate};
+
+#[test]
+#[ignore = "needs a package registry"]
+fn a_new_crate_builds_runs_and_passes() {
+    let (_directory, crate_dir) = new_crate();
+    assert_cargo_succeeds(&crate_dir, &["test"]);
+    assert_cargo_succeeds(
+        &crate_dir,
+        &[
+            "run",
+            "--",
+            "run",
+            "scenarios/token-ring.ron",
+            "--all-variants",
+        ],
+    );
+}
+
+#[test]
+#[ignore = "needs a package registry"]
+fn common_mistakes_produce_domain_specific_errors() {
+    let (_directory, crate_dir) = new_crate();
+    let mistakes = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/mistakes");
+    fs::create_dir(crate_dir.join("examples")).expect("creating the directory should succeed");
+    for (name, expected_error) in [
+        (
+            "message_without_payload",
+            "add `#[payload]` to the type definition",
+        ),
+        ("timer_without_copy", "`Alarm: Copy` is not satisfied"),
+        (
+            "port_unknown_to_scenarios",
+            "the port `Tickets` cannot be used in scenarios",
+        ),
+        (
+            "process_instead_of_spec",
+            "`Process` cannot be used as a protocol in scenarios",
+        ),
+    ] {
+        let file = format!("{name}.rs");
+        fs::copy(mistakes.join(&file), crate_dir.join("examples").join(&file))
+            .expect("copying the file should succeed");
+        let (succeeded, printed) = cargo(&crate_dir, &["check", "--example", name]);
+        assert!(
+            !succeeded && printed.contains(expected_error),
+            "{name}: {printed}"
+        );
+    }
+}
