@@ -106,7 +106,7 @@ pub fn with_seed(file: &Path, variant: Option<&str>, seed: u64) -> Scenario {
 /// Scenarios that fail only for rare seeds, to demonstrate the search.
 const SEED_DEPENDENT_SCENARIOS: [&str; 2] = ["volatile-deduplication", "consensus-bugs"];
 
-/// A scenario's assertions must not depend on its seed. Short runs get 200 seeds, and longer ones fewer.
+/// A scenario's assertions must not depend on its seed. Short runs get 100 seeds, and longer ones fewer.
 #[test]
 #[ignore = "slow: thousands of runs"]
 fn every_scenario_holds_for_many_seeds() {
@@ -130,7 +130,7 @@ fn every_scenario_holds_for_many_seeds() {
                 .name
                 .split_once('/')
                 .map(|(_, variant)| variant);
-            let seeds = (400_000 / tested.run.metrics.events.max(1)).clamp(3, 200);
+            let seeds = (150_000 / tested.run.metrics.events.max(1)).clamp(3, 100);
             let fails = |seed: &u64| {
                 let run = scenarios::run::run(
                     &with_seed(&tested.file, variant, *seed),

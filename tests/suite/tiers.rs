@@ -2,17 +2,21 @@
 
 use crate::imports::{root, rust_sources};
 
-/// The directories whose tests `.ci/slow` compiles.
-const SLOW_TIER: [&str; 5] = [
-    "cli/src",
-    "cli/tests/cli",
-    "scenarios/src",
-    "tests/suite",
-    "udp/src",
+/// Packages, and the directories of their tests that `.ci/slow` compiles.
+const SLOW_TIER: [(&str, &str); 5] = [
+    ("stormglass", "cli/src"),
+    ("stormglass", "cli/tests/cli"),
+    ("stormglass-scenarios", "scenarios/src"),
+    ("stormglass-tests", "tests/suite"),
+    ("stormglass-udp", "udp/src"),
 ];
 
 #[test]
 fn every_ignored_test_is_in_a_tier() {
+    let script = std::fs::read_to_string(root().join(".ci/slow")).expect("the script should exist");
+    for (package, _) in SLOW_TIER {
+        assert!(script.contains(&format!("-p {package} ")), "{package}");
+    }
     let crates = "adapter cli protocols scenarios sim-core tests/adapter tests/allocations tests/suite udp viz/src viz/tests";
     let sources = crates
         .split(' ')
@@ -25,7 +29,7 @@ fn every_ignored_test_is_in_a_tier() {
                 &["needs "]
             } else if is_in("tests/suite/published") {
                 &["slow: ", "nightly: "]
-            } else if SLOW_TIER.into_iter().any(is_in) {
+            } else if SLOW_TIER.into_iter().any(|(_, directory)| is_in(directory)) {
                 &["slow: "]
             } else {
                 panic!("{}: add this package to .ci/slow", path.display());

@@ -215,14 +215,14 @@ fn each_seed_selects_other_reproducible_runs() {
 }
 
 #[test]
-fn every_scenario_gets_a_share_of_the_time_budget() {
+fn every_scenario_runs_within_a_time_budget() {
     let directory = project();
     // With this loss rate, the first run of the variant fails.
     let scenario = SCENARIO.replace("loss: 0.05", "loss: 0.9999");
     fs::write(directory.path().join("cast.ron"), scenario).expect("the file should be writable");
     let results = json(
         &directory,
-        "check cast.ron --all-variants --for 2s -j 1 --json",
+        "check cast.ron --all-variants --for 1ms -j 1 --json",
     );
     let verdicts = [0, 1].map(|index| &results["scenarios"][index]["verdict"]);
     assert_eq!(verdicts, ["pass", "fail"], "{results}");

@@ -64,36 +64,43 @@ fn run_cases(pages: &[PathBuf], extra_cases: &[&str]) {
     cases.run();
 }
 
-/// Runs the console blocks in the README, the guide and `commands/`.
-#[test]
-fn documented_commands_match_their_output() {
+/// Runs the blocks of the README and the guide that are fenced as `fence`. With `TRYCMD=overwrite`, updates their output.
+fn run_guide(fence: &str, extra_cases: &[&str]) {
     let directory = temp_dir();
     let guide = copy_guide(directory.path());
-    run_cases(&guide, &["tests/commands/*.md", "tests/commands/*.toml"]);
+    // trycmd runs only `console` blocks, so the two fences trade places.
+    let swap_fences = |page: &Path| {
+        let (regular, selected) = ("```console\n", format!("```{fence}\n"));
+        let text = read_page(page);
+        let parts = text
+            .split(&selected)
+            .map(|it| it.replace(regular, &selected));
+        parts.collect::<Vec<_>>().join(regular)
+    };
+    for page in &guide {
+        fs::write(page, swap_fences(page)).expect("writing the file should succeed");
+    }
+    run_cases(&guide, extra_cases);
     if std::env::var_os("TRYCMD").is_some_and(|mode| mode == "overwrite") {
         for copy in &guide {
             let page = copy
                 .strip_prefix(directory.path())
                 .expect("the copy should be in the temporary directory");
-            fs::copy(copy, repository_root().join(page)).expect("the page should be writable");
+            fs::write(repository_root().join(page), swap_fences(copy))
+                .expect("the page should be writable");
         }
     }
 }
 
-/// Runs the slow commands, which are fenced as `console,ignore`.
+#[test]
+fn documented_commands_match_their_output() {
+    run_guide("console", &["tests/commands/*.md", "tests/commands/*.toml"]);
+}
+
 #[test]
 #[ignore = "slow: large sweeps, and a million nodes"]
 fn slow_documented_commands_match_their_output() {
-    let directory = temp_dir();
-    let guide = copy_guide(directory.path());
-    for page in &guide {
-        let text = read_page(page);
-        let slow_blocks = text
-            .replace("```console\n", "```text\n")
-            .replace("```console,ignore\n", "```console\n");
-        fs::write(page, slow_blocks).expect("writing the file should succeed");
-    }
-    run_cases(&guide, &[]);
+    run_guide("console,ignore", &[]);
 }
 
 /// Returns a page's text without its code.

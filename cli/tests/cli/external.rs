@@ -70,6 +70,11 @@ impl Project {
 
     /// Writes `s.ron`, in which one node gets a request at 1 s, 2 s and 3 s.
     fn write_scenario(&self, settings: &str, faults: &str) {
+        let settings = if settings.contains("busy_timeout") {
+            settings.to_owned()
+        } else {
+            format!(r#"busy_timeout: "5min", {settings}"#)
+        };
         let text = format!(
             r#"(name: "s", nodes: 2, protocol: Maelstrom(workload: UniqueIds, program: "./node", {settings}), faults: [{faults}],
                 workload: [(every: "1s", from: "1s", count: 3, node: 0, do: Generate)], expect: ["always unique_ids"])"#

@@ -12,7 +12,6 @@ mod files;
 mod new_crate;
 mod path;
 mod pictures;
-#[cfg(unix)]
 mod prerequisites;
 mod sweep;
 mod tools;

@@ -2,9 +2,12 @@
 //! test instead of skipping it.
 
 use std::io::{self, Write};
+use std::net::UdpSocket;
+#[cfg(unix)]
 use std::process::{Command, Stdio};
 
 /// A script that asks the kernel for the features that a supervisor needs. See ptrace(2), seccomp(2) and personality(2).
+#[cfg(unix)]
 const PTRACE_PROBE: &str = r#"
 import ctypes, os, platform, sys
 assert sys.platform == "linux" and platform.machine() == "x86_64"
@@ -22,20 +25,28 @@ assert os.wait()[1] == 0
 "#;
 
 /// Returns whether `python3` runs. Otherwise, reports that the current test is skipped.
+#[cfg(unix)]
 pub fn has_python() -> bool {
     require("python", python_succeeds(""))
 }
 
 /// Returns whether `python3` runs and this host lets a process trace its children. Otherwise, reports that the current
 /// test is skipped.
+#[cfg(unix)]
 pub fn has_python_and_ptrace() -> bool {
     has_python() && require("ptrace", python_succeeds(PTRACE_PROBE))
 }
 
+#[cfg(unix)]
 fn python_succeeds(script: &str) -> bool {
     let mut python = Command::new("python3");
     let output = python.args(["-c", script]).stdin(Stdio::null()).output();
     output.is_ok_and(|output| output.status.success())
+}
+
+/// Returns whether the loopback interface has an IPv6 address. Otherwise, reports that the current test is skipped.
+pub fn has_ipv6() -> bool {
+    require("ipv6", UdpSocket::bind("[::1]:0").is_ok())
 }
 
 /// Returns `is_present`. If the prerequisite is missing, prints a notice that the test harness does not capture.

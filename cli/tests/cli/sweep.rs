@@ -70,18 +70,16 @@ fn count_result_lines(out: &Path) -> usize {
     bytes.iter().filter(|byte| **byte == b'\n').count()
 }
 
-#[test]
-fn killed_sweep_resumes_with_identical_output() {
-    let (uninterrupted, interrupted) = (temp_dir(), temp_dir());
-    assert_success(&mut sweep_command(uninterrupted.path(), &["-j1"]));
+/// Starts and kills a sweep three times. Returns how many kills hit a running sweep.
+fn kill_sweep_repeatedly(out: &Path) -> usize {
     let mut killed = 0;
     for jobs in ["-j1", "-j2", "-j3"] {
-        let before = count_result_lines(interrupted.path());
-        let mut child = sweep_command(interrupted.path(), &[jobs])
+        let before = count_result_lines(out);
+        let mut child = sweep_command(out, &[jobs])
             .spawn()
             .expect("the command should start");
-        let deadline = Instant::now() + Duration::from_secs(60);
-        while count_result_lines(interrupted.path()) < before + 100
+        let deadline = Instant::now() + Duration::from_secs(300);
+        while count_result_lines(out) < before + 100
             && child
                 .try_wait()
                 .expect("polling the process should succeed")
@@ -89,7 +87,7 @@ fn killed_sweep_resumes_with_identical_output() {
         {
             assert!(
                 Instant::now() < deadline,
-                "the sweep made too little progress within a minute"
+                "the sweep made too little progress"
             );
             std::thread::yield_now();
         }
@@ -104,7 +102,17 @@ fn killed_sweep_resumes_with_identical_output() {
             .expect("waiting for the process should succeed");
         killed += usize::from(running);
     }
-    assert!(killed >= 2, "only {killed} kills hit a running sweep");
+    killed
+}
+
+#[test]
+fn killed_sweep_resumes_with_identical_output() {
+    let uninterrupted = temp_dir();
+    assert_success(&mut sweep_command(uninterrupted.path(), &["-j1"]));
+    // If the host stalls this thread, the sweep can finish before it is killed. Such a directory tests nothing.
+    let mut directories = (0..10).map(|_| temp_dir());
+    let interrupted = directories.find(|it| kill_sweep_repeatedly(it.path()) >= 2);
+    let interrupted = interrupted.expect("two kills should hit a running sweep");
     let last = assert_success(&mut sweep_command(interrupted.path(), &["-j2"]));
     let stderr = String::from_utf8_lossy(&last.stderr);
     assert!(stderr.contains("were reused"), "{stderr}");

@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Stdio;
 
+use scenarios::storage::run_directory::latest;
 use tempfile::TempDir;
 
 use crate::common::{copy_dir, repository_root, run_combined, stormglass, temp_dir};
@@ -335,5 +336,44 @@ fn dot_weights_are_valid_or_rejected() {
         let graph = format!("{comment}graph {{ a -- b [{attributes}] }}");
         fs::write(directory.path().join("g.dot"), graph).expect("writing the file should succeed");
         assert_command(&directory, "run g.ron", code, fragment);
+    }
+}
+
+#[test]
+fn a_later_pass_does_not_hide_an_inconclusive_variant() {
+    let directory = temp_dir();
+    let scenario = r#"Scenario(name: "s", nodes: 2, network: (latency: Fixed("5ms")), protocol: BestEffortMulticast,
+        workload: [(at: "0s", node: 0, do: Multicast("x"))], expect: ["eventually validity within 1s"], stop: (at: "1ms"),
+        variants: {"complete": (stop: (at: "1s"))})"#;
+    fs::write(directory.path().join("s.ron"), scenario).expect("writing the file should succeed");
+    assert_command(
+        &directory,
+        "run s.ron --variant complete --seeds 3",
+        0,
+        "PASS",
+    );
+    for command in ["run s.ron", "run s.ron --seeds 3", "check s.ron --seeds 3"] {
+        assert_command(
+            &directory,
+            &format!("{command} --all-variants"),
+            3,
+            "INCONCLUSIVE",
+        );
+    }
+}
+
+#[test]
+fn runs_that_differ_only_in_timing_are_different() {
+    let directory = temp_dir();
+    for latency in ["1ms", "2ms"] {
+        let run =
+            format!(r#"run eager --set network.latency=Fixed("{latency}") --runs-dir {latency}"#);
+        assert_command(&directory, &run, 0, "PASS");
+    }
+    let [fast, slow] =
+        ["1ms", "2ms"].map(|runs| latest(&directory.path().join(runs)).display().to_string());
+    for (other, code) in [(&fast, 0), (&slow, 1)] {
+        let (text, actual) = run_combined(directory.path(), &["diff", &fast, other]);
+        assert_eq!(actual, Some(code), "{text}");
     }
 }

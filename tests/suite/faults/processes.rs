@@ -425,3 +425,35 @@ fn faults_trigger_on_receives_and_marks() {
     assert_eq!(crash_with(mark(None, 1)), 4);
     assert_eq!(crash_with(mark(Some(NodeId(0)), 1)), 5);
 }
+
+#[test]
+fn shorter_pause_does_not_end_a_longer_one() {
+    let pause = |from, until| {
+        let duration = FaultDuration::Until(ms(until));
+        fault(Trigger::At(ms(from)), Action::Pause(NodeId(1)), duration)
+    };
+    let requests = [(3, 0, Command::Send(9, unicast(1)))];
+    let (output, _) = run(
+        Setup::new(2, 0),
+        vec![pause(2, 50), pause(5, 10)],
+        &requests,
+    );
+    assert_eq!(output, ["50.000 n1 9 from n0"]);
+}
+
+#[test]
+fn receive_trigger_ignores_messages_to_self() {
+    let trigger = Trigger::AfterReceives {
+        node: Some(NodeId(1)),
+        kind: None,
+        count: 1,
+    };
+    let requests = [
+        (1, 1, Command::Send(7, unicast(1))),
+        (5, 0, Command::Send(8, unicast(1))),
+        (9, 0, Command::Send(9, unicast(1))),
+    ];
+    let faults = vec![crash(trigger, FaultDuration::Forever, false)];
+    let (output, _) = run(Setup::new(2, 0), faults, &requests);
+    assert_eq!(output, ["1.000 n1 7 from n1", "6.000 n1 8 from n0"]);
+}

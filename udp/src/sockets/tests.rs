@@ -260,6 +260,7 @@ fn send_errors_are_counted_as_losses() {
 fn a_closed_port_is_silent() {
     for address in [V4, V6] {
         let Ok(closed_socket) = UdpSocket::bind(address) else {
+            report_skip(&format!("a closed port: cannot bind {address}"));
             continue;
         };
         let closed = closed_socket.local_addr().unwrap();

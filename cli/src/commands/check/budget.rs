@@ -45,3 +45,17 @@ impl Budget {
         self.start + self.share + GRACE_PERIOD
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scenarios_share_the_remaining_time_equally() {
+        let deadline = Instant::now() + Duration::from_secs(3_600);
+        let budget = Budget::share(deadline, 4);
+        assert_eq!(budget.share, (deadline - budget.start) / 4);
+        assert!(!budget.is_exhausted(true));
+        assert!(Budget::share(budget.start, 1).is_exhausted(false));
+    }
+}

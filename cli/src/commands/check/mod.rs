@@ -13,6 +13,7 @@ mod table;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
@@ -357,9 +358,14 @@ impl ScenarioCheck<'_> {
             self.budget
                 .is_some_and(|budget| budget.is_exhausted(has_failure))
         };
-        let should_continue = || match is_time_up(false) {
-            true => ControlFlow::Break(()),
-            false => interrupt::poll(),
+        let started = AtomicUsize::new(0);
+        let should_continue = || {
+            // Each job starts one run, however small the scenario's share of the budget is.
+            let is_first = started.fetch_add(1, Ordering::Relaxed) < self.jobs();
+            if !is_first && is_time_up(false) {
+                return ControlFlow::Break(());
+            }
+            interrupt::poll()
         };
         let skipped = search.run(runs, self.jobs(), &should_continue, &mut |trial| {
             let run = trial.seed - self.seed_of(0);

@@ -1,12 +1,11 @@
 //! Tests links over real sockets, with seeded loss and duplication injected by the scenario's network model.
 
-use std::net::UdpSocket;
-
 use super::pair::{
     FEW_MESSAGES, LINKS, MANY_MESSAGES, assert_exactly_once, first_run, link_args, number_at,
     scenario_path,
 };
 use crate::common::{stormglass, temp_dir};
+use crate::prerequisites::has_ipv6;
 use serde_json::Value;
 
 /// Loss and duplication rates of the parameter grid.
@@ -87,17 +86,19 @@ fn test_grid_point(
     assert_path_statistics(&run, loss, duplication, &context);
 }
 
-fn has_ipv6() -> bool {
-    UdpSocket::bind("[::1]:0").is_ok()
-}
-
-/// Tests the worst grid point with every link, in one and two processes, over IPv4 and IPv6.
+/// Tests the worst grid point with every link, in one and two processes.
 #[test]
 fn links_deliver_exactly_once_over_a_lossy_path() {
     test_grid_point(FEW_MESSAGES, 0.5, 0.1, LINKS[0], &[]);
     test_grid_point(FEW_MESSAGES, 0.3, 0.1, LINKS[1], &["--processes"]);
-    let bind = if has_ipv6() { "::1" } else { "127.0.0.1" };
-    test_grid_point(FEW_MESSAGES, 0.1, 0.1, LINKS[2], &["--bind", bind]);
+    test_grid_point(FEW_MESSAGES, 0.1, 0.1, LINKS[2], &[]);
+}
+
+#[test]
+fn links_deliver_exactly_once_over_ipv6() {
+    if has_ipv6() {
+        test_grid_point(FEW_MESSAGES, 0.1, 0.1, LINKS[0], &["--bind", "::1"]);
+    }
 }
 
 /// Negative control: the raw network fails the same test.

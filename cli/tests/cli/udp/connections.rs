@@ -31,8 +31,8 @@ fn services_call_each_other_through_pools() {
     assert_passes_over_udp(
         r#"Scenario(name: "connections", network: (latency: Fixed("2ms")),
             services: {
-                "client": (calls: {"api": [Pool(1)]}),
-                "api": (on: {"put": [Call("db.write"), Call("db.read")]}, calls: {"db": [Pool(size: 1, mode: Multiplexed)]}),
+                "client": (calls: {"api": [Timeout("1h"), Pool(1)]}),
+                "api": (on: {"put": [Call("db.write"), Call("db.read")]}, calls: {"db": [Timeout("1h"), Pool(size: 1, mode: Multiplexed)]}),
                 "db": (store: Database, on: {"write": [Write], "read": [Read]}),
             },
             workload: [(every: "1ms", count: 10, do: Call("api.put"))],

@@ -63,7 +63,12 @@ fn mask_numbers(expected_output: &str) -> Vec<String> {
             .collect::<Vec<_>>()
             .join(" ")
     };
-    expected_output.trim_end().lines().map(line).collect()
+    // A warning reports that the host stalled the run.
+    let lines = expected_output.trim_end().lines();
+    lines
+        .filter(|it| !it.starts_with("warning: "))
+        .map(line)
+        .collect()
 }
 
 /// The output of `udp run` matches the guide except for the numbers, and the run replays.

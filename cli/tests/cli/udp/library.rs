@@ -12,8 +12,9 @@ use builtin::builtin_registry;
 use scenarios::format::{
     Assertion, AssertionKind, FaultFamily, Overrides, Scenario, Sources, read,
 };
-use scenarios::run::{RunOptions, run};
+use scenarios::run::{RunOptions, Verdict, run};
 use serde_json::Value;
+use sim_core::kernel::time::SimDuration;
 use sim_core::sim::StopReason;
 
 use super::workspace::{TestWorkspace, parallel_map};
@@ -25,6 +26,8 @@ const NODES_MAX: u32 = 10;
 const SLOW_NODES_MAX: u32 = 100;
 /// The time at which a longer run is cut short.
 const DURATION_MAX_NS: u64 = 2_000_000_000;
+/// The longest delay of a first message in a single process: one late timer, one late read and one late delivery.
+const SLACK_NS: u64 = 450_000_000;
 
 /// Returns a library scenario with overrides such as `seed=2`, and the names of its variants.
 pub fn read_scenario(file: &Path, variant: Option<&str>, sets: &[&str]) -> (Scenario, Vec<String>) {
@@ -53,6 +56,8 @@ pub struct UntimedScenario {
     duration_ns: u64,
     /// Whether the simulated run ends because nothing is left to do. A real run can then take as long as it needs.
     is_quiescent: bool,
+    /// Whether a node receives a message in the simulated run, with time to spare for delays.
+    communicates: bool,
     /// The assertions about the protocol's port.
     assertions: Vec<String>,
     /// The assertions about process state, which need all nodes in one process.
@@ -69,8 +74,9 @@ impl UntimedScenario {
     /// Returns `None` if the scenario is large, or if it depends on random faults or a particular schedule.
     fn load(file: &Path, variant: Option<&str>, nodes_max: u32) -> Option<UntimedScenario> {
         let limits = ["stop.when=Quiescent", "stop.events=1500", "trace=Off"];
-        let (scenario, _) = read_scenario(file, variant, &limits);
+        let (mut scenario, _) = read_scenario(file, variant, &limits);
         let needs_schedule = !scenario.expect_violation.is_empty()
+            || scenario.protocol_brief.contains("bug:")
             || scenario.interleaving.is_some()
             || scenario.network.delivery_script.is_some();
         if scenario.nodes > nodes_max || scenario.chaos().is_some() || needs_schedule {
@@ -78,6 +84,16 @@ impl UntimedScenario {
         }
         let simulated = run(&scenario, RunOptions::default());
         let duration_ns = simulated.metrics.virtual_time_ns.min(DURATION_MAX_NS);
+        let is_quiescent =
+            simulated.stop_reason == StopReason::Quiescent && duration_ns < DURATION_MAX_NS;
+        let mut received = simulated.metrics.counters.received;
+        if !is_quiescent {
+            scenario.stop.at = SimDuration::from_nanos(duration_ns.saturating_sub(SLACK_NS));
+            received = run(&scenario, RunOptions::default())
+                .metrics
+                .counters
+                .received;
+        }
         let name = scenario.protocol_text.split('(').next();
         let mut entries = builtin_registry().entries().iter();
         let entry = entries.find(|entry| Some(entry.info().name) == name)?;
@@ -101,10 +117,33 @@ impl UntimedScenario {
             protocol: entry.info().name,
             nodes: scenario.nodes,
             duration_ns,
-            is_quiescent: simulated.stop_reason == StopReason::Quiescent
-                && duration_ns < DURATION_MAX_NS,
+            is_quiescent,
+            communicates: received > 0,
             assertions,
             invariants,
+        })
+    }
+
+    /// Returns whether the assertions hold in simulations with long random delays. They do not if the scenario weakens
+    /// the protocol's assumptions or plants a bug, and passes only because of its own timing.
+    fn tolerates_delays(&self) -> bool {
+        let expect = format!(
+            "expect={:?}",
+            [&*self.assertions, &self.invariants].concat()
+        );
+        let stop = format!(r#"stop=(at: "{}ns", events: 5000)"#, 10 * DURATION_MAX_NS);
+        let max_delays = ["20ms", "100ms", "300ms"].iter().cycle();
+        max_delays.zip(1..=30).all(|(max, seed)| {
+            let latency = format!(r#"network.latency=Uniform("0s", "{max}")"#);
+            let sets = [
+                &*expect,
+                &stop,
+                &latency,
+                &format!("seed={seed}"),
+                "trace=Off",
+            ];
+            let (scenario, _) = read_scenario(&self.file, self.variant.as_deref(), &sets);
+            run(&scenario, RunOptions::default()).verdict != Verdict::Fail
         })
     }
 
@@ -141,6 +180,12 @@ impl UntimedScenario {
         assert_eq!(properties.len(), assertions.len(), "{context}");
         let is_pending = properties.iter().any(|it| it["verdict"] == "pending");
         assert!(!(is_pending && self.is_quiescent), "{context}");
+        // A single process skips any stall above 100 ms, so a message arrives on every host. Separate processes need not
+        // overlap in time.
+        let is_timely = self.is_quiescent || !options.contains(&"--processes");
+        let progress = if is_timely { "received" } else { "messages" };
+        let made_progress = run["metrics"][progress].as_u64() > Some(0);
+        assert!(made_progress || !self.communicates, "{context}");
         for counters in run["datagrams"].as_array().expect("the run has a list") {
             assert_eq!(counters["messages"]["malformed"], 0, "{arguments:?}");
         }
@@ -198,7 +243,13 @@ pub fn scenarios_by_protocol() -> &'static BTreeMap<&'static str, Vec<UntimedSce
             } else {
                 u64::MAX - it.duration_ns
             };
-            (it.assertions.is_empty(), time)
+            // A run that is cut short may leave every liveness property pending.
+            let is_decided = |text: &String| it.is_quiescent || text.contains("always ");
+            (
+                !it.communicates,
+                !it.assertions.iter().any(is_decided),
+                time,
+            )
         });
         for scenario in all {
             let scenarios = by_protocol.entry(scenario.protocol).or_default();
@@ -207,7 +258,7 @@ pub fn scenarios_by_protocol() -> &'static BTreeMap<&'static str, Vec<UntimedSce
         for entry in builtin_registry().entries() {
             let name = entry.info().name;
             assert!(
-                by_protocol.contains_key(name),
+                by_protocol.get(name).is_some_and(|it| it[0].communicates),
                 "add a library scenario for {name} with at most {NODES_MAX} nodes and no expected violation"
             );
         }
@@ -266,6 +317,7 @@ fn scenario_library_passes_over_udp() {
             scenarios.extend(UntimedScenario::load(&file, variant, SLOW_NODES_MAX));
         }
     }
+    scenarios.retain(UntimedScenario::tolerates_delays);
     assert!(scenarios.len() > 200, "{} scenarios", scenarios.len());
     parallel_map(&scenarios, |scenario| {
         scenario.assert_passes(&TestWorkspace::new(), &[]);

@@ -180,4 +180,20 @@ mod tests {
         assert_eq!(ms(&metrics.detection), [Some(0), Some(7)]);
         assert_eq!(ms(&metrics.first_detection), [Some(7), Some(7)]);
     }
+
+    #[test]
+    fn suspecting_a_restarted_node_is_a_mistake() {
+        let suspect = DetectorEvent::Suspect(NodeId(1));
+        let observations: [Observation<'_, Detector<Accurate>>; 3] = [
+            Observation::Crashed(NodeId(1)),
+            Observation::Recovered(NodeId(1)),
+            Observation::Indicated(NodeId(0), &suspect),
+        ];
+        let mut metrics = DetectorMetrics::default();
+        for (observation, event) in observations.iter().zip(1..) {
+            let at = SimTime::ZERO;
+            assert_eq!(metrics.observe(Moment { at, event }, observation), Ok(()));
+        }
+        assert_eq!((metrics.mistakes.len(), metrics.detection.count()), (1, 0));
+    }
 }

@@ -74,4 +74,17 @@ mod tests {
         ];
         assert!(!is_violated(checker("request_order"), &observations));
     }
+
+    #[test]
+    fn only_the_oldest_request_may_enter() {
+        let ask = |node| Observation::Requested(NodeId(node), &ExclusionRequest::Enter);
+        let enter = |node| Observation::Indicated(NodeId(node), &ExclusionIndication::Entered);
+        for node in 0..3 {
+            let observations = [(0, ask(0)), (1, ask(1)), (2, ask(2)), (3, enter(node))];
+            assert_eq!(
+                is_violated(checker("request_order"), &observations),
+                node > 0
+            );
+        }
+    }
 }
