@@ -125,7 +125,7 @@ impl UntimedScenario {
     }
 
     /// Returns whether the assertions hold in simulations with long random delays. They do not if the scenario weakens
-    /// the protocol's assumptions or plants a bug, and passes only because of its own timing.
+    /// the protocol's assumptions or plants a bug, and passes only with the latencies that it specifies.
     fn tolerates_delays(&self) -> bool {
         let expect = format!(
             "expect={:?}",
