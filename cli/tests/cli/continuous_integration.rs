@@ -222,7 +222,7 @@ fn every_scenario_runs_within_a_time_budget() {
     fs::write(directory.path().join("cast.ron"), scenario).expect("the file should be writable");
     let results = json(
         &directory,
-        "check cast.ron --all-variants --for 1ms -j 1 --json",
+        "check cast.ron --all-variants --for 1ns -j 8 --json",
     );
     let verdicts = [0, 1].map(|index| &results["scenarios"][index]["verdict"]);
     assert_eq!(verdicts, ["pass", "fail"], "{results}");

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-/// Time by which shrinking may exceed the budget, so that a failure in the last run is still minimized.
+/// Time by which a scenario may exceed its budget, to start its first run or to minimize a failure in its last run.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// The time budget of one scenario.
@@ -32,6 +32,11 @@ impl Budget {
             }
     }
 
+    /// Returns whether no further run may start. A search without a result may use the grace period to get one.
+    pub(super) fn cancels_runs(self, has_result: bool) -> bool {
+        self.is_exhausted(false) && (has_result || self.overrun() == GRACE_PERIOD)
+    }
+
     /// Returns how much of the grace period has been used.
     pub(super) fn overrun(self) -> Duration {
         self.start
@@ -56,6 +61,12 @@ mod tests {
         let budget = Budget::share(deadline, 4);
         assert_eq!(budget.share, (deadline - budget.start) / 4);
         assert!(!budget.is_exhausted(true));
-        assert!(Budget::share(budget.start, 1).is_exhausted(false));
+    }
+
+    #[test]
+    fn only_a_search_without_a_result_outlasts_its_budget() {
+        let budget = Budget::share(Instant::now(), 1);
+        assert!(budget.cancels_runs(true));
+        assert!(!budget.cancels_runs(false) || budget.start.elapsed() >= GRACE_PERIOD);
     }
 }

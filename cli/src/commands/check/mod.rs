@@ -13,7 +13,7 @@ mod table;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
@@ -358,16 +358,16 @@ impl ScenarioCheck<'_> {
             self.budget
                 .is_some_and(|budget| budget.is_exhausted(has_failure))
         };
-        let started = AtomicUsize::new(0);
+        let has_result = AtomicBool::new(false);
         let should_continue = || {
-            // Each job starts one run, however small the scenario's share of the budget is.
-            let is_first = started.fetch_add(1, Ordering::Relaxed) < self.jobs();
-            if !is_first && is_time_up(false) {
+            let has_result = has_result.load(Ordering::Relaxed);
+            if self.budget.is_some_and(|it| it.cancels_runs(has_result)) {
                 return ControlFlow::Break(());
             }
             interrupt::poll()
         };
         let skipped = search.run(runs, self.jobs(), &should_continue, &mut |trial| {
+            has_result.store(true, Ordering::Relaxed);
             let run = trial.seed - self.seed_of(0);
             stats.runs += 1;
             stats.inconclusive += u64::from(trial.inconclusive.is_some());
