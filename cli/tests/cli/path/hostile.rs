@@ -254,14 +254,14 @@ impl Attacker {
     /// tag.
     fn attack(&mut self, with_valid_tags: bool) {
         self.hostile_count += 1;
-        let (_kind, target, datagram) = self.next_hostile_datagram(with_valid_tags);
+        let (target, datagram) = self.next_hostile_datagram(with_valid_tags);
         self.hostile_bytes += datagram.len() as u64;
         let to = self.nodes[target];
         send(&self.attack_socket, to, &datagram, &mut self.sent[target]);
     }
 
-    /// Returns the kind of attack, the target node and the datagram.
-    fn next_hostile_datagram(&mut self, with_valid_tags: bool) -> (&'static str, usize, Vec<u8>) {
+    /// Returns the target node and the datagram.
+    fn next_hostile_datagram(&mut self, with_valid_tags: bool) -> (usize, Vec<u8>) {
         let (number, rng) = (self.hostile_count, &mut self.rng);
         let victim = rng.random_range(0..2);
         let (sender, mut legitimate) = match self.captured.len() {
@@ -272,7 +272,7 @@ impl Attacker {
         match number % if with_valid_tags { 10 } else { 5 } {
             0 => {
                 let length = rng.random_range(0..1_501);
-                ("random", victim, random_bytes(rng, length))
+                (victim, random_bytes(rng, length))
             }
             1 => {
                 // Cycle through all lengths, each with a valid-looking header.
@@ -280,7 +280,7 @@ impl Attacker {
                 let header = [0x6D, 1, 0, 0];
                 let header_len = round.min(4);
                 bytes[..header_len].copy_from_slice(&header[..header_len]);
-                ("every length", victim, bytes)
+                (victim, bytes)
             }
             2 => {
                 let index = rng.random_range(0..legitimate.len());
@@ -289,29 +289,31 @@ impl Attacker {
                     1 => legitimate.truncate(index),
                     _ => legitimate.push(0),
                 }
-                ("mutated", 1 - sender, legitimate)
+                (1 - sender, legitimate)
             }
             3 => {
+                // Legitimate messages, encoded without the keys.
                 let messages = decode_messages(&self.members[1 - sender], &legitimate);
                 let datagram = encode_first_datagram(&Cluster::new(CLUSTER), messages, rng);
-                ("without keys", 1 - sender, datagram)
+                (1 - sender, datagram)
             }
+            // A datagram that is too long.
             4 => match number % 100 {
-                4 => ("oversize", victim, random_bytes(rng, UDP_PAYLOAD_MAX)),
+                4 => (victim, random_bytes(rng, UDP_PAYLOAD_MAX)),
                 _ => {
                     let length = DATAGRAM_MAX + rng.random_range(1..=1_000);
-                    ("too long", victim, random_bytes(rng, length))
+                    (victim, random_bytes(rng, length))
                 }
             },
-            5 => ("replayed", 1 - sender, legitimate),
-            6 => ("reflected", sender, legitimate),
+            // A replay, and a reflection to the sender.
+            5 => (1 - sender, legitimate),
+            6 => (sender, legitimate),
             7 => {
                 let mut messages = decode_messages(&self.members[1 - sender], &legitimate);
                 for message in &mut messages {
                     forge(message, rng);
                 }
                 (
-                    "forged",
                     1 - sender,
                     encode_first_datagram(&self.members[sender], messages, rng),
                 )
@@ -323,7 +325,7 @@ impl Attacker {
                 bytes.extend(random_bytes(rng, 1 + round % 1_100));
                 let to = NodeId(u32::try_from(victim).expect("the node index fits in a u32"));
                 bytes.extend(member.tag(&bytes, to).expect("the victim is a peer"));
-                ("sealed noise", victim, bytes)
+                (victim, bytes)
             }
             _ => {
                 // The first fragment of a message that is never completed, from an arbitrary sender.
@@ -342,7 +344,7 @@ impl Attacker {
                     body: random_bytes(rng, 2_000),
                 };
                 let first = encode_first_datagram(&self.members[1 - victim], vec![message], rng);
-                ("never finished", victim, first)
+                (victim, first)
             }
         }
     }

@@ -3,7 +3,7 @@
 use scenarios::run::{Run, RunOptions, run};
 use sim_core::sim::StopReason;
 
-use super::library::{UntimedScenario, read_scenario, scenarios_by_protocol};
+use super::library::{UntimedScenario, one_scenario_per_protocol, read_scenario};
 use super::workspace::{TestWorkspace, parallel_map};
 
 /// The metrics to compare.
@@ -51,7 +51,7 @@ fn has_fixed_message_count(scenario: &UntimedScenario) -> bool {
 /// The message counts from the literature also hold over UDP.
 #[test]
 fn fault_free_counts_match_the_simulator() {
-    let scenarios = scenarios_by_protocol().values().map(|it| &it[0]);
+    let scenarios = one_scenario_per_protocol().iter();
     let scenarios: Vec<_> = scenarios.filter(|it| has_fixed_message_count(it)).collect();
     assert!(scenarios.len() >= 20, "{} protocols", scenarios.len());
     parallel_map(&scenarios, |scenario| {

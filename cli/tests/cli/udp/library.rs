@@ -3,7 +3,7 @@
 //! A host can stall a process at any time, so a real run is an asynchronous system. These tests therefore keep only the
 //! assertions that assume no bound on delays: safety properties, and liveness properties without their deadlines.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -20,7 +20,7 @@ use sim_core::sim::StopReason;
 use super::workspace::{TestWorkspace, parallel_map};
 use crate::common::library_dir;
 
-/// Maximum number of nodes in the regular tier, and with one process per node.
+/// Maximum number of nodes in the regular tier.
 const NODES_MAX: u32 = 10;
 /// Maximum number of nodes in the slow tier. Each node needs a file descriptor.
 const SLOW_NODES_MAX: u32 = 100;
@@ -58,6 +58,8 @@ pub struct UntimedScenario {
     is_quiescent: bool,
     /// Whether a node receives a message in the simulated run, with time to spare for delays.
     communicates: bool,
+    /// Whether every real run decides some assertion. A run that is cut short may leave all liveness properties pending.
+    is_conclusive: bool,
     /// The assertions about the protocol's port.
     assertions: Vec<String>,
     /// The assertions about process state, which need all nodes in one process.
@@ -98,6 +100,7 @@ impl UntimedScenario {
         let mut entries = builtin_registry().entries().iter();
         let entry = entries.find(|entry| Some(entry.info().name) == name)?;
         let (mut assertions, mut invariants) = (Vec::new(), Vec::new());
+        let mut is_conclusive = false;
         for assertion in scenario.expect.iter().filter(|it| it.is_enabled()) {
             let Some((property, text)) = without_deadline(assertion) else {
                 continue;
@@ -108,6 +111,8 @@ impl UntimedScenario {
             if scenario.protocol.invariants().contains(&property) {
                 invariants.push(text);
             } else {
+                is_conclusive |=
+                    is_quiescent || matches!(assertion.kind, AssertionKind::Always { .. });
                 assertions.push(text);
             }
         }
@@ -119,6 +124,7 @@ impl UntimedScenario {
             duration_ns,
             is_quiescent,
             communicates: received > 0,
+            is_conclusive,
             assertions,
             invariants,
         })
@@ -198,7 +204,8 @@ fn without_deadline(assertion: &Assertion) -> Option<(&str, String)> {
     match &assertion.kind {
         AssertionKind::Always { property } => Some((property, assertion.text.clone())),
         AssertionKind::Eventually { property, .. } => {
-            let (claim, _) = assertion.text.split_once(" within ")?;
+            let parts = assertion.text.split_once(" within ");
+            let (claim, _) = parts.expect("a liveness assertion should have a deadline");
             Some((property, format!("{claim} within 1h")))
         }
         _ => None,
@@ -230,52 +237,44 @@ fn files() -> Vec<PathBuf> {
     files
 }
 
-/// Returns the small scenarios of each registered protocol. Short quiescent runs with assertions come first.
-pub fn scenarios_by_protocol() -> &'static BTreeMap<&'static str, Vec<UntimedScenario>> {
-    static SCENARIOS: LazyLock<BTreeMap<&str, Vec<UntimedScenario>>> = LazyLock::new(|| {
-        let mut by_protocol: BTreeMap<_, Vec<_>> = BTreeMap::new();
+/// Returns one small scenario for each registered protocol.
+pub fn one_scenario_per_protocol() -> &'static [UntimedScenario] {
+    static SCENARIOS: LazyLock<Vec<UntimedScenario>> = LazyLock::new(|| {
         let load = |file: PathBuf| UntimedScenario::load(&file, None, NODES_MAX);
-        let mut all: Vec<_> = files().into_iter().filter_map(load).collect();
-        all.sort_by_key(|it| {
-            // A run that is cut short checks more if it is longer.
-            let time = if it.is_quiescent {
+        let mut scenarios: Vec<_> = files().into_iter().filter_map(load).collect();
+        scenarios.retain(|it| it.communicates);
+        // Prefer the shortest quiescent run. A run that is cut short checks more if it is longer.
+        scenarios.sort_by_key(|it| {
+            let quiescent_ns = if it.is_quiescent {
                 it.duration_ns
             } else {
-                u64::MAX - it.duration_ns
+                u64::MAX
             };
-            // A run that is cut short may leave every liveness property pending.
-            let is_decided = |text: &String| it.is_quiescent || text.contains("always ");
             (
-                !it.communicates,
-                !it.assertions.iter().any(is_decided),
-                time,
+                it.protocol,
+                !it.is_conclusive,
+                quiescent_ns,
+                Reverse(it.duration_ns),
             )
         });
-        for scenario in all {
-            let scenarios = by_protocol.entry(scenario.protocol).or_default();
-            scenarios.push(scenario);
-        }
+        scenarios.dedup_by_key(|it| it.protocol);
         for entry in builtin_registry().entries() {
             let name = entry.info().name;
             assert!(
-                by_protocol.get(name).is_some_and(|it| it[0].communicates),
+                scenarios.iter().any(|it| it.protocol == name),
                 "add a library scenario for {name} with at most {NODES_MAX} nodes and no expected violation"
             );
         }
-        by_protocol
+        scenarios
     });
     &SCENARIOS
-}
-
-fn first_scenarios() -> Vec<&'static UntimedScenario> {
-    scenarios_by_protocol().values().map(|it| &it[0]).collect()
 }
 
 /// The protocols alternate between the native event loop and the portable one.
 #[test]
 fn every_protocol_passes_over_udp() {
     let workspaces: [fn() -> TestWorkspace; 2] = [TestWorkspace::new, TestWorkspace::portable];
-    let scenarios = first_scenarios().into_iter();
+    let scenarios = one_scenario_per_protocol().iter();
     let runs: Vec<_> = scenarios.zip(workspaces.iter().cycle()).collect();
     parallel_map(&runs, |(scenario, workspace)| {
         scenario.assert_passes(&workspace(), &[]);
@@ -285,7 +284,7 @@ fn every_protocol_passes_over_udp() {
 /// No protocol may depend on memory shared between nodes.
 #[test]
 fn every_protocol_passes_with_one_process_per_node() {
-    parallel_map(&first_scenarios(), |scenario| {
+    parallel_map(one_scenario_per_protocol(), |scenario| {
         scenario.assert_passes(&TestWorkspace::new(), &["--processes"]);
     });
 }
