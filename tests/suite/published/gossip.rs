@@ -19,7 +19,7 @@ use super::{assert_within_tolerance, mean_and_error, seed_sets};
 
 const PERIOD: SimDuration = SimDuration::from_secs(1);
 
-/// The time budget of a test.
+/// The size of an experiment.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scale {
     /// A fraction of the runs, with a correspondingly wider tolerance.
