@@ -5,15 +5,13 @@ use std::process::exit;
 use std::sync::LazyLock;
 
 use clap::error::{ContextKind, ContextValue};
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use scenarios::registry::Registry;
 use sim_core::trace::MODEL_VERSION;
 
 use crate::commands;
-use crate::commands::bundle::BundleArgs;
 use crate::commands::check::CheckArgs;
 use crate::commands::check_history::CheckHistoryArgs;
-use crate::commands::compare::CompareArgs;
 use crate::commands::diff::DiffArgs;
 use crate::commands::explain::ExplainArgs;
 use crate::commands::explore::ExploreArgs;
@@ -23,13 +21,10 @@ use crate::commands::maelstrom::MaelstromArgs;
 use crate::commands::merge::MergeArgs;
 use crate::commands::new::NewCommand;
 use crate::commands::plot::PlotArgs;
-use crate::commands::report::ReportArgs;
 use crate::commands::run::RunArgs;
-use crate::commands::show::ShowArgs;
-use crate::commands::shrink::ShrinkArgs;
 use crate::commands::sweep::SweepArgs;
 use crate::commands::trace::TraceArgs;
-use crate::commands::udp::{KeygenArgs, ReplayArgs, UdpCommand};
+use crate::commands::udp::UdpCommand;
 use crate::commands::validate::ValidateArgs;
 use crate::commands::view::ViewArgs;
 use crate::error::Error;
@@ -77,8 +72,74 @@ struct Cli {
     allow_programs: bool,
 }
 
+/// The sections of `--help`, with their subcommands.
+const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
+    ("Main commands", &["new", "run", "sweep", "udp"]),
+    (
+        "Find failures",
+        &["check", "explore", "maelstrom", "check-history"],
+    ),
+    (
+        "Inspect results",
+        &[
+            "explain", "view", "trace", "diff", "plot", "export", "merge",
+        ],
+    ),
+    ("Other commands", &["list", "validate", "completions"]),
+];
+
+/// Returns the command line with grouped subcommands in its help. clap itself can list them only under one heading.
+fn command() -> clap::Command {
+    let command = Cli::command();
+    let (heading, literal) = (
+        command.get_styles().get_header(),
+        command.get_styles().get_literal(),
+    );
+    let mut groups = String::new();
+    for (title, names) in COMMAND_GROUPS {
+        groups += &format!("{heading}{title}:{heading:#}\n");
+        for name in names {
+            let about = command
+                .find_subcommand(name)
+                .and_then(clap::Command::get_about);
+            let about = about.expect("each grouped subcommand should exist");
+            groups += &format!("  {literal}{name:13}{literal:#}  {about}\n");
+        }
+        groups.push('\n');
+    }
+    let template = format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
+    );
+    command.help_template(template)
+}
+
 /// Subcommand names that users may try by mistake, each with a hint about the correct command.
-const COMMAND_HINTS: [(&str, &str); 12] = [
+const COMMAND_HINTS: &[(&str, &str)] = &[
+    (
+        "show",
+        "`stormglass explain latest` prints the report of a saved run",
+    ),
+    (
+        "shrink",
+        "`stormglass check --shrink RUN` shrinks the failure of a saved run",
+    ),
+    (
+        "bundle",
+        "`stormglass export RUN --to bundle` packages a run as one file",
+    ),
+    ("keygen", "use `stormglass udp keygen DIR -n COUNT`"),
+    (
+        "replay",
+        "`stormglass udp replay RUN` replays a UDP run, and `stormglass run FILE --seed N` repeats a simulation",
+    ),
+    (
+        "compare",
+        "`stormglass sweep A.ron B.ron --plot compare.svg` compares scenarios",
+    ),
+    (
+        "report",
+        "`stormglass view` writes the report of a sweep or of a directory of runs",
+    ),
     ("judge", "use `stormglass check-history FILE`"),
     (
         "test",
@@ -161,7 +222,9 @@ fn exit_with_error(error: clap::Error) -> ! {
         match value {
             "html" => exit_with_message("`stormglass view RUN` writes the HTML trace viewer"),
             "text" | "txt" => exit_with_message("`stormglass trace RUN` prints a run as text"),
-            "zip" => exit_with_message("`stormglass bundle RUN` writes a run into one file"),
+            "zip" => {
+                exit_with_message("`stormglass export RUN --to bundle` writes a run into one file")
+            }
             _ => (),
         }
     }
@@ -190,7 +253,7 @@ pub fn version() -> &'static str {
 /// The subcommands.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run scenarios, check their assertions and explain any violation
+    /// Run scenarios, check their assertions and snapshots, and explain any violation
     #[command(arg_required_else_help = true)]
     Run(RunArgs),
     /// Search for failures over many seeds and random faults, and shrink each failure
@@ -202,23 +265,15 @@ enum Command {
     /// Test a program that speaks Maelstrom's protocol, in any language, in virtual time
     #[command(arg_required_else_help = true)]
     Maelstrom(MaelstromArgs),
-    /// Shrink a failing run to a minimal scenario that reproduces it
-    Shrink(ShrinkArgs),
-    /// Run a scenario over a parameter grid, and tabulate how its metrics grow
+    /// Vary parameters, and compare and plot metrics such as message complexity
     #[command(arg_required_else_help = true)]
     Sweep(SweepArgs),
-    /// Merge the shards of a sweep or a search, and verify that they are complete and consistent
+    /// Merge the shards of a sweep or a search
     #[command(arg_required_else_help = true)]
     Merge(MergeArgs),
-    /// Sweep several scenarios with the same parameters and seeds, and plot them together
-    #[command(arg_required_else_help = true)]
-    Compare(CompareArgs),
-    /// Plot sweep results as line charts, distributions or heat maps
+    /// Plot a saved sweep, or the metrics of a run
     #[command(arg_required_else_help = true)]
     Plot(PlotArgs),
-    /// Write an HTML report of sweep results or of a directory of runs
-    #[command(arg_required_else_help = true)]
-    Report(ReportArgs),
     /// Validate scenario files without running them
     #[command(arg_required_else_help = true)]
     Validate(ValidateArgs),
@@ -228,20 +283,16 @@ enum Command {
     /// Explain a run, an event or an error code, or search the reference
     #[command(arg_required_else_help = true)]
     Explain(ExplainArgs),
-    /// Print the report of a saved run, without explanations
-    Show(ShowArgs),
     /// Check a recorded operation history (Jepsen, Porcupine) for linearizability
     #[command(arg_required_else_help = true)]
     #[command(name = "check-history")]
     CheckHistory(CheckHistoryArgs),
-    /// Write an interactive HTML trace viewer for a run
+    /// Write an HTML page: the trace viewer for a run, or the charts of sweeps
     View(ViewArgs),
     /// Find the first event at which two runs diverge
     #[command(arg_required_else_help = true)]
     Diff(DiffArgs),
-    /// Package a run as one file that `run`, `view`, `explain` and `replay` accept
-    Bundle(BundleArgs),
-    /// Export a run as an image, sequence diagram, timeline, packet capture or table
+    /// Export a run as a bundle, image, diagram, timeline, packet capture or table
     #[command(arg_required_else_help = true)]
     Export(ExportArgs),
     /// Print the trace of a run
@@ -249,11 +300,6 @@ enum Command {
     /// Run the same protocols over real UDP sockets
     #[command(subcommand, arg_required_else_help = true)]
     Udp(UdpCommand),
-    /// Replay the recording of a UDP run, and verify that every output matches
-    Replay(ReplayArgs),
-    /// Generate keys and a peer list template for a cluster
-    #[command(arg_required_else_help = true)]
-    Keygen(KeygenArgs),
     /// Create a scenario or a protocol crate from a template
     #[command(subcommand)]
     New(NewCommand),
@@ -266,7 +312,10 @@ enum Command {
 
 /// Parses the arguments of the process, runs the command and exits.
 pub fn parse_and_run(registry: &Registry) -> ! {
-    let cli = Cli::try_parse().unwrap_or_else(|error| exit_with_error(error));
+    let cli = command()
+        .try_get_matches()
+        .and_then(|it| Cli::from_arg_matches(&it));
+    let cli = cli.unwrap_or_else(|error| exit_with_error(error));
     let out = Console::new(cli.color, cli.quiet);
     let mut registry = registry.clone();
     registry.allows_bundled_programs |= cli.allow_programs;
@@ -279,7 +328,6 @@ pub fn parse_and_run(registry: &Registry) -> ! {
 /// Returns the saved runs that a command reads, as pairs of `--runs-dir` and run name.
 fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
     let (root, runs): (&Path, Vec<&str>) = match command {
-        Command::Show(args) => (&args.runs_dir, vec![&args.run]),
         Command::Trace(args) => (&args.runs_dir, vec![&args.run]),
         Command::Export(args) => (&args.runs, vec![&args.run]),
         Command::Diff(args) => (&args.runs_dir, vec![&args.first, &args.second]),
@@ -309,20 +357,15 @@ fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<E
         Command::Check(args) => commands::check::check(out, registry, args),
         Command::Explore(args) => commands::explore::explore(out, registry, args),
         Command::Maelstrom(args) => commands::maelstrom::maelstrom(out, registry, args),
-        Command::Shrink(args) => commands::shrink::shrink(out, registry, args),
         Command::Sweep(args) => commands::sweep::sweep(out, registry, args),
         Command::Merge(args) => commands::merge::merge(out, args),
-        Command::Compare(args) => commands::compare::compare(out, registry, args),
         Command::Plot(args) => commands::plot::plot(out, registry, args),
-        Command::Report(args) => commands::report::report(out, registry, args),
         Command::Validate(args) => commands::validate::validate(out, registry, args),
         Command::List(args) => commands::list::list(out, registry, args),
         Command::Explain(args) => commands::explain::explain(out, registry, args),
-        Command::Show(args) => commands::show::show(out, args),
         Command::CheckHistory(args) => commands::check_history::check_history(out, args),
         Command::View(args) => commands::view::view(out, registry, args),
         Command::Diff(args) => commands::diff::diff(out, registry, args),
-        Command::Bundle(args) => commands::bundle::bundle(out, registry, args),
         Command::Export(args) => {
             commands::export::export(out.exiting_on_closed_pipe(), registry, args)
         }
@@ -330,8 +373,6 @@ fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<E
             commands::trace::trace(out.exiting_on_closed_pipe(), registry, args)
         }
         Command::Udp(command) => commands::udp::udp(out, registry, command),
-        Command::Replay(args) => commands::udp::replay(out, registry, args),
-        Command::Keygen(args) => commands::udp::keygen(out, args),
         Command::New(kind) => commands::new::new(out, registry, kind),
         Command::Completions { shell } => {
             let mut script = Vec::new();
@@ -339,5 +380,26 @@ fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<E
             out.print(String::from_utf8_lossy(&script));
             Ok(Exit::Success)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn help_lists_every_command_once() {
+        command().debug_assert();
+        let mut listed: Vec<&str> = COMMAND_GROUPS
+            .iter()
+            .flat_map(|(_, names)| *names)
+            .copied()
+            .collect();
+        let cli = Cli::command();
+        let mut all: Vec<&str> = cli.get_subcommands().map(clap::Command::get_name).collect();
+        listed.sort();
+        all.sort();
+        assert_eq!(listed, all);
+        assert!(COMMAND_HINTS.iter().all(|(name, _)| !all.contains(name)));
     }
 }

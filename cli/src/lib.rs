@@ -79,7 +79,7 @@ pub mod property {
     pub use sim_core::kernel::overlay::Overlay;
     pub use sim_core::kernel::property::{
         Adapted, CheckResult, Checker, Context, Disruptions, Exempt, FailurePattern, Ignored,
-        MeasuredValue, Measurement, Metric, Moment, Obligation, ObligationStatus,
+        MeasuredValue, Measurement, Metric, MetricUnit, Moment, Obligation, ObligationStatus,
         ObligationSummary, Obligations, Observation, Property, PropertyKind, RunEnd, Stopwatch,
         Violation, always, leads_to,
     };

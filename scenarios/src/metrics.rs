@@ -16,6 +16,7 @@ use sim_core::sim::{Counters, GaugeStats, MarkCount, MetricsSnapshot, SimOutcome
 
 use crate::format::{MetricExpr, MetricInfo, MetricKind, MetricUnit, Statistic};
 use builtin::BUILTIN_METRICS;
+pub(crate) use builtin::MESSAGES_PER_REQUEST;
 pub use labels::{MARK_COUNT, canonical_name, split_label};
 pub(crate) use labels::{counted_mark, labeled_metric};
 pub use value::MetricValue;
@@ -43,6 +44,7 @@ pub(crate) fn is_builtin(name: &str) -> bool {
 /// Returns the reason why a run has no value for a metric.
 pub(crate) fn missing_value_reason(name: &str) -> &'static str {
     match name {
+        MESSAGES_PER_REQUEST => "nothing to measure: there was no request",
         "steps" => "not measured in a run of this size",
         "rounds" => {
             "nothing to measure: no message was delivered, or steps are not counted in a run of this size"
@@ -51,19 +53,11 @@ pub(crate) fn missing_value_reason(name: &str) -> &'static str {
     }
 }
 
-fn is_size(name: &str) -> bool {
-    split_label(name).0.ends_with("bytes")
-}
-
 /// Returns the metrics available to assertions: the common ones, and those of the port or protocol.
 pub fn available_metrics(protocol_metrics: Vec<Metric>) -> impl Iterator<Item = MetricInfo> {
     let builtin = BUILTIN_METRICS.iter().map(|metric| MetricInfo {
         name: metric.name,
-        unit: if is_size(metric.name) {
-            MetricUnit::Size
-        } else {
-            metric.unit
-        },
+        unit: metric.unit,
         kind: MetricKind::Scalar,
         windowing: metric.windowing,
         is_filterable_by_kind: metric.extract_for_kind.is_some(),
@@ -75,19 +69,14 @@ pub fn available_metrics(protocol_metrics: Vec<Metric>) -> impl Iterator<Item = 
 
 impl From<Metric> for MetricInfo {
     fn from(metric: Metric) -> MetricInfo {
-        let unit = if is_size(metric.name) {
-            MetricUnit::Size
-        } else {
-            MetricUnit::Number
-        };
-        let (unit, kind) = match metric.kind {
-            property::MetricKind::Number => (unit, MetricKind::Scalar),
-            property::MetricKind::Durations => (MetricUnit::Time, MetricKind::Distribution),
-            property::MetricKind::Gauge => (unit, MetricKind::Gauge),
+        let kind = match metric.kind {
+            property::MetricKind::Number => MetricKind::Scalar,
+            property::MetricKind::Durations => MetricKind::Distribution,
+            property::MetricKind::Gauge => MetricKind::Gauge,
         };
         MetricInfo {
             name: metric.name,
-            unit,
+            unit: metric.unit,
             kind,
             windowing: metric.windowing,
             is_filterable_by_kind: false,
@@ -128,7 +117,7 @@ pub(crate) const GAUGE_STATISTICS: [(&str, Statistic); 3] = [
     ("max", Statistic::Max),
 ];
 
-fn gauge_statistic(gauge: &GaugeStats, statistic: Statistic) -> Option<MetricValue> {
+pub(crate) fn gauge_statistic(gauge: &GaugeStats, statistic: Statistic) -> Option<MetricValue> {
     match statistic {
         Statistic::Min => (gauge.min <= gauge.max).then_some(gauge.min.into()),
         Statistic::Max => (gauge.min <= gauge.max).then_some(gauge.max.into()),

@@ -177,12 +177,12 @@ fn fingerprints_of_long_runs() {
 fn one_trace_per_protocol() {
     let mut by_protocol: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for tested in library_runs(REGULAR_EVENTS).filter(|it| it.run.trace.is_some()) {
-        let protocol = tested.scenario.protocol_text.split('(').next();
+        let protocol = tested.scenario.protocol_name;
         by_protocol.entry(protocol).or_default().push(tested);
     }
     for entry in builtin_registry().entries() {
         let protocol = entry.info().name;
-        let candidates = by_protocol.remove(&Some(protocol)).unwrap_or_default();
+        let candidates = by_protocol.remove(protocol).unwrap_or_default();
         let shortest = candidates.into_iter().min_by_key(|tested| {
             let metrics = &tested.run.metrics;
             let is_readable = metrics.counters.received >= 4 && metrics.events <= 400;

@@ -29,7 +29,7 @@ const SCENARIO: &str = r#"Scenario(
         vary: { "n": [3, 4, 5], "loss": [0.0, 0.5] },
         where: "n < 5 or loss > 0",
         seeds: 3,
-        expect: ["exponent(messages, n) in 1 .. 2", "p05(messages) <= n - 1", "mean(p99(delivery_latency)) <= 5ms where loss == 0"],
+        expect: ["exponent(messages, n) in 1..=2", "p05(messages) <= n - 1", "mean(p99(delivery_latency)) <= 5ms where loss == 0"],
     ),
     variants: { "slow": (network: (latency: Fixed("1s"))) },
 )"#;
@@ -249,7 +249,8 @@ fn sweep_matches_its_specification() {
     // The condition excludes n = 5 without loss.
     assert_eq!((description.points, description.runs), (5, 5 * 2 * 3));
     assert_eq!(description.variants, ["", "slow"]);
-    let theory = &description.theory["messages"];
+    let theory = &description.theory[0];
+    assert_eq!((&*theory.variant, &*theory.metric), ("", "messages"));
     assert_eq!(
         (theory.formula.as_str(), theory.source.as_str()),
         ("n-1", "")
@@ -270,7 +271,7 @@ fn sweep_matches_its_specification() {
     assert_eq!(
         verdicts,
         [
-            ("held", "exponent(messages, n) in 1 .. 2"),
+            ("held", "exponent(messages, n) in 1..=2"),
             ("held", "p05(messages) <= n - 1"),
             ("held", "mean(p99(delivery_latency)) <= 5ms where loss == 0"),
         ],
@@ -282,7 +283,7 @@ fn sweep_matches_its_specification() {
     assert_eq!(csv.lines().count(), 31);
     assert!(
         csv.starts_with(
-            "run,point,replicate,seed,variant,protocol,n,loss,verdict,unreached,violated,inconclusive,messages,"
+            "run,point,replicate,seed,variant,protocol,n,loss,verdict,unreached,violated,inconclusive,links,stop_reason,messages,"
         ),
         "{csv}"
     );
@@ -330,7 +331,8 @@ fn theoretical_values_appear_beside_measurements() {
     );
     // The metric is measured although no assertion uses it.
     assert_eq!(column("residue"), all_present([0.0; 5]));
-    let description = &merged.description.theory["residue"];
+    let description = &merged.description.theory[1];
+    assert_eq!(description.metric, "residue");
     assert_eq!(
         (description.formula.as_str(), description.source.as_str()),
         ("", "A 1987")

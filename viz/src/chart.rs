@@ -1,5 +1,7 @@
 //! The chart data model, independent of layout.
 
+use sim_core::kernel::property::MetricUnit;
+
 /// A chart with a title, two axes and a body. [`Chart::svg`] and [`Chart::png`] draw it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Chart {
@@ -69,6 +71,18 @@ pub enum Unit {
     Fraction,
     /// A custom unit, such as `messages/s`.
     Named(String),
+}
+
+impl From<MetricUnit> for Unit {
+    fn from(unit: MetricUnit) -> Unit {
+        match unit {
+            MetricUnit::Number => Unit::None,
+            MetricUnit::Fraction => Unit::Fraction,
+            MetricUnit::PerSecond => Unit::Named("per second".to_owned()),
+            MetricUnit::Time => Unit::Nanoseconds,
+            MetricUnit::Size => Unit::Bytes,
+        }
+    }
 }
 
 /// The scale of an axis.

@@ -40,6 +40,8 @@ mod table;
 mod theme;
 pub mod view;
 
+pub use self::png::png_of_panels;
 pub use chart::{Axis, Body, Chart, Curve, HeatMap, Point, Scale, Series, Shade, Shape, Unit};
+pub use svg::svg_of_panels;
 pub use table::Table;
 pub use theme::Theme;

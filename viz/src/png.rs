@@ -5,7 +5,7 @@ use plotters::style::text_anchor::HPos;
 
 use crate::backend::{Coord, Dash, Painter};
 use crate::chart::Chart;
-use crate::draw;
+use crate::draw::draw_panels;
 use crate::font::{self, to_f32};
 use crate::theme::{ColorRole, Rgb, Theme};
 
@@ -14,8 +14,14 @@ impl Chart {
     /// screens and in print. The scale is clamped to between 1 and 8.
     #[must_use]
     pub fn png(&self, theme: Theme, scale: u32) -> Vec<u8> {
-        render(theme, scale, |canvas| draw::draw(self, canvas))
+        png_of_panels(std::slice::from_ref(self), theme, scale)
     }
+}
+
+/// Renders charts below each other as one PNG file. See [`Chart::png`].
+#[must_use]
+pub fn png_of_panels(charts: &[Chart], theme: Theme, scale: u32) -> Vec<u8> {
+    render(theme, scale, |canvas| draw_panels(charts, canvas))
 }
 
 /// Renders the output of `draw` as a PNG file.

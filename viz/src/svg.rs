@@ -1,20 +1,21 @@
 //! Renders charts as SVG with editable paths and text.
 
 use std::fmt::Write;
+use std::slice;
 
 use plotters::style::text_anchor::HPos;
 use sim_core::kernel::text::is_printable;
 
 use crate::backend::{Coord, Dash, Painter};
 use crate::chart::Chart;
-use crate::draw;
+use crate::draw::draw_panels;
 use crate::theme::{ColorRole, Rgb, SERIES_COLORS, Theme};
 
 impl Chart {
     /// Renders the chart as an SVG file.
     #[must_use]
     pub fn svg(&self, theme: Theme) -> String {
-        render(&self.title, theme, |svg| draw::draw(self, svg))
+        svg_of_panels(slice::from_ref(self), theme)
     }
 
     /// Renders an inline SVG element whose colors are CSS variables, such as `--text` and `--series-0`.
@@ -23,8 +24,17 @@ impl Chart {
             Some(name) => format!("var(--{name})"),
             None => hex(Theme::Light.color(role)),
         };
-        write(&self.title, &paint, "", |svg| draw::draw(self, svg))
+        write(&self.title, &paint, "", |svg| {
+            draw_panels(slice::from_ref(self), svg)
+        })
     }
+}
+
+/// Renders charts below each other as one SVG file.
+#[must_use]
+pub fn svg_of_panels(charts: &[Chart], theme: Theme) -> String {
+    let title = charts.first().map_or("", |chart| &chart.title);
+    render(title, theme, |svg| draw_panels(charts, svg))
 }
 
 /// Renders the output of `draw` as a standalone SVG file.

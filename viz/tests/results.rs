@@ -1,46 +1,45 @@
-//! Tests that build charts from sweep results.
+//! Tests that build charts from sweep results. `cli/tests/cli/sweep_charts.rs` checks the charts of real sweeps.
 
-use viz::results::{ChartSpec, Results, ResultsError, compare};
+use viz::results::{ChartKind, ChartSpec, Results, ResultsError, charts};
 use viz::{Body, Chart, Scale, Series, Unit};
 
 const SWEEP: &str = r#"{
-  "stormglass": "0.1.0", "format": 1, "model_version": 2, "scenario": "eager", "scenario_hash": "77c0aa",
-  "protocol": "EagerMulticast", "description": "one line",
+  "format": 2, "scenario": "eager", "variants": ["", "no-relay"], "protocols": ["EagerMulticast", "EagerMulticast"],
   "axes": [{"name": "n", "values": [4, 8, 16, 32, 64]}, {"name": "k", "values": [0, 1]}], "seeds": 2,
-  "variants": ["", "no-relay"], "runs": 40, "theory": {"messages": {"formula": "n*(n-1)"}}, "expect": []
+  "theory": [{"variant": "", "metric": "messages", "formula": "n*(n-1)"}], "cost": "messages",
+  "columns": [
+    {"name": "messages", "label": "messages", "metric": "messages", "unit": "number"},
+    {"name": "steps", "label": "steps", "metric": "steps", "unit": "number"},
+    {"name": "rounds", "label": "rounds", "metric": "rounds", "unit": "number"},
+    {"name": "delivery_ns_p99", "label": "p99(delivery)", "metric": "delivery", "unit": "ns"}
+  ]
 }"#;
 
-/// Returns a `runs.csv` with five cluster sizes, two values of `k`, two seeds and two variants.
+/// Returns a `runs.csv` with five cluster sizes, two values of `k`, two variants and two seeds.
 fn runs() -> String {
-    let mut text = "run,point,replicate,seed,variant,protocol,n,k,verdict,messages,steps,delivery_ns_p99,theory_messages\n"
-        .to_owned();
-    let mut point = 0;
-    for variant in ["", "no-relay"] {
-        for n in [4_u64, 8, 16, 32, 64] {
-            for k in 0..2 {
-                for replicate in 0..2_u64 {
-                    let exact = if variant.is_empty() {
-                        n * (n - 1)
-                    } else {
-                        n - 1
-                    };
-                    let messages = exact - k + 2 * replicate;
-                    let theory = if variant.is_empty() {
-                        exact.to_string()
-                    } else {
-                        String::new()
-                    };
-                    let steps = if k == 1 {
-                        String::new()
-                    } else {
-                        "2".to_owned()
-                    };
-                    let latency_ns = 1_000_000 * (n + replicate);
-                    text += &format!(
-                        "{point}{replicate},{point},{replicate},7,{variant},EagerMulticast,{n},{k},held,{messages},{steps},{latency_ns},{theory}\n"
-                    );
-                }
-                point += 1;
+    let mut text =
+        "point,seed,variant,n,k,verdict,messages,steps,delivery_ns_p99,theory_messages\n"
+            .to_owned();
+    let points = [4_u64, 8, 16, 32, 64]
+        .into_iter()
+        .flat_map(|n| [(n, 0), (n, 1)]);
+    for (point, (n, k)) in points.enumerate() {
+        let eager = n * (n - 1);
+        for (variant, exact, theory) in [
+            ("", eager, eager.to_string()),
+            ("no-relay", n - 1, String::new()),
+        ] {
+            for seed in 0..2 {
+                let messages = exact - k + 2 * seed;
+                let (steps, verdict) = if k == 1 && seed == 0 {
+                    ("", "fail")
+                } else {
+                    ("2", "pass")
+                };
+                let latency = 1_000_000 * (n + seed);
+                text += &format!(
+                    "{point},{seed},{variant},{n},{k},{verdict},{messages},{steps},{latency},{theory}\n"
+                );
             }
         }
     }
@@ -51,6 +50,17 @@ fn results() -> Results {
     Results::parse(SWEEP, &runs()).expect("the sweep is valid")
 }
 
+fn panels(spec: ChartSpec<'_>) -> Vec<Chart> {
+    charts(&[results()], &spec).expect("the columns exist")
+}
+
+fn metric(y: &str) -> ChartSpec<'_> {
+    ChartSpec {
+        y: Some(y),
+        ..ChartSpec::default()
+    }
+}
+
 fn series(chart: &Chart) -> &[Series] {
     match &chart.body {
         Body::Series(all) => all,
@@ -58,25 +68,29 @@ fn series(chart: &Chart) -> &[Series] {
     }
 }
 
+fn names(chart: &Chart) -> Vec<&str> {
+    series(chart).iter().map(|it| it.name.as_str()).collect()
+}
+
 #[test]
-fn runs_are_averaged_with_confidence_intervals() {
-    let results = results();
-    assert_eq!(results.run_count(), 40);
-    let spec = ChartSpec {
-        by: Some("variant"),
-        ..ChartSpec::new("n", "messages")
+fn only_seeds_are_averaged() {
+    let [chart] = &panels(ChartSpec::default())[..] else {
+        panic!("four series should fit in one panel")
     };
-    let all = results.series(&spec).expect("the columns exist");
-    let names: Vec<&str> = all.iter().map(|series| series.name.as_str()).collect();
-    assert_eq!(names, ["no variant", "no-relay"]);
-    // 12, 14, 11, 13: mean 12.5, variance 5/3, t₃ = 3.182; 3.182 · √(5/12) = 2.054.
-    let point = all[0].points[0];
-    assert_eq!((point.x, point.y), (4.0, 12.5));
-    assert!(
-        (point.high - 14.554).abs() < 1e-3 && (point.low - 10.446).abs() < 1e-3,
-        "{point:?}"
+    assert_eq!(
+        names(chart),
+        [
+            "eager, k = 0",
+            "no-relay, k = 0",
+            "eager, k = 1",
+            "no-relay, k = 1"
+        ]
     );
-    let theory = all[0]
+    // 12 and 14: the standard error is 1, and t₁ = 12.706.
+    let point = series(chart)[0].points[0];
+    assert_eq!((point.x, point.y), (4.0, 13.0));
+    assert!((point.high - 25.706).abs() < 1e-3, "{point:?}");
+    let theory = series(chart)[0]
         .theory
         .as_ref()
         .expect("the base scenario has a theoretical curve");
@@ -84,221 +98,190 @@ fn runs_are_averaged_with_confidence_intervals() {
         (theory.label.as_str(), theory.points[0]),
         ("n·(n−1)", (4.0, 12.0))
     );
-    assert_eq!(all[1].theory, None);
-}
-
-#[test]
-fn chart_notes_report_averaging_and_fit_quality() {
-    let spec = ChartSpec {
-        by: Some("variant"),
-        fit: true,
-        ..ChartSpec::new("n", "messages").log()
-    };
-    let chart = results().chart(&spec).expect("the columns exist");
+    assert_eq!(series(chart)[1].theory, None);
     assert_eq!(chart.title, "eager: messages vs. n");
     assert_eq!(
         chart.subtitle,
         "EagerMulticast, 2 seeds per point; error bars: 95% CI of the mean"
     );
+    assert_eq!((chart.x.scale, chart.y.scale), (Scale::Log, Scale::Log));
+}
+
+#[test]
+fn other_dimensions_become_panels() {
+    let panels = panels(ChartSpec {
+        by: Some("k"),
+        ..ChartSpec::default()
+    });
+    let titles: Vec<&str> = panels.iter().map(|it| it.title.as_str()).collect();
     assert_eq!(
-        (chart.x.scale, chart.x.ticks.as_slice()),
-        (Scale::Log, &[4.0, 8.0, 16.0, 32.0, 64.0][..])
-    );
-    assert_eq!(series(&chart)[0].fit, None);
-    assert_eq!(
-        chart.notes,
+        titles,
         [
-            "no variant: no power law in n fits: the slope changes from 2.13 to 2.03; form: n² (8.7% error).",
-            "no-relay: no power law in n fits: the slope changes from 1.07 to 1.02; form: n (4.7% error).",
-            "Each point is also averaged over all values of k.",
+            "eager: messages vs. n (eager)",
+            "eager: messages vs. n (no-relay)"
         ]
     );
+    assert_eq!(names(&panels[1]), ["k = 0", "k = 1"]);
+    assert_eq!(series(&panels[1])[1].points[0].y, 3.0);
 }
 
 #[test]
 fn power_law_fit_reports_confidence_interval() {
-    let mut runs = "run,point,replicate,seed,variant,protocol,n,verdict,messages\n".to_owned();
+    let mut runs = "point,seed,variant,n,k,verdict,messages\n".to_owned();
     let measured = [(4, 82), (8, 222), (16, 652), (32, 1775), (64, 5222)];
     for (point, (n, messages)) in measured.into_iter().enumerate() {
-        runs += &format!("{point}0,{point},0,7,,EagerMulticast,{n},held,{messages}\n");
+        runs += &format!("{point},7,,{n},{point},pass,{messages}\n");
     }
-    let spec = ChartSpec {
-        fit: true,
-        ..ChartSpec::new("n", "messages")
-    };
     let results = Results::parse(SWEEP, &runs).expect("the sweep is valid");
-    let chart = results.chart(&spec).expect("the columns exist");
-    let fit = series(&chart)[0].fit.as_ref().expect("a power law fits");
+    let chart = &charts(&[results], &ChartSpec::default()).expect("the columns exist")[0];
     // An independent computation gives the factor 10.09098 and the exponent 1.49849, with a confidence interval of
     // 1.46134 to 1.53563.
-    assert_eq!(fit.label, "10·n^1.50");
     assert_eq!(
         chart.notes,
         [
+            "Varied together with n: k.",
             "Fit: 10·n^1.50, exponent 1.46 to 1.54 (95 %); form: none; the closest is n·log n (12% error)."
         ]
     );
 }
 
-/// The axis of a metric uses the metric's unit, and missing values are not treated as zero.
 #[test]
-fn durations_have_units_and_missing_values_are_omitted() {
-    let results = results();
-    let chart = results
-        .chart(&ChartSpec::new("n", "delivery_ns_p99"))
-        .expect("the columns exist");
+fn columns_have_units_and_missing_values_are_reported() {
+    for name in ["p99( delivery )", "delivery_ns_p99"] {
+        let axis = &panels(metric(name))[0].y;
+        assert_eq!(
+            (axis.label.as_str(), &axis.unit),
+            ("p99(delivery)", &Unit::Nanoseconds)
+        );
+    }
+    let chart = &panels(metric("steps"))[0];
     assert_eq!(
-        (chart.y.label.as_str(), &chart.y.unit),
-        ("delivery p99", &Unit::Nanoseconds)
+        series(chart)[2].points[0].y,
+        2.0,
+        "a missing value is not zero"
     );
-    let by_k = ChartSpec {
-        by: Some("k"),
-        ..ChartSpec::new("n", "steps")
-    };
-    let all = results.series(&by_k).expect("the columns exist");
-    assert_eq!(all.len(), 1, "no run with k = 1 has steps");
-    assert_eq!((all[0].name.as_str(), all[0].points.len()), ("k = 0", 5));
+    assert_eq!(
+        chart.notes[..2],
+        [
+            "Runs that did not pass: 5 of 10 for eager, k = 1 and no-relay, k = 1.",
+            "Runs without a value, which are omitted: 5 of 10 for eager, k = 1 and no-relay, k = 1."
+        ]
+    );
+    let chart = &panels(metric("passed"))[0];
+    assert_eq!(
+        (series(chart)[2].points[0].y, &chart.y.unit),
+        (0.5, &Unit::Fraction)
+    );
+    assert_eq!(chart.y.scale, Scale::Linear);
 }
 
-/// When one metric is plotted against another, each grid point of the sweep becomes one data point.
 #[test]
 fn metric_can_be_plotted_against_metric() {
+    let chart = &panels(ChartSpec {
+        x: Some("messages"),
+        ..metric("p99(delivery)")
+    })[0];
+    let points = &series(chart)[0].points;
+    assert_eq!((series(chart).len(), points.len()), (4, 5));
+    assert_eq!((points[0].x, points[0].y), (13.0, 4.5e6));
+}
+
+#[test]
+fn sweeps_with_the_same_names_are_kept_apart() {
     let spec = ChartSpec {
         by: Some("variant"),
-        ..ChartSpec::new("messages", "delivery_ns_p99")
+        ..ChartSpec::default()
     };
-    let all = results().series(&spec).expect("the columns exist");
-    assert_eq!(all[0].points.len(), 10);
-    assert_eq!((all[0].points[0].x, all[0].points[0].y), (13.0, 4.5e6));
-}
-
-/// One chart can compare the sweeps of two protocols.
-#[test]
-fn two_sweeps_share_one_chart() {
-    let other = Results::parse(&SWEEP.replace("EagerMulticast", "BestEffort"), &runs())
-        .expect("the sweep is valid");
-    let spec = ChartSpec {
-        fit: true,
-        ..ChartSpec::new("n", "messages").log()
-    };
-    let chart = compare(&[results(), other], &spec).expect("the columns exist");
-    let names: Vec<&str> = series(&chart)
-        .iter()
-        .map(|series| series.name.as_str())
-        .collect();
-    assert_eq!(names, ["EagerMulticast", "BestEffort"]);
+    let panels = charts(&[results(), results()], &spec).expect("the columns exist");
     assert_eq!(
-        (chart.title.as_str(), chart.notes.len()),
-        ("messages vs. n", 4)
+        names(&panels[0]),
+        [
+            "eager (1)",
+            "eager/no-relay (1)",
+            "eager (2)",
+            "eager/no-relay (2)"
+        ]
     );
+    assert_eq!(panels[0].title, "messages vs. n (k = 0)");
+}
+
+#[test]
+fn each_variant_has_its_own_heat_map() {
+    let panels = panels(ChartSpec {
+        kind: ChartKind::HeatMap("k"),
+        ..ChartSpec::default()
+    });
+    let first_cells = panels.iter().map(|chart| match &chart.body {
+        Body::HeatMap(heat) => {
+            assert_eq!(heat.columns, ["4", "8", "16", "32", "64"]);
+            [heat.values[0][0], heat.values[1][0]].map(|it| it.expect("the cell has runs"))
+        }
+        Body::Series(_) => panic!("expected a heat map, found series"),
+    });
+    assert_eq!(Vec::from_iter(first_cells), [[13.0, 12.0], [4.0, 3.0]]);
+}
+
+#[test]
+fn distribution_is_a_cdf_over_seeds() {
+    let panels = panels(ChartSpec {
+        kind: ChartKind::Cdf,
+        ..ChartSpec::default()
+    });
+    assert_eq!(panels.len(), 10);
     assert_eq!(
-        chart.subtitle,
-        "2 seeds per point; error bars: 95% CI of the mean"
+        panels[0].title,
+        "eager: distribution of messages (n = 4, k = 0)"
     );
-    let same = compare(
-        &[results(), results()],
-        &ChartSpec {
-            by: Some("k"),
-            ..spec
-        },
-    )
-    .expect("the columns exist");
-    assert_eq!(series(&same)[0].name, "eager (1), k = 0");
-    assert!(compare(&[], &spec).is_ok_and(|chart| chart.subtitle.is_empty()));
+    let points = series(&panels[0])[1].points.iter().map(|it| (it.x, it.y));
+    assert_eq!(Vec::from_iter(points), [(3.0, 0.5), (5.0, 1.0)]);
 }
 
 #[test]
-fn two_parameters_produce_a_heat_map() {
-    let chart = results()
-        .heat_map("n", "k", "messages", Scale::Log)
-        .expect("the columns exist");
-    let Body::HeatMap(heat) = &chart.body else {
-        panic!("expected a heat map, found series")
-    };
-    assert_eq!(heat.columns, ["4", "8", "16", "32", "64"]);
-    assert_eq!(heat.rows, ["0", "1"]);
-    // The mean of 12, 14, 3 and 5, which are the values of both variants at n = 4 and k = 0.
-    assert_eq!(heat.values[0][0], Some(8.5));
-    assert_eq!(
-        chart.notes,
-        ["Each cell is also averaged over all values of variant."]
-    );
-}
-
-#[test]
-fn distribution_is_a_cdf_over_runs() {
-    let chart = results()
-        .distribution("messages", Some("variant"))
-        .expect("the columns exist");
-    let all = series(&chart);
-    assert_eq!(all[1].points.len(), 4 * 5);
-    assert_eq!(all[1].points.last().map(|point| point.y), Some(1.0));
-}
-
-#[test]
-fn missing_column_error_suggests_closest_name() {
-    let results = results();
-    let spec = |x, y| {
-        results
-            .chart(&ChartSpec::new(x, y))
-            .expect_err("the column is missing or not numeric")
+fn invalid_names_get_suggestions() {
+    let error = |spec| {
+        charts(&[results()], &spec)
+            .expect_err("the name is invalid")
             .to_string()
     };
-    insta::assert_snapshot!(spec("n", "mesages"), @"the results have no column `mesages` (did you mean `messages`?); available columns: run, point, replicate, seed, variant, protocol, n, k, verdict, messages, steps, delivery_ns_p99, theory_messages, passed");
-    assert!(spec("n", "delivery").contains("did you mean `delivery_ns_p99`?"));
-    assert!(!spec("n", "temperature").contains("did you mean"));
     assert_eq!(
-        spec("n", "verdict"),
-        "runs.csv:2: `verdict` is `held`, but an axis requires numbers"
+        error(metric("mesages")),
+        "the results have no `mesages` (did you mean `messages`?); expected one of n, k, messages, steps, rounds, delivery, passed"
+    );
+    assert!(!error(metric("temperature")).contains("did you mean"));
+    assert!(error(metric("rounds")).ends_with("`--measure 'rounds'`"));
+    assert!(
+        error(ChartSpec {
+            by: Some("seed"),
+            ..ChartSpec::default()
+        })
+        .ends_with("one of variant, n, k")
     );
 }
 
 #[test]
 fn invalid_results_directory_is_rejected() {
     let empty = tempfile::tempdir().expect("a temporary directory can be created");
-    let missing = Results::read(empty.path()).expect_err("the directory is empty");
-    assert!(
-        missing.to_string().contains("no completed sweep found"),
-        "{missing}"
-    );
-    let newer = SWEEP.replace("\"format\": 1", "\"format\": 2");
+    assert!(matches!(
+        Results::read(empty.path()),
+        Err(ResultsError::NoSweep(_))
+    ));
+    let older = SWEEP.replace("\"format\": 2", "\"format\": 1");
     assert_eq!(
-        Results::parse(&newer, ""),
-        Err(ResultsError::UnsupportedFormat(2))
+        Results::parse(&older, ""),
+        Err(ResultsError::UnsupportedFormat(1))
     );
     assert!(matches!(
         Results::parse("{", ""),
         Err(ResultsError::InvalidSweepJson(_))
     ));
-    let ragged = Results::parse(SWEEP, "a,b\n1\n");
-    assert!(matches!(ragged, Err(ResultsError::InvalidCsv(_))));
-    let no_values =
-        Results::parse(SWEEP, "n,verdict,messages\n4,held,\n").expect("the table is valid");
-    let error = no_values
-        .chart(&ChartSpec::new("n", "messages"))
-        .expect_err("the column has no values");
-    assert_eq!(
-        error.to_string(),
-        "nothing to plot: no run has both `n` and `messages` (record more metrics with `stormglass sweep --measure`)"
-    );
-}
-
-#[test]
-fn pass_rate_is_plotted_against_the_only_varying_axis() {
-    let sweep = r#"{"format": 1, "scenario": "one", "axes": [{"name": "n", "values": [4]}, {"name": "loss", "values": [0, 1]}]}"#;
-    let runs =
-        "point,n,loss,verdict,messages\n0,4,0,pass,7\n0,4,0,pass,7\n1,4,1,pass,7\n1,4,1,fail,7\n";
-    let results = Results::parse(sweep, runs).expect("the sweep is valid");
-    assert_eq!(results.only_axis(), Some("loss"));
-    let chart = results
-        .chart(&ChartSpec::new("loss", "passed"))
-        .expect("the columns exist");
-    let pass_rates: Vec<f64> = series(&chart)[0]
-        .points
-        .iter()
-        .map(|point| point.y)
-        .collect();
-    assert_eq!((pass_rates, chart.y.unit), (vec![1.0, 0.5], Unit::Fraction));
-    // This sweep varies two axes.
-    assert_eq!(self::results().only_axis(), None);
+    assert!(matches!(
+        Results::parse(SWEEP, "a,b\n1\n"),
+        Err(ResultsError::InvalidCsv(_))
+    ));
+    let words =
+        Results::parse(SWEEP, "n,verdict,messages\nfew,pass,1\n").expect("the table is valid");
+    assert!(matches!(
+        charts(&[words], &ChartSpec::default()),
+        Err(ResultsError::NotANumber { .. })
+    ));
 }

@@ -8,7 +8,7 @@ use sim_core::trace::{Trace, TraceEvent, TraceEventKind, text};
 use crate::args::{parse_duration, parse_integer};
 
 /// An event filter.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct EventFilter {
     /// Only these nodes: `0,2`
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = parse_integer::<u32>)]

@@ -5,6 +5,8 @@ use clap::ValueEnum;
 /// An export format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ExportFormat {
+    /// A ZIP file that reproduces the run on another machine
+    Bundle,
     /// A space-time diagram as a vector image
     Svg,
     /// A space-time diagram as a bitmap
@@ -31,6 +33,7 @@ impl ExportFormat {
     /// Returns the file extension.
     pub const fn extension(self) -> &'static str {
         match self {
+            ExportFormat::Bundle => "zip",
             ExportFormat::Svg => "svg",
             ExportFormat::Png => "png",
             ExportFormat::Mermaid => "mmd",
@@ -53,6 +56,9 @@ impl ExportFormat {
     }
 
     pub const fn is_text(self) -> bool {
-        !matches!(self, ExportFormat::Png | ExportFormat::Pcapng)
+        !matches!(
+            self,
+            ExportFormat::Bundle | ExportFormat::Png | ExportFormat::Pcapng
+        )
     }
 }

@@ -1,5 +1,6 @@
 //! Options that several subcommands share. Each subcommand defines its other options in its own module.
 
+pub(crate) mod chart;
 pub(crate) mod event_filter;
 pub(crate) mod export_format;
 

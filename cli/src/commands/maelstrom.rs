@@ -253,7 +253,7 @@ pub fn maelstrom(out: Console, registry: &Registry, args: &MaelstromArgs) -> Res
             program_name()
         )),
         Exit::Violated => out.print(format_args!(
-            "minimize   {} shrink{runs_flag}\n",
+            "minimize   {} check --shrink{runs_flag}\n",
             program_name()
         )),
         _ => (),

@@ -11,19 +11,19 @@ use crate::output::write::write_file;
 /// Pixels per chart unit in a PNG, for high-density screens and print.
 pub const PNG_SCALE: u32 = 2;
 
-/// Writes a chart in the format that the file extension selects.
-pub fn write_chart(
+/// Writes charts below each other, in the format that the file extension selects.
+pub fn write_charts(
     out: Console,
-    chart: &Chart,
+    charts: &[Chart],
     dark: bool,
     path: &Path,
     force: bool,
 ) -> Result<(), Error> {
     let theme = theme(dark);
     let bytes = if is_png(path) {
-        chart.png(theme, PNG_SCALE)
+        viz::png_of_panels(charts, theme, PNG_SCALE)
     } else {
-        chart.svg(theme).into_bytes()
+        viz::svg_of_panels(charts, theme).into_bytes()
     };
     write_file(out, path, &bytes, force)
 }

@@ -1,18 +1,15 @@
 //! The summary of a sweep: one row per point, the fits, and the results of the assertions.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
-use scenarios::format::{SweepAssertion, SweepMetric};
 use scenarios::sweep::{
-    RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict, UnmetAssertion,
-    VerdictCounts, column_name, group_by_point,
+    LINK_OVERHEAD, RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict,
+    UnmetAssertion, VerdictCounts, group_by_point,
 };
 use stats::Mean;
+use viz::Unit;
 
 use crate::exit::Exit;
 use crate::output::console::{Console, Style};
-
-/// A function that selects the count of one verdict.
-type CountSelector = fn(&VerdictCounts) -> usize;
 
 /// Maximum number of rows.
 const MAX_POINTS: usize = 60;
@@ -22,129 +19,110 @@ const MAX_FAILED_POINTS: usize = 5;
 /// Maximum number of seeds that are listed.
 const MAX_SEEDS: usize = 3;
 
-/// Formats one row per point.
+/// Formats one row per point and variant: the cost, the other reported metrics, and the verdicts.
 pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Console) -> String {
     let points = group_by_point(rows);
-    let has_variants = description.variants.len() > 1;
-    let has_theory = |metric: &str| {
-        let column = format!("theory_{metric}");
-        points
-            .iter()
-            .any(|point| !point.numbers(&column).is_empty())
+    let mut header = Vec::new();
+    let mut lines = vec![Vec::new(); points.len().min(MAX_POINTS)];
+    let mut add_column = |name: &str, cell: &dyn Fn(&SweepPoint<'_>) -> String| {
+        header.push(name.to_owned());
+        lines
+            .iter_mut()
+            .zip(&points)
+            .for_each(|(line, point)| line.push(cell(point)));
     };
-    let theory = has_theory("messages");
-    let metrics: Vec<(SweepMetric, bool)> = extra_metrics(description, &points)
-        .into_iter()
-        .map(|metric| {
-            let has_theory = has_theory(&column_name(&metric));
-            (metric, has_theory)
-        })
-        .collect();
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING);
-    table.set_content_arrangement(ContentArrangement::Disabled);
-    let mut header: Vec<String> = Vec::new();
+    let has_variants = description.variants.len() > 1;
     if has_variants {
-        header.push("variant".to_owned());
+        add_column("variant", &|point| {
+            Some(point.variant())
+                .filter(|it| !it.is_empty())
+                .unwrap_or("-".to_owned())
+        });
     }
-    header.extend(description.axes.iter().map(|axis| axis.name.clone()));
-    header.extend(["runs", "messages", "95 % CI"].map(str::to_owned));
-    if theory {
-        header.push("theory".to_owned());
+    let protocols = &description.protocols;
+    let has_protocols = protocols.iter().any(|name| *name != protocols[0]);
+    if has_protocols {
+        add_column("protocol", &|point| {
+            let mut names = description.variants.iter().zip(protocols);
+            names
+                .find(|(variant, _)| **variant == point.variant())
+                .map_or(String::new(), |(_, name)| name.clone())
+        });
     }
-    for (metric, has_theory) in &metrics {
-        header.push(column_name(metric).replace("_ns", ""));
-        header.extend(has_theory.then(|| format!("theory {}", column_name(metric))));
+    for axis in &description.axes {
+        add_column(&axis.name, &|point| {
+            point
+                .param(&axis.name)
+                .map_or("-".to_owned(), |it| it.to_string())
+        });
     }
-    header.push("passed".to_owned());
-    // Verdict columns are omitted if all runs passed.
-    let tallies: Vec<VerdictCounts> = points.iter().map(SweepPoint::verdict_counts).collect();
-    let is_nonzero = |count: CountSelector| tallies.iter().any(|tally| count(tally) > 0);
-    let verdict_columns: [(&str, CountSelector); 2] = [
-        ("failed", |tally| tally.failed),
-        ("inconclusive", |tally| tally.inconclusive),
-    ];
-    let verdict_columns = verdict_columns
+    add_column("runs", &|point| point.rows.len().to_string());
+
+    let mean = |point: &SweepPoint<'_>, column: &str| Mean::from_samples(&point.numbers(column));
+    let has_values = |column: &str| points.iter().any(|point| !point.numbers(column).is_empty());
+    let first = [description.cost.as_str(), LINK_OVERHEAD];
+    let others = description
+        .reported
+        .iter()
+        .map(String::as_str)
+        .filter(|it| !first.contains(it));
+    for name in first
         .into_iter()
-        .filter(|(_, count)| is_nonzero(*count));
-    let verdict_columns: Vec<_> = verdict_columns.collect();
-    header.extend(verdict_columns.iter().map(|(name, _)| (*name).to_owned()));
-    table.set_header(&header);
-    for (point, tally) in points.iter().zip(&tallies).take(MAX_POINTS) {
-        let mut cells = point_cells(description, point, has_variants, theory, &metrics);
-        cells.push(format!("{}/{}", tally.passed, point.rows.len()));
-        cells.extend(
-            verdict_columns
-                .iter()
-                .map(|(_, count)| count(tally).to_string()),
-        );
-        table.add_row(cells);
+        .chain(others)
+        .filter(|name| has_values(name))
+    {
+        let Some(column) = description.column(name) else {
+            continue;
+        };
+        let unit = &column.unit.into();
+        let value = |point: &SweepPoint<'_>, name: &str| {
+            format_value(mean(point, name).map(|it| it.value), unit)
+        };
+        add_column(&column.label, &|point| value(point, name));
+        if name == description.cost && description.seeds > 1 {
+            add_column("95 % CI", &|point| format_interval(mean(point, name), unit));
+        }
+        let theory = format!("theory_{name}");
+        if has_values(&theory) {
+            add_column("theory", &|point| value(point, &theory));
+        }
     }
-    for column in table.column_iter_mut().skip(usize::from(has_variants)) {
-        column.set_cell_alignment(CellAlignment::Right);
-    }
-    let mut text: String = table
-        .lines()
-        .map(|line| format!("{}\n", line.trim_end()))
-        .collect();
-    if points.len() > MAX_POINTS {
-        let more = format!(
-            "  … {} more points in runs.csv\n",
-            points.len() - MAX_POINTS
-        );
-        text.push_str(&out.style(Style::Dim, more));
+
+    add_column("passed", &|point| {
+        format!("{}/{}", point.verdict_counts().passed, point.rows.len())
+    });
+    let mut add_verdict = |name: &str, count: fn(VerdictCounts) -> usize| {
+        if points.iter().any(|point| count(point.verdict_counts()) > 0) {
+            add_column(name, &|point| count(point.verdict_counts()).to_string());
+        }
+    };
+    add_verdict("failed", |counts| counts.failed);
+    add_verdict("inconclusive", |counts| counts.inconclusive);
+
+    let mut text = render_table(
+        header,
+        lines,
+        usize::from(has_variants) + usize::from(has_protocols),
+    );
+    if let more @ 1.. = points.len().saturating_sub(MAX_POINTS) {
+        text.push_str(&out.style(Style::Dim, format!("  … {more} more points in runs.csv\n")));
     }
     format!("\n{text}\n")
 }
 
-fn point_cells(
-    description: &SweepDescription,
-    point: &SweepPoint<'_>,
-    has_variants: bool,
-    theory: bool,
-    metrics: &[(SweepMetric, bool)],
-) -> Vec<String> {
-    let mut cells = Vec::new();
-    if has_variants {
-        let variant = point.variant();
-        cells.push(if variant.is_empty() {
-            "-".to_owned()
-        } else {
-            variant
-        });
+/// Formats a table whose first `text_columns` are aligned left. The others are aligned right.
+pub fn render_table(header: Vec<String>, rows: Vec<Vec<String>>, text_columns: usize) -> String {
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING);
+    table.set_content_arrangement(ContentArrangement::Disabled);
+    table.set_header(header).add_rows(rows);
+    for column in table.column_iter_mut().skip(text_columns) {
+        column.set_cell_alignment(CellAlignment::Right);
     }
-    for axis in &description.axes {
-        cells.push(
-            point
-                .param(&axis.name)
-                .map_or("-".to_owned(), |value| value.to_string()),
-        );
-    }
-    cells.push(point.rows.len().to_string());
-    let messages = point.numbers("messages");
-    let mean = Mean::from_samples(&messages);
-    cells.push(format_number(mean.map(|mean| mean.value), 1.0));
-    cells.push(format_interval(mean));
-    if theory {
-        let theory = point.numbers("theory_messages");
-        cells.push(format_number(theory.first().copied(), 1.0));
-    }
-    for (metric, has_theory) in metrics {
-        let column = column_name(metric);
-        let numbers = point.numbers(&column);
-        let is_time = column.contains("_ns");
-        let mean = Mean::from_samples(&numbers).map(|mean| mean.value);
-        let mut text = format_number(mean, if is_time { 1e6 } else { 1.0 });
-        if is_time && text != "-" {
-            text.push_str("ms");
-        }
-        cells.push(text);
-        if *has_theory {
-            let theory = point.numbers(&format!("theory_{column}"));
-            cells.push(format_number(theory.first().copied(), 1.0));
-        }
-    }
-    cells
+    table
+        .lines()
+        .map(|line| format!("{}\n", line.trim_end()))
+        .collect()
 }
 
 /// A point's name and the two parts of its [`seed_summary`].
@@ -234,49 +212,23 @@ fn seed_summary(unmet: &UnmetAssertion<'_>, total: usize) -> [String; 2] {
 }
 
 /// Returns the 95% confidence interval of the mean.
-pub fn format_interval(mean: Option<Mean>) -> String {
+pub fn format_interval(mean: Option<Mean>, unit: &Unit) -> String {
     match mean.and_then(|mean| mean.interval) {
         Some((low, high)) => format!(
             "[{}, {}]",
-            format_number(Some(low), 1.0),
-            format_number(Some(high), 1.0)
+            format_value(Some(low), unit),
+            format_value(Some(high), unit)
         ),
         None => "-".to_owned(),
     }
 }
 
-/// Returns the metrics, other than `messages`, that have theoretical values, appear in an assertion or were
-/// requested. A requested metric with many samples per run is shown as its median and its 99th percentile.
-fn extra_metrics(description: &SweepDescription, points: &[SweepPoint<'_>]) -> Vec<SweepMetric> {
-    let theory = description.theory.keys().filter(|name| *name != "messages");
-    let without_statistic = |name: &String| SweepMetric {
-        name: name.clone(),
-        statistic: None,
-    };
-    let mut metrics: Vec<SweepMetric> = theory.map(without_statistic).collect();
-    let assertions = description.expect.iter();
-    let asserted =
-        assertions.filter_map(|text| Some(SweepAssertion::parse(text).ok()?.metric().clone()));
-    let requested = description.measure.iter().flat_map(|name| {
-        [None, Some("p50"), Some("p99")].map(|statistic| SweepMetric {
-            name: name.clone(),
-            statistic: statistic.map(str::to_owned),
-        })
-    });
-    let has_values = |metric: &SweepMetric| {
-        let column = column_name(metric);
-        points
-            .iter()
-            .any(|point| !point.numbers(&column).is_empty())
-    };
-    let measured = requested.chain(description.asserted.iter().map(without_statistic));
-    for metric in asserted.chain(measured.filter(has_values)) {
-        let column = column_name(&metric);
-        if column != "messages" && metrics.iter().all(|other| column_name(other) != column) {
-            metrics.push(metric);
-        }
+/// Formats a value in its base unit. Durations are shown in milliseconds.
+pub fn format_value(value: Option<f64>, unit: &Unit) -> String {
+    match (value, unit) {
+        (Some(_), Unit::Nanoseconds) => format_number(value, 1e6) + "ms",
+        _ => format_number(value, 1.0),
     }
-    metrics
 }
 
 /// Formats integers exactly, and other numbers with a few digits.

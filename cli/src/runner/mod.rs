@@ -1,4 +1,4 @@
-//! Executes planned runs, prints their reports and saves them. Used by `run`, `check` and `shrink`.
+//! Executes planned runs, prints their reports and saves them. Used by `run` and `check`.
 
 pub(crate) mod minimize;
 mod profile;

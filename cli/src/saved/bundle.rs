@@ -39,7 +39,7 @@ pub fn verify_bundle(out: Console, registry: &Registry, root: &Path, run_name: &
     };
     if has_recordings(&dir) {
         return out.eprintln(format_args!(
-            "warning: the stored report and trace are unverified; `{} replay {}` checks the recordings",
+            "warning: the stored report and trace are unverified; `{} udp replay {}` checks the recordings",
             program_name(),
             shell_quote(run_name)
         ));
@@ -100,7 +100,7 @@ fn regenerate(out: Console, registry: &Registry, dir: &Path, run_name: &str) -> 
 }
 
 /// Compares the re-execution's fingerprint, `actual`, with the stored one and prints the result. Returns true if they
-/// match. Returns false for a UDP run, which only `replay` can verify.
+/// match. Returns false for a UDP run, which only `udp replay` can verify.
 pub fn report_fingerprint_match(out: Console, dir: &Path, actual: Option<&str>) -> bool {
     if has_recordings(dir) {
         return false;

@@ -75,7 +75,7 @@ pub fn read_violations(root: &Path, run: &str) -> Vec<ViolationEvents> {
 
 /// Splits a report into sections. An assertion's result and its indented explanation form one section, and every other
 /// line is a section by itself.
-pub fn split_sections(report: &str) -> Vec<Vec<&str>> {
+fn split_sections(report: &str) -> Vec<Vec<&str>> {
     let mut parts: Vec<Vec<&str>> = Vec::new();
     for line in report.lines() {
         match parts.last_mut() {
@@ -89,7 +89,7 @@ pub fn split_sections(report: &str) -> Vec<Vec<&str>> {
 }
 
 /// Returns whether this line starts the result of an assertion.
-pub fn is_assertion_line(line: &str) -> bool {
+fn is_assertion_line(line: &str) -> bool {
     ["  ✔ ", "  ✘ ", "  ? "]
         .iter()
         .any(|sign| line.starts_with(sign))

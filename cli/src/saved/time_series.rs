@@ -7,7 +7,7 @@ use scenarios::format::{
     AssertionKind, MetricExpr, MetricInfo, MetricKind, MetricUnit, Scenario, TimeWindow,
     TraceLevel as Level,
 };
-use scenarios::metrics::{self, MetricValue, Metrics};
+use scenarios::metrics::MetricValue;
 use scenarios::run::{self, Run, RunOptions};
 use scenarios::storage::run_directory;
 use sim_core::kernel::property::Windowing;
@@ -80,72 +80,45 @@ pub fn time_series(
     };
     let run = run::run(scenario, options);
     let series = |(name, (expression, info)): (String, (MetricExpr, MetricInfo))| {
-        let points = sample_points(&run, &expression, &info);
+        let (points, unit) = sample_points(&run, &expression, &info);
         view::MetricSeries {
             name,
-            unit: chart_unit(&info, &points),
+            unit,
             points: points.into_iter().map(|point| (point.x, point.y)).collect(),
         }
     };
     Ok(names.into_iter().zip(expressions).map(series).collect())
 }
 
-/// Returns one point per time interval, placed at the middle of the interval. The last interval is omitted if it is
-/// shorter than the others, because it would distort rates.
-pub fn sample_points(run: &Run, expression: &MetricExpr, info: &MetricInfo) -> Vec<Point> {
+/// Returns one point per time interval, placed at the middle of the interval, and the unit of the values. Counts become
+/// rates. The last interval is omitted if it is shorter than the others, because it would distort rates.
+pub fn sample_points(run: &Run, expression: &MetricExpr, info: &MetricInfo) -> (Vec<Point>, Unit) {
     let length = SimDuration::from_nanos(run.metrics.virtual_time_ns / POINTS);
+    let is_cumulative = info.kind == MetricKind::Scalar && info.windowing == Windowing::Delta;
+    let mut unit = Unit::from(info.unit);
     let mut start = SimTime::ZERO;
-    let mut values = Vec::new();
+    let mut points = Vec::new();
     for (end, metrics) in run.time_series.windows(SimTime::ZERO, length) {
         let (x, duration) = (midpoint(start, end), end.since(start));
         start = end;
-        if duration >= length {
-            let y = window_value(&metrics, expression, info, duration);
-            values.push(Point::exact(x, y.unwrap_or(f64::NAN)));
+        if duration < length {
+            continue;
         }
+        let y = match metrics.evaluate(expression) {
+            Some(count @ MetricValue::Integer(_)) if is_cumulative => {
+                unit = match info.unit {
+                    MetricUnit::Size => Unit::Named("B/s".to_owned()),
+                    _ => MetricUnit::PerSecond.into(),
+                };
+                count.to_f64() * 1e9 / MetricValue::Integer(duration.as_nanos().max(1)).to_f64()
+            }
+            value => value.map_or(f64::NAN, MetricValue::to_f64),
+        };
+        points.push(Point::exact(x, y));
     }
-    values
-}
-
-/// Converts counts to rates per second, and leaves other values unchanged.
-fn window_value(
-    metrics: &Metrics,
-    expression: &MetricExpr,
-    info: &MetricInfo,
-    duration: SimDuration,
-) -> Option<f64> {
-    let metric_value = metrics.evaluate(expression)?;
-    Some(match metric_value {
-        MetricValue::Integer(_) if is_count(info) => {
-            metric_value.to_f64() * 1e9 / MetricValue::Integer(duration.as_nanos().max(1)).to_f64()
-        }
-        metric_value => metric_value.to_f64(),
-    })
-}
-
-fn is_count(info: &MetricInfo) -> bool {
-    info.kind == MetricKind::Scalar
-        && info.windowing == Windowing::Delta
-        && info.unit == MetricUnit::Number
+    (points, unit)
 }
 
 fn midpoint(start: SimTime, end: SimTime) -> f64 {
     MetricValue::Integer(start.as_nanos().midpoint(end.as_nanos())).to_f64()
-}
-
-/// Returns the unit of the y-axis for a metric.
-pub fn chart_unit(info: &MetricInfo, points: &[Point]) -> Unit {
-    let (base, _) = metrics::split_label(info.name);
-    let is_ratio = base.ends_with("ratio") || base == "residue";
-    match info.unit {
-        MetricUnit::Time => Unit::Nanoseconds,
-        MetricUnit::Size => Unit::Bytes,
-        MetricUnit::Number if is_ratio && !points.iter().any(|point| point.y > 1.0) => {
-            Unit::Fraction
-        }
-        MetricUnit::Number if base.ends_with("utilization") => Unit::Fraction,
-        MetricUnit::Number if matches!(base, "attempts" | "parallelism") => Unit::None,
-        MetricUnit::Number if is_count(info) => Unit::Named("per second".to_owned()),
-        MetricUnit::Number => Unit::None,
-    }
 }

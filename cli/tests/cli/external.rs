@@ -382,7 +382,7 @@ fn bundle_starts_no_program_without_permission() {
         5,
         &["no handler for the message type 'generate'"],
     );
-    project.expect("bundle -o b.zip", 0, &[]);
+    project.expect("export --to bundle -o b.zip", 0, &[]);
     let marker = project.path().join("started");
     fs::remove_file(&marker).unwrap();
     project.expect(

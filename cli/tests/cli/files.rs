@@ -32,7 +32,7 @@ fn run_with_data_files_can_be_plotted_and_minimized() {
     assert_eq!(run_output.1, Some(1), "{}", run_output.0);
     let plot = ["plot", "latest", "--over-time", "messages", "-o", "p.svg"];
     run_successfully(directory.path(), &plot);
-    run_successfully(directory.path(), &["shrink", "latest"]);
+    run_successfully(directory.path(), &["check", "--shrink", "latest"]);
     let minimized_path = "lossy.failures/agreement.ron";
     let rerun_output = run_combined(directory.path(), &["run", minimized_path]);
     assert_eq!(rerun_output.1, Some(1), "{}", rerun_output.0);
@@ -110,19 +110,18 @@ fn commands_follow_a_latest_pointer_file() {
         (
             "run eager",
             &[
-                "show",
                 "trace",
                 "explain latest",
                 "view",
-                "bundle",
+                "export --to bundle",
                 "export --to csv",
             ],
         ),
         (
             "sweep eager-messages -s n=4,8 --seeds 2",
-            &["plot latest", "report latest"],
+            &["plot latest", "view latest"],
         ),
-        ("udp run eager", &["replay"]),
+        ("udp run eager", &["udp replay"]),
     ];
     for (producer, consumers) in cases {
         assert_succeeds(producer);

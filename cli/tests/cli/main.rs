@@ -14,6 +14,7 @@ mod path;
 mod pictures;
 mod prerequisites;
 mod sweep;
+mod sweep_charts;
 mod tools;
 mod udp;
 mod verdicts;

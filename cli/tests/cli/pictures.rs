@@ -34,7 +34,7 @@ fn sweep_chart_includes_theory_and_fit() {
     let svg = render_twice(dir, &["plot", "latest", "--log", "--fit"], "plot.svg");
     let svg = String::from_utf8(svg).expect("the output should be UTF-8");
     for fragment in [
-        "eager-messages: messages vs. n",
+        "eager-messages: messages per request vs. n",
         "n·(n−1)",
         "Fit for measured: n(n-1), at all 3 points",
         ">64<",
@@ -49,7 +49,7 @@ fn sweep_chart_includes_theory_and_fit() {
     assert!(png.starts_with(b"\x89PNG"));
     let page = render_twice(
         dir,
-        &["report", "latest", "-y", "messages", "-y", "bytes"],
+        &["view", "latest", "-y", "messages", "-y", "bytes"],
         "report.html",
     );
     let page = String::from_utf8(page).expect("the output should be UTF-8");
@@ -59,21 +59,23 @@ fn sweep_chart_includes_theory_and_fit() {
         "the report should be self-contained"
     );
     // Each point links to a run, and none of these runs failed.
-    let links: Vec<&str> = page.split("href=\"report.runs/").skip(1).collect();
+    let links: Vec<&str> = page.split("href=\"view.runs/").skip(1).collect();
     assert_eq!(links.len(), 3);
     for link in links {
         let (name, rest) = link
             .split_once('"')
             .expect("the link should have a closing quote");
         assert!(rest.starts_with(">a passing run<"));
-        let run = fs::read_to_string(dir.join("report.runs").join(name))
+        let run = fs::read_to_string(dir.join("view.runs").join(name))
             .expect("the file should be readable");
         assert!(run.contains("<script class=\"run\""));
     }
     let file = library_path("sweeps/best-effort-messages.ron");
     run_successfully(dir, &["sweep", &file, "--seeds", "2", "--plot", "one.svg"]);
     let chart = fs::read_to_string(dir.join("one.svg")).expect("the chart should be readable");
-    assert!(chart.contains("n−1") && chart.contains("best-effort-messages: messages vs. n"));
+    assert!(
+        chart.contains("n−1") && chart.contains("best-effort-messages: messages per request vs. n")
+    );
     let error = expect_usage_error(dir, &["plot", "latest", "-y", "mesages"]);
     assert!(error.contains("messages"), "{error}");
     let error = run_in(dir, &["plot", "nowhere"]);
@@ -134,11 +136,11 @@ fn merged_sweep_links_to_its_runs() {
     run_successfully(dir, &["merge", "1", "2", "--runs-dir", "all"]);
     run_successfully(
         dir,
-        &["report", "latest", "--runs-dir", "all", "-y", "messages"],
+        &["view", "latest", "--runs-dir", "all", "-o", "report.html"],
     );
     let page = fs::read_to_string(dir.join("report.html")).expect("the report should be readable");
     assert_eq!(
-        page.matches("href=\"report.runs/").count(),
+        page.matches("href=\"view.runs/").count(),
         3,
         "each point should have one link"
     );
@@ -155,7 +157,7 @@ fn directory_of_runs_renders_as_a_report() {
     for _ in 0..2 {
         run_in(dir, &[&["run", &scenario][..], &failing].concat());
     }
-    run_successfully(dir, &["report", "runs"]);
+    run_successfully(dir, &["view", "runs", "-o", "report.html"]);
     let page = fs::read_to_string(dir.join("report.html")).expect("the report should be readable");
     assert!(page.contains("eventually agreement within 1s"), "{page}");
     let links: Vec<&str> = page.split("href=\"").skip(1).collect();
@@ -166,7 +168,7 @@ fn directory_of_runs_renders_as_a_report() {
             .expect("the link should have a closing quote");
         assert!(dir.join(run).is_file(), "{run}");
     }
-    assert!(expect_usage_error(dir, &["report", "runs", "-x", "n"]).contains("apply to sweeps"));
+    assert!(expect_usage_error(dir, &["view", "runs", "-x", "n"]).contains("apply to sweeps"));
 }
 
 #[test]
@@ -177,7 +179,17 @@ fn protocols_are_compared_on_the_same_seeds() {
         library_path("multicast/eager.ron"),
         library_path("gossip/push.ron"),
     );
-    let compare_args = ["compare", &eager, &push, "-s", "n=8,16,32", "--seeds", "4"];
+    let compare_args = [
+        "sweep",
+        &eager,
+        &push,
+        "-s",
+        "n=8,16,32",
+        "--seeds",
+        "4",
+        "--plot",
+        "compare.svg",
+    ];
     let printed = run_successfully(dir, &compare_args);
     assert!(
         printed.contains("difference from EagerMulticast on the same seeds"),
@@ -185,7 +197,7 @@ fn protocols_are_compared_on_the_same_seeds() {
     );
     assert!(printed.contains(" 32             992 "), "{printed}");
     assert!(
-        printed.contains("fit  EagerMulticast   messages = n(n-1)"),
+        printed.contains("fit  EagerMulticast   messages_per_request = n(n-1)"),
         "{printed}"
     );
     let svg = fs::read_to_string(dir.join("compare.svg")).expect("the chart should be readable");
@@ -222,36 +234,28 @@ fn protocols_are_compared_on_the_same_seeds() {
         printed,
         "the reused results should give the same output"
     );
-    let latency = [
-        &compare_args[..],
-        &["-y", "p99(delivery_latency)", "-o", "latency.png"],
-    ]
-    .concat();
-    assert!(run_successfully(dir, &latency).contains("delivery_latency_p99 (ms)"));
+    let latency = run_successfully(
+        dir,
+        &[&compare_args[..], &["-y", "p99(delivery_latency)"]].concat(),
+    );
+    assert!(latency.contains("\np99(delivery_latency)\n"), "{latency}");
     assert!(
         expect_usage_error(dir, &[&compare_args[..], &["-y", "latencies"]].concat())
             .contains("latencies")
     );
-    // `compare` rejects a scenario with a second axis instead of averaging over it. A violated assertion determines
-    // the exit code.
-    let reach = library_path("sweeps/push-gossip-reach.ron");
-    let error = expect_usage_error(
-        dir,
-        &["compare", &reach, &eager, "-s", "n=8,16", "--seeds", "2"],
-    );
-    assert!(error.contains("also varies `fanout`"), "{error}");
+    // A violated assertion determines the exit code.
     let (eager, bracha) = (
         library_path("sweeps/eager-messages.ron"),
         library_path("sweeps/bracha-messages.ron"),
     );
     let failing = run_in(
         dir,
-        &["compare", &eager, &bracha, "-s", "n=4,5,6", "--seeds", "2"],
+        &["sweep", &eager, &bracha, "-s", "n=4,5,6", "--seeds", "2"],
     );
     let printed = String::from_utf8_lossy(&failing.stdout);
     assert_eq!(failing.status.code(), Some(1), "{printed}");
     assert!(
-        printed.contains("✘ exponent(messages, n) in 1.95 .. 2.05"),
+        printed.contains("✘ exponent(messages_per_request, n) in 1.95..=2.05"),
         "{printed}"
     );
 }
@@ -296,18 +300,18 @@ fn guide_images_match_their_commands() {
     let directory = temp_dir();
     let dir = directory.path();
     let committed = repository_root().join("viz/pictures");
-    let files = [
-        "multicast/best-effort.ron",
-        "multicast/eager.ron",
-        "gossip/push.ron",
-        "byzantine/bracha.ron",
-        "order/sequencer.ron",
-        "order/isis.ron",
-    ];
-    let files: Vec<String> = files.iter().map(|file| library_path(file)).collect();
-    let mut compare = vec!["compare", "-s", "n=16,32,64..=256", "-o", "compare.svg"];
-    compare.extend(files.iter().map(String::as_str));
-    run_successfully(dir, &compare);
+    run_successfully(
+        dir,
+        &[
+            "sweep",
+            "multicast-cost",
+            "--all-variants",
+            "--plot",
+            "cost.svg",
+        ],
+    );
+    let compare = "sweep best-effort eager push bracha sequencer isis -s n=16,32,64..=256 --seeds 10 --plot compare.svg";
+    run_successfully(dir, &compare.split(' ').collect::<Vec<_>>());
     for (name, axes) in [
         ("demers-counter", ["-x", "k", "-y", "residue", "--log-y"]),
         ("frieze-grimmett", ["-x", "n", "-y", "rounds", "--log-x"]),
@@ -332,6 +336,7 @@ fn guide_images_match_their_commands() {
         "brown-out",
         "checkout",
         "compare",
+        "cost",
         "demers-counter",
         "frieze-grimmett",
     ];
@@ -444,9 +449,9 @@ fn chart_does_not_overwrite_unrelated_files() {
         run_successfully(dir, &["plot", "latest", "--force", "-o", name]);
         run_successfully(dir, &["plot", "latest", "-o", name]);
     }
-    run_successfully(dir, &["report", "latest", "-o", "a.html"]);
-    run_successfully(dir, &["report", "latest", "-o", "a.html"]);
+    run_successfully(dir, &["view", "latest", "-o", "a.html"]);
+    run_successfully(dir, &["view", "latest", "-o", "a.html"]);
     fs::write(dir.join("a.html"), "<!DOCTYPE html><title>Mine</title>")
         .expect("writing the file should succeed");
-    expect_usage_error(dir, &["report", "latest", "-o", "a.html"]);
+    expect_usage_error(dir, &["view", "latest", "-o", "a.html"]);
 }

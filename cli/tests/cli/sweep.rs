@@ -18,7 +18,7 @@ const FILES: [&str; 5] = [
 /// Assertions for the sweep. The fitted slope at such small n differs from the asymptotic one.
 const EXPECT: [&str; 2] = [
     "--set",
-    "sweep.expect=[\"exponent(messages, n) in 1.9 .. 2.15\"]",
+    "sweep.expect=[\"exponent(messages, n) in 1.9..=2.15\"]",
 ];
 
 fn sweep_command(out: &Path, extra_args: &[&str]) -> Command {
@@ -198,7 +198,7 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
     }
     let table = String::from_utf8_lossy(&output.stdout);
     assert!(
-        table.contains("✔ exponent(messages, n) in 1.9 .. 2.15"),
+        table.contains("✔ exponent(messages, n) in 1.9..=2.15"),
         "{table}"
     );
 

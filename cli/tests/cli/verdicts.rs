@@ -108,15 +108,8 @@ fn a_latency_table_may_lack_a_header_or_unused_entries() {
 
 #[test]
 fn a_forged_report_is_replaced_by_a_reexecution() {
-    for command in ["explain", "show"] {
-        let text = assert_command(
-            &copy_inputs(),
-            &format!("{command} forged-report.zip"),
-            0,
-            "FAIL",
-        );
-        assert!(!text.contains("PASS"), "{text}");
-    }
+    let text = assert_command(&copy_inputs(), "explain forged-report.zip", 0, "FAIL");
+    assert!(!text.contains("PASS"), "{text}");
 }
 
 #[test]

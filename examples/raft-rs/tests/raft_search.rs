@@ -79,6 +79,6 @@ fn udp_run_survives_restarts_and_is_replayed() {
     ];
     for mode in [&[][..], &["--processes"]] {
         stormglass(&[&run, mode].concat());
-        stormglass(&["replay", "latest"]);
+        stormglass(&["udp", "replay", "latest"]);
     }
 }

@@ -1,8 +1,7 @@
 //! Parses the values of a sweep axis: `[4, 8, 16..=64]`, `0..=7`, `Lin(0.0, 0.2, 5)`, `["ring", "star"]`.
 //!
 //! A range that follows two or more numbers continues their progression, which must be exactly arithmetic or geometric.
-//! A range by itself has a step of 1. Ranges include their upper bound, whether they are written as `4..16`, `4..=16`
-//! or `4-16`.
+//! A range by itself has a step of 1.
 
 use std::collections::BTreeSet;
 
@@ -246,8 +245,8 @@ impl AxisParser<'_> {
 
     /// Parses the first and last value of a range.
     fn parse_bounds(&self, raw: RawRon<'_>, text: &str) -> Option<(Quantity, Quantity)> {
-        let ends = text.split_once("..");
-        let (first, rest) = ends.or_else(|| text.split_once('-'))?;
+        self.cx.check_range_notation(raw.span, text)?;
+        let (first, rest) = text.split_once("..")?;
         let (first, rest) = (first.trim(), rest.trim());
         if rest.is_empty() || rest == "=" {
             let label = "missing upper bound";

@@ -138,6 +138,7 @@ pub(super) fn parse_scenario(
         network,
         timing,
         protocol: protocol?,
+        protocol_name: registry_entry?.info().name,
         protocol_text,
         protocol_brief,
         free_settings: f.cx.free_settings.take(),

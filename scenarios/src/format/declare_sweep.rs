@@ -248,13 +248,14 @@ fn parse_seeds(f: &mut Fields<'_>) -> SweepSeeds {
     f.field("seeds", seeds.or(SweepSeeds::default()), doc)
 }
 
-/// Returns whether `text` is a list of seeds, such as `100-119` or `5, 7, 9`, rather than an expression.
+/// Returns whether `text` is a list of seeds, such as `100..=119` or `5, 7, 9`, rather than an expression.
 fn is_seed_list(text: &str) -> bool {
     parse_range(text).is_some() || text.contains(',') && parse_ranges(text).is_some()
 }
 
 /// Parses explicit seeds, such as `100..=119` or `5, 7, 9`.
 fn parse_explicit_seeds(f: &Fields<'_>, raw: RawRon<'_>, text: &str) -> Option<SweepSeeds> {
+    f.cx.check_range_notation(raw.span, text)?;
     let ranges = parse_ranges(text).unwrap_or_default();
     let expanded = ranges.into_iter().flat_map(|(first, last)| first..=last);
     let limit = usize::try_from(SEEDS_MAX).unwrap_or(usize::MAX);
@@ -274,7 +275,7 @@ fn parse_assertions(
     f: &mut Fields<'_>,
     vocabulary: Option<&AssertionVocabulary<'_>>,
 ) -> Vec<SweepAssertion> {
-    let doc = "Assertions over all runs, such as `exponent(messages, n) in 1.9 .. 2.1`";
+    let doc = "Assertions over all runs, such as `exponent(messages, n) in 1.9..=2.1`";
     let texts = f.raw_strings("expect", doc);
     let parse = |(raw, text): (RawRon<'_>, String)| match SweepAssertion::parse(&text) {
         Ok(assertion) => {
@@ -295,7 +296,7 @@ fn parse_assertions(
 
 fn report_invalid_assertion(cx: &Context<'_>, span: SourceSpan, label: String) {
     let title = "invalid sweep assertion";
-    let note = "expected `exponent(METRIC, PARAMETER) in A .. B` or `mean(METRIC) <= EXPR`, optionally followed by `where EXPR`";
+    let note = "expected `exponent(METRIC, PARAMETER) in A..=B` or `mean(METRIC) <= EXPR`, optionally followed by `where EXPR`";
     cx.report(
         Diagnostic::error(Code::S141, span, title)
             .label(label)
@@ -476,7 +477,7 @@ fn validate_assertion(
         let label = match &assertion.kind {
             SweepAssertionKind::Statistic { .. } if is_duration => match unit {
                 MetricUnit::Time => return Some(()),
-                MetricUnit::Number | MetricUnit::Size => {
+                _ => {
                     format!("`{}` is a number, not a duration", term.name)
                 }
             },

@@ -13,6 +13,7 @@ use sim_core::sim::{AnyEngine, PropertyVerdict};
 use std::fmt::Debug;
 use std::ops::Range;
 
+pub use sim_core::kernel::property::MetricUnit;
 pub use sim_core::kernel::protocol_spec::{
     FaultTolerance, MessageComplexity, MessageCost, ProtocolInfo, Template,
 };
@@ -99,17 +100,6 @@ pub enum MetricKind {
     Distribution,
     /// A value that changes over time. Assertions must apply `min`, `mean` or `max`.
     Gauge,
-}
-
-/// The unit of a metric, which determines the values that it can be compared with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MetricUnit {
-    /// A dimensionless number.
-    Number,
-    /// A duration, such as `2s`.
-    Time,
-    /// A size in bytes, such as `64KiB`.
-    Size,
 }
 
 /// A protocol in the registry.

@@ -55,7 +55,7 @@ pub use crate::syntax::fields::Fields;
 pub use crate::syntax::forms::{Form, Leaf, constructor, list, structure};
 pub use crate::syntax::message_text::closest_match;
 pub use crate::syntax::node_names::NodeNames;
-pub use crate::syntax::range::parse_range;
+pub use crate::syntax::range::{check_range_notation, parse_range};
 pub use crate::syntax::rate::{Rate, RateError};
 pub use crate::syntax::render::{
     DiagnosticStyle, render_diagnostic, render_diagnostic_json, render_diagnostic_line,

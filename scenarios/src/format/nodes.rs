@@ -409,6 +409,7 @@ impl<'r> FieldContext<'_, 'r> {
                 .report(diagnostic.help("write a range such as `0..=3`", edits));
             return None;
         };
+        self.parent.cx.check_range_notation(raw.span, raw.text)?;
         let last = self.check_exists(raw, last)?;
         Some((u32::try_from(first).ok()?, last))
     }

@@ -57,6 +57,8 @@ pub struct Scenario {
     pub timing: Timing,
     /// The protocol with its parameters and the operations of the workload.
     pub protocol: Box<dyn ConfiguredProtocol>,
+    /// The name of the protocol, such as `EagerMulticast`.
+    pub protocol_name: &'static str,
     /// The protocol and all its parameters, in scenario syntax.
     pub protocol_text: String,
     /// The protocol and its non-default parameters, such as `EagerMulticast(relay: false)`.

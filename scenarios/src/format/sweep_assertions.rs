@@ -1,7 +1,7 @@
 //! Assertions over a whole sweep.
 //!
 //! ```text
-//! exponent(METRIC, PARAMETER) in A .. B          mean(METRIC) op EXPR          p05(METRIC) op EXPR
+//! exponent(METRIC, PARAMETER) in A..=B           mean(METRIC) op EXPR          p05(METRIC) op EXPR
 //! ```
 //!
 //! `METRIC` is a per-run metric, such as `messages` or `p99(delivery_latency)`. The statistics `mean`, `min`, `max`,
@@ -85,7 +85,7 @@ impl SweepAssertion {
             ExprError::AlreadyReported => (0..text.len(), String::new()),
         };
         // The expression lexer cannot tokenize `1.9..2.1`, so replace the dots with spaces.
-        let without_dots = text.replace("..", "  ");
+        let without_dots = text.replace("..=", "   ").replace("..", "  ");
         // The first name is `exponent` or a statistic, even if it is misspelled.
         let (head, rest) = without_dots.split_at(without_dots.find('(').map_or(0, |at| at + 1));
         let masked = head.to_owned() + &mask_label(rest, |name| parse_statistic(name).is_none());
@@ -178,17 +178,17 @@ impl<'t> SweepAssertionParser<'t> {
             self.expect("in")?;
             let start = self.tokens[self.position - 1].1.end;
             let rest = &self.text[start..self.end];
-            let Some((low, high)) = rest.split_once("..") else {
+            let Some((low, high)) = rest.split_once("..=") else {
                 return Err((
                     start..self.end,
-                    "expected a range such as `1.9 .. 2.1`".to_owned(),
+                    "expected a range such as `1.9..=2.1`".to_owned(),
                 ));
             };
             return Ok(SweepAssertionKind::Exponent {
                 metric,
                 param,
                 low: low.trim().to_owned(),
-                high: high.trim_start_matches('=').trim().to_owned(),
+                high: high.trim().to_owned(),
             });
         }
         let Some(statistic) = parse_statistic(word) else {

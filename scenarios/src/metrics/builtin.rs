@@ -6,6 +6,9 @@ use sim_core::sim::MessageCount;
 use super::{MetricValue, Metrics};
 use crate::format::MetricUnit;
 
+/// The name of the metric by which sweeps compare protocols.
+pub(crate) const MESSAGES_PER_REQUEST: &str = "messages_per_request";
+
 /// A function that extracts a metric from a run. Returns `None` if the value is unknown.
 type MetricExtractor = fn(&Metrics) -> Option<MetricValue>;
 
@@ -60,6 +63,11 @@ pub(super) const BUILTIN_METRICS: &[BuiltinMetric] = &[
         "messages to other nodes that the protocol passed to its links, excluding link-level retransmissions, \
             acknowledgments and forwarding",
     ),
+    builtin_metric(
+        MESSAGES_PER_REQUEST,
+        |run| MetricValue::ratio(run.counters.sends, run.counters.requests),
+        "message complexity: the protocol's messages per request, without link overhead (`sends` / `requests`)",
+    ),
     BuiltinMetric {
         windowing: Windowing::WholeRun,
         ..builtin_metric(
@@ -68,11 +76,14 @@ pub(super) const BUILTIN_METRICS: &[BuiltinMetric] = &[
             "latency of the last delivery, in message delays",
         )
     },
-    builtin_metric(
-        "bytes",
-        |run| Some(run.counters.bytes.into()),
-        "bytes sent to other nodes, in the canonical encoding",
-    ),
+    BuiltinMetric {
+        unit: MetricUnit::Size,
+        ..builtin_metric(
+            "bytes",
+            |run| Some(run.counters.bytes.into()),
+            "bytes sent to other nodes, in the canonical encoding",
+        )
+    },
     builtin_metric(
         "frames",
         |run| Some(run.counters.frames.into()),

@@ -530,7 +530,7 @@ fn explain(
         true => "no event in this run caused the violation".to_owned(),
         false => format!(
             "no explanation available: the run has {} events, but only the first {budget} fit in memory (use \
-                `stormglass shrink` to minimize it)",
+                `stormglass check --shrink` to minimize it)",
             outcome.events
         ),
     };

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use stats::{ComplexityRanking, Mean, PowerLaw, exact_formula};
 
+use super::columns::Column;
 use super::plan::SweepDescription;
 use super::points::{SweepPoint, group_by_point, statistic};
 use super::row::{RunRow, VIOLATION_PREFIX, format_number};
 use crate::format::{
-    Comparison, Statistic, SweepAssertion, SweepAssertionKind, SweepMetric, Value,
+    Comparison, MetricUnit, Statistic, SweepAssertion, SweepAssertionKind, Value,
     evaluate_expression, evaluate_threshold,
 };
 
@@ -66,11 +67,18 @@ pub fn evaluate_assertions(
     let mut results = missed_goals(description, &all);
     for text in &description.expect {
         results.push(match SweepAssertion::parse(text) {
-            Ok(assertion) => Evaluator {
-                description,
-                assertion: &assertion,
+            Ok(assertion) => {
+                let mut columns = description.columns.iter();
+                match columns.find(|column| column.holds(assertion.metric())) {
+                    Some(column) => Evaluator {
+                        description,
+                        assertion: &assertion,
+                        column,
+                    }
+                    .evaluate(&base_points),
+                    None => inconclusive(text, "the sweep does not record this metric"),
+                }
             }
-            .evaluate(&base_points),
             Err((_, reason)) => inconclusive(text, reason),
         });
     }
@@ -127,19 +135,11 @@ fn missed_goals(
     missed.into_iter().map(describe).collect()
 }
 
-/// Returns the name of the column that holds a per-run metric.
-#[must_use]
-pub fn column_name(term: &SweepMetric) -> String {
-    match (&term.statistic, term.name.as_str()) {
-        (Some(statistic), name) => format!("{name}_ns_{statistic}"),
-        (None, "virtual_time") => "virtual_time_ns".to_owned(),
-        (None, name) => name.to_owned(),
-    }
-}
-
 struct Evaluator<'a> {
     description: &'a SweepDescription,
     assertion: &'a SweepAssertion,
+    /// The column that the assertion checks.
+    column: &'a Column,
 }
 
 impl Evaluator<'_> {
@@ -157,17 +157,14 @@ impl Evaluator<'_> {
         }
         match &self.assertion.kind {
             SweepAssertionKind::Exponent {
-                metric,
-                param,
-                low,
-                high,
-            } => self.check_exponent(&selected, metric, param, [low, high]),
+                param, low, high, ..
+            } => self.check_exponent(&selected, param, [low, high]),
             SweepAssertionKind::Statistic {
                 statistic,
-                metric,
                 comparison,
                 bound,
-            } => self.check_statistic(&selected, *statistic, metric, *comparison, bound),
+                ..
+            } => self.check_statistic(&selected, *statistic, *comparison, bound),
         }
     }
 
@@ -181,14 +178,13 @@ impl Evaluator<'_> {
         &self,
         points: &[&SweepPoint<'_>],
         statistic_kind: Statistic,
-        metric: &SweepMetric,
         comparison: Comparison,
         limit: &str,
     ) -> SweepAssertionResult {
         let mut worst: Option<(bool, f64, f64, &SweepPoint<'_>)> = None;
         let mut violated = 0;
         for point in points {
-            let numbers = point.numbers(&column_name(metric));
+            let numbers = point.numbers(&self.column.name);
             let observed = statistic(&numbers, statistic_kind);
             let limit = evaluate_threshold(limit, &|name| point.param(name));
             let (Some(observed), Some(limit)) = (observed, limit) else {
@@ -211,7 +207,7 @@ impl Evaluator<'_> {
         let detail = worst.map_or(String::new(), |(_, _, observed, point)| {
             format!(
                 "worst {} at {}",
-                format_value(metric, observed),
+                format_value(self.column.unit, observed),
                 point.name(self.description)
             )
         });
@@ -237,7 +233,6 @@ impl Evaluator<'_> {
     fn check_exponent(
         &self,
         points: &[&SweepPoint<'_>],
-        metric: &SweepMetric,
         param: &str,
         limits: [&str; 2],
     ) -> SweepAssertionResult {
@@ -247,8 +242,7 @@ impl Evaluator<'_> {
             let Some(x) = point.param(param).and_then(|value| value.as_number()) else {
                 return inconclusive(&self.assertion.text, format!("`{param}` is not numeric"));
             };
-            let Some(Mean { value: y, .. }) =
-                Mean::from_samples(&point.numbers(&column_name(metric)))
+            let Some(Mean { value: y, .. }) = Mean::from_samples(&point.numbers(&self.column.name))
             else {
                 skipped += 1;
                 continue;
@@ -268,7 +262,7 @@ impl Evaluator<'_> {
         let [Some(low), Some(high)] = limits else {
             return inconclusive(&self.assertion.text, "the bounds cannot be evaluated");
         };
-        self.check_exponents(series, param, metric, skipped, [low, high])
+        self.check_exponents(series, param, skipped, [low, high])
     }
 
     /// Checks the exponent of each series against the bounds and reports the worst one. If an exact formula matches the
@@ -277,7 +271,6 @@ impl Evaluator<'_> {
         &self,
         series: Vec<(String, Vec<(f64, f64)>)>,
         param: &str,
-        metric: &SweepMetric,
         skipped: usize,
         [low, high]: [f64; 2],
     ) -> SweepAssertionResult {
@@ -293,7 +286,7 @@ impl Evaluator<'_> {
             let exponent = degree.unwrap_or(fit.exponent);
             let excess = (low - exponent).max(exponent - high);
             violated |= excess > 0.0;
-            fits.extend(describe_fit(&name, &column_name(metric), param, &series));
+            fits.extend(describe_fit(&name, &self.column.name, param, &series));
             if worst
                 .as_ref()
                 .is_none_or(|(max_excess, ..)| excess > *max_excess)
@@ -376,8 +369,8 @@ pub fn describe_fit(
 }
 
 /// Formats a metric value for display, with durations in milliseconds.
-fn format_value(metric: &SweepMetric, metric_value: f64) -> String {
-    if column_name(metric).contains("_ns") {
+fn format_value(unit: MetricUnit, metric_value: f64) -> String {
+    if unit == MetricUnit::Time {
         return format!("{:.3}ms", metric_value / 1e6);
     }
     let rounded = (metric_value * 1e6).round() / 1e6;
@@ -391,10 +384,19 @@ mod tests {
     fn description(axes: &str, variants: &str, expect: &[&str]) -> SweepDescription {
         let expect = serde_json::to_string(expect).unwrap();
         let json = format!(
-            r#"{{"stormglass":"0","format":1,"model_version":1,"scenario":"s","scenario_hash":"0","protocol":"P","description":"",
+            r#"{{"stormglass":"0","format":1,"model_version":1,"scenario":"s","scenario_hash":"0","description":"",
             "axes":{axes},"seeds":2,"variants":{variants},"points":0,"runs":0,"expect":{expect}}}"#
         );
-        serde_json::from_str(&json).unwrap()
+        let p99 = Some(Statistic::Percentile(990));
+        SweepDescription {
+            columns: vec![
+                Column::of_metric("messages", None, MetricUnit::Number),
+                Column::of_metric("ratio", None, MetricUnit::Fraction),
+                Column::of_metric("nothing", None, MetricUnit::Number),
+                Column::of_metric("delay", p99, MetricUnit::Time),
+            ],
+            ..serde_json::from_str(&json).unwrap()
+        }
     }
 
     fn row(point: usize, variant: &str, params: &str, rest: &str) -> RunRow {
@@ -439,27 +441,27 @@ mod tests {
     fn assertions_are_evaluated_on_base_scenario() {
         for (assertion_text, verdict, detail) in [
             (
-                "exponent(messages, n) in 1.9 .. 2.1",
+                "exponent(messages, n) in 1.9..=2.1",
                 SweepVerdict::Held,
                 "worst 2.000 (k=",
             ),
             (
-                "exponent(messages, n) in 2.1 .. 3",
+                "exponent(messages, n) in 2.1..=3",
                 SweepVerdict::Violated,
                 "worst 2.000 (k=",
             ),
             (
-                "exponent(messages, n) in k - 2 .. k where k == 3",
+                "exponent(messages, n) in k - 2..=k where k == 3",
                 SweepVerdict::Held,
                 "2.000",
             ),
             (
-                "exponent(messages, n) in 1 .. 3 where n == 2",
+                "exponent(messages, n) in 1..=3 where n == 2",
                 SweepVerdict::Inconclusive,
                 "too few points",
             ),
             (
-                "exponent(messages, n) in 1 .. 3 where n == 3",
+                "exponent(messages, n) in 1..=3 where n == 3",
                 SweepVerdict::Inconclusive,
                 "no point matches the `where` condition",
             ),
@@ -527,7 +529,7 @@ mod tests {
             &description(
                 AXES,
                 r#"["linear"]"#,
-                &["exponent(messages, n) in 0.9 .. 1.1"],
+                &["exponent(messages, n) in 0.9..=1.1"],
             ),
             &linear_rows,
         );

@@ -15,8 +15,8 @@
 //! survive a rebuild. Instead, each row in a shard file records the build that produced it, and a resumed sweep reuses
 //! only rows from the current build.
 
-mod asserted_columns;
 mod assertions;
+mod columns;
 mod examples;
 mod execute;
 mod output;
@@ -29,9 +29,8 @@ mod shard_file;
 mod theory;
 mod unmet;
 
-pub use assertions::{
-    SweepAssertionResult, SweepVerdict, column_name, describe_fit, evaluate_assertions,
-};
+pub use assertions::{SweepAssertionResult, SweepVerdict, describe_fit, evaluate_assertions};
+pub use columns::{Column, LINK_OVERHEAD};
 pub use examples::{copy_examples, example_path, save_examples};
 pub use execute::execute;
 pub use output::{SweepResults, point_summaries, write_results};

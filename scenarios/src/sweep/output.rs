@@ -11,10 +11,7 @@ use stats::{Mean, percentile};
 use super::assertions::{SweepAssertionResult, evaluate_assertions};
 use super::plan::SweepDescription;
 use super::points::{SweepPoint, group_by_point};
-use super::row::{
-    INCONCLUSIVE, LEADING_COLUMNS, RunRow, THEORY_PREFIX, UNREACHED, VERDICT, VIOLATED,
-    format_number,
-};
+use super::row::{LEADING_COLUMNS, RunRow, TEXT_COLUMNS, THEORY_PREFIX, VERDICT, format_number};
 use super::shard_file::MergedSweep;
 use super::unmet::VerdictCounts;
 use crate::storage::run_directory::{error_with_path, stream_atomically, write_atomically};
@@ -111,10 +108,8 @@ fn all_columns(rows: &[RunRow]) -> Vec<&str> {
 fn split_columns<'r>(columns: &[&'r str]) -> (Vec<&'r str>, Vec<&'r str>) {
     let verdict = columns.iter().position(|name| *name == VERDICT);
     let (params, measured) = columns.split_at(verdict.unwrap_or(columns.len()));
-    let is_metric = |name: &&&str| {
-        ![VERDICT, UNREACHED, VIOLATED, INCONCLUSIVE].contains(*name)
-            && !name.starts_with(THEORY_PREFIX)
-    };
+    let is_metric =
+        |name: &&&str| !TEXT_COLUMNS.contains(*name) && !name.starts_with(THEORY_PREFIX);
     let metrics = measured.iter().filter(is_metric).copied().collect();
     (params[LEADING_COLUMNS.len()..].to_vec(), metrics)
 }

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use sim_core::kernel::canonical::StableHasher;
 use sim_core::trace::MODEL_VERSION;
 
+use super::columns::metric_columns;
 use super::theory;
 use crate::format::{
     self, Diagnostic, Overrides, ReadResult, RegistryEntry, Scenario, Severity, SourceId, Sources,
@@ -355,7 +356,7 @@ impl Plan {
             for variant in 0..self.variants.len() {
                 let overrides = self.overrides_at(point, variant);
                 let result = read(sources, self.file, &overrides, registry);
-                let Some(scenario) = result.scenario else {
+                let Some(mut scenario) = result.scenario else {
                     return Err(annotate_with_point(result.diagnostics, values));
                 };
                 for diagnostic in result
@@ -383,16 +384,15 @@ impl Plan {
                         .help("set it with `-p` to override the axis", Vec::new());
                     return Err(vec![diagnostic]);
                 }
+                scenario.measure.clone_from(&self.measure);
+                self.description
+                    .add_scenario(variant, &scenario, metric_columns(&scenario));
                 let cost =
-                    theory::expected_messages(sources, self.file, &overrides, &scenario, registry);
-                let is_base_scenario = self.variants[variant].is_none();
-                let theory = theory::predictions(&base.sweep, is_base_scenario, &scenario, cost);
+                    theory::documented_cost(sources, self.file, &overrides, &scenario, registry);
                 let mut columns = Vec::new();
-                for (metric, theory, value) in theory {
-                    if let (0, 0, Some(theory)) = (point, variant, theory) {
-                        self.description.theory.insert(metric.clone(), theory);
-                    }
-                    columns.push((metric, value));
+                for (theory, value) in theory::predictions(&base.sweep, &scenario, cost) {
+                    columns.push((theory.metric.clone(), value));
+                    self.description.add_theory(theory);
                 }
                 self.theory.push(columns);
                 let mut identity = StableHasher::default();
@@ -414,12 +414,13 @@ impl Plan {
                 }
             }
         }
+        self.description.select_reported(base);
         // Measured metrics and theoretical predictions appear in the rows, so the hash includes them.
         for text in self.description.expect.iter().chain(&base.sweep.measure) {
             hash.write_bytes(text.as_bytes());
         }
-        for (metric, theory) in &self.description.theory {
-            for text in [metric, &theory.formula, &theory.source] {
+        for theory in &self.description.theory {
+            for text in [&theory.metric, &theory.formula, &theory.source] {
                 hash.write_bytes(text.as_bytes());
             }
         }
@@ -429,6 +430,7 @@ impl Plan {
             hash.write_word(value.map_or(0, f64::to_bits));
         }
         hash.write_bytes(env!("CARGO_PKG_VERSION").as_bytes());
+        hash.write_word(self.description.format.into());
         self.description.scenario_hash = format!("{:016x}", hash.finish());
         Ok(())
     }
@@ -473,6 +475,9 @@ impl Plan {
             .extend(fields.map(|(value, _)| value.clone()));
         scenario.trace = TraceLevel::Off;
         scenario.measure.clone_from(&self.measure);
+        // A variant can have predictions of its own.
+        let predicted = scenario.sweep.theory.iter().map(|it| it.metric.clone());
+        scenario.measure.extend(predicted);
         Ok(scenario)
     }
 

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::asserted_columns::asserted_columns;
+use super::columns::{Column, LINK_OVERHEAD, asserted_columns};
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
-use crate::format::Scenario;
-use crate::metrics::{MetricValue, statistics};
+use crate::format::{MetricUnit, Scenario};
+use crate::metrics::{GAUGE_STATISTICS, MetricValue, gauge_statistic, statistics};
 use crate::run::{AssertionResult, AssertionStatus, Run, Verdict};
 use crate::storage::json;
-use sim_core::sim::StopReason;
+use sim_core::sim::{Counters, StopReason};
 
 /// Columns that precede the parameters.
 pub(super) const LEADING_COLUMNS: [&str; 6] =
@@ -28,6 +28,19 @@ pub(super) const UNREACHED: &str = "unreached";
 pub(super) const VIOLATED: &str = "violated";
 /// Column of the assertions that were inconclusive or not exercised.
 pub(super) const INCONCLUSIVE: &str = "inconclusive";
+/// Column of the link type.
+const LINKS: &str = "links";
+/// Column of the reason why the run ended.
+const STOP_REASON: &str = "stop_reason";
+/// The columns between the parameters and the metrics.
+pub(super) const TEXT_COLUMNS: [&str; 6] = [
+    VERDICT,
+    UNREACHED,
+    VIOLATED,
+    INCONCLUSIVE,
+    LINKS,
+    STOP_REASON,
+];
 /// Separator between multiple entries in one cell.
 pub(super) const SEPARATOR: &str = "; ";
 /// Prefix of the trailing columns, which hold theoretical predictions.
@@ -110,7 +123,8 @@ impl RunRow {
                 .iter()
                 .any(|(metric_value, _)| metric_value == name)
                 || LEADING_COLUMNS.contains(&name.as_str())
-                || [VERDICT, UNREACHED, VIOLATED, INCONCLUSIVE].contains(&name.as_str())
+                || TEXT_COLUMNS.contains(&name.as_str())
+                || name == LINK_OVERHEAD
                 || name.starts_with(THEORY_PREFIX)
                 || run
                     .metrics
@@ -146,9 +160,16 @@ impl RunRow {
                 row.push_string(column, &names.join(SEPARATOR));
             }
         }
+        row.push_string(LINKS, &scenario.links.to_string());
+        row.push_json(STOP_REASON, serde_json::json!(run.stop_reason).to_string());
         for (name, metric_value) in metric_values {
             row.push_metric(name, metric_value);
         }
+        let overhead = link_overhead(&run.metrics.counters);
+        row.push_json(
+            LINK_OVERHEAD,
+            overhead.map_or("null".to_owned(), format_number),
+        );
         for (name, times) in run.metrics.histograms() {
             for (statistic, value) in statistics(times) {
                 if statistic != "count" {
@@ -157,13 +178,19 @@ impl RunRow {
                 }
             }
         }
+        for (name, gauge) in &run.metrics.gauges {
+            for (_, statistic) in GAUGE_STATISTICS {
+                let column = Column::of_metric(name, Some(statistic), MetricUnit::Number);
+                row.push_metric(&column.name, gauge_statistic(gauge, statistic));
+            }
+        }
         for (column, expr, window) in asserted_columns(scenario) {
-            if row.names.iter().all(|name| name != column) {
+            if row.names.iter().all(|name| name != column.name) {
                 let value = run
                     .time_series
                     .window(window)
                     .and_then(|metrics| metrics.evaluate(expr));
-                row.push_metric(&column, value);
+                row.push_metric(&column.name, value);
             }
         }
         for (metric, value) in theory {
@@ -321,6 +348,17 @@ impl RunRow {
             .or_else(|| params.iter().position(|known| *known == renamed))
             .and_then(|at| params.get(at).copied())
     }
+}
+
+/// Returns the value of [`LINK_OVERHEAD`], or `None` if there was no request.
+fn link_overhead(counters: &Counters) -> Option<f64> {
+    let per_request = |count| MetricValue::ratio(count, counters.requests).map(MetricValue::to_f64);
+    let magnitude = per_request(counters.messages.abs_diff(counters.sends))?;
+    Some(if counters.messages < counters.sends {
+        -magnitude
+    } else {
+        magnitude
+    })
 }
 
 /// Builds a JSON object from names and JSON-encoded values.

@@ -4,16 +4,21 @@
 use serde::{Deserialize, Serialize};
 
 use crate::format::{
-    MessageComplexity, NodeSet, Overrides, PredictedValues, Prediction, RegistryEntry,
-    RequestSchedule, Scenario, SourceId, Sources, Sweep, Value, evaluate_formula,
-    evaluate_threshold, read,
+    LinkGuarantee, MessageComplexity, NodeSet, Overrides, PredictedValues, Prediction,
+    RegistryEntry, RequestSchedule, Scenario, SourceId, Sources, Sweep, Value, WorkloadEntry,
+    evaluate_formula, evaluate_threshold, read,
 };
+use crate::metrics::MESSAGES_PER_REQUEST;
 use crate::overlay::TopologySpec;
 use sim_core::kernel::id::NodeId;
 
 /// A theoretical prediction for a metric.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Theory {
+    /// The variant that the prediction applies to. Empty for the base scenario.
+    pub variant: String,
+    /// The predicted metric.
+    pub metric: String,
     /// An expression over the parameters. Empty if the source gives a table of values instead.
     pub formula: String,
     /// Citation. Empty for the message costs that `stormglass list protocols` prints.
@@ -21,41 +26,44 @@ pub struct Theory {
     pub source: String,
 }
 
-/// A metric name, its prediction, and the predicted value at one point.
-type MetricPrediction = (String, Option<Theory>, Option<f64>);
-
-/// Returns the predictions for a point. Predictions from the scenario file apply only to the base scenario, not to
-/// variants. If the file has no prediction for `messages`, the protocol's documented message count (`cost`) is used.
+/// Returns the predictions for a point, each with its value there. `cost` is the result of [`documented_cost`].
+///
+/// A variant does not inherit the predictions of the `base` scenario, because it changes what they describe. The
+/// predictions in the file take precedence over the documented cost.
 pub(super) fn predictions(
-    sweep: &Sweep,
-    is_base_scenario: bool,
+    base: &Sweep,
     scenario: &Scenario,
-    cost: Option<(String, f64)>,
-) -> Vec<MetricPrediction> {
-    let mut lines: Vec<MetricPrediction> = sweep
-        .theory
-        .iter()
-        .map(|prediction| {
-            let theory = Theory {
-                formula: match &prediction.values {
-                    PredictedValues::Formula(text) => text.clone(),
-                    PredictedValues::Table(..) => String::new(),
-                },
-                source: sweep.source.clone(),
-            };
-            let value = predicted_value(prediction, scenario).filter(|_| is_base_scenario);
-            (prediction.metric.clone(), Some(theory), value)
-        })
-        .collect();
-    if lines.iter().all(|(metric, ..)| metric != "messages") {
-        let (formula, value) = cost.unzip();
-        let theory = formula.map(|formula| Theory {
-            formula,
-            source: String::new(),
-        });
-        lines.push(("messages".to_owned(), theory, value));
+    cost: Option<(&str, f64)>,
+) -> Vec<(Theory, Option<f64>)> {
+    let (_, variant) = scenario.name_and_variant();
+    let theory = |metric: &str, formula: &str, source: &str| Theory {
+        variant: variant.unwrap_or_default().to_owned(),
+        metric: metric.to_owned(),
+        formula: formula.to_owned(),
+        source: source.to_owned(),
+    };
+    let sweep = &scenario.sweep;
+    let is_inherited = variant.is_some() && sweep.theory == base.theory;
+    let mut all = Vec::new();
+    for prediction in sweep.theory.iter().filter(|_| !is_inherited) {
+        let formula = match &prediction.values {
+            PredictedValues::Formula(text) => text.as_str(),
+            PredictedValues::Table(..) => "",
+        };
+        let value = predicted_value(prediction, scenario);
+        all.push((theory(&prediction.metric, formula, &sweep.source), value));
     }
-    lines
+    let Some((formula, value)) = cost else {
+        return all;
+    };
+    let total = total_messages(scenario, formula, value).map(|total| ("messages", total));
+    let per_request = (MESSAGES_PER_REQUEST, (formula.to_owned(), value));
+    for (metric, (formula, value)) in total.into_iter().chain([per_request]) {
+        if all.iter().all(|(other, _)| other.metric != metric) {
+            all.push((theory(metric, &formula, ""), Some(value)));
+        }
+    }
+    all
 }
 
 fn predicted_value(prediction: &Prediction, scenario: &Scenario) -> Option<f64> {
@@ -76,37 +84,26 @@ fn param(scenario: &Scenario, name: &str) -> Option<Value> {
     Some(Value::parse(text))
 }
 
-/// Returns the formula and value of the expected message count. Returns `None` unless the protocol documents an exact
-/// cost for the scenario's configuration and the run sends no other messages. The second condition requires a complete
-/// graph, links without acknowledgments, and a workload without repeated jobs.
-pub(super) fn expected_messages(
+/// Returns the formula and the value of the protocol's messages per request. Returns `None` unless the protocol
+/// documents an exact cost for the scenario's settings, the topology is a complete graph, and each workload entry is
+/// at a single node to which that cost applies.
+pub(super) fn documented_cost(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
     scenario: &Scenario,
     registry: &[&dyn RegistryEntry],
-) -> Option<(String, f64)> {
-    let name = scenario.protocol_text.split('(').next()?;
+) -> Option<(&'static str, f64)> {
+    let name = scenario.protocol_name;
     let entry = registry.iter().find(|entry| entry.info().name == name)?;
     let MessageComplexity::Exact(costs) = entry.info().messages else {
         return None;
     };
-    let has_no_link_acks = scenario.links.is_assumed()
-        || (scenario.links.guarantee() == crate::format::LinkGuarantee::FairLoss
-            && !scenario.links.is_tcp());
+    let has_documented_cost = |entry: &WorkloadEntry| matches!(entry.node, NodeSet::One(node) if scenario.protocol.has_documented_cost(NodeId(node)));
     if scenario.topology != TopologySpec::Complete
-        || !has_no_link_acks
         || scenario.workload.is_empty()
+        || !scenario.workload.iter().all(has_documented_cost)
     {
-        return None;
-    }
-    let is_one_off = |job: &crate::format::WorkloadEntry| match (&job.schedule, &job.node) {
-        (RequestSchedule::Once { .. }, NodeSet::One(node)) => {
-            scenario.protocol.has_documented_cost(NodeId(*node))
-        }
-        _ => false,
-    };
-    if !scenario.workload.iter().all(is_one_off) {
         return None;
     }
     let matches_arguments = |arguments: &str| {
@@ -125,18 +122,26 @@ pub(super) fn expected_messages(
         .into_iter()
         .find(|cost| matches_arguments(cost.arguments))?;
     let lookup = |name: &str| (name == "n").then(|| f64::from(scenario.nodes));
-    #[expect(
-        clippy::cast_precision_loss,
-        reason = "the number of workload entries is far below 2^53"
-    )]
-    let operations = scenario.workload.len() as f64;
-    let value = evaluate_formula(cost.to_others, &lookup)? * operations;
-    let text = match scenario.workload.len() {
-        1 => cost.to_others.to_owned(),
-        count if is_product(cost.to_others) => format!("{count}*{}", cost.to_others),
-        count => format!("{count}*({})", cost.to_others),
+    Some((cost.to_others, evaluate_formula(cost.to_others, &lookup)?))
+}
+
+/// Returns the formula and the value of a run's message count, given the cost of one request. Returns `None` if the
+/// links add messages or the workload has repeated entries.
+fn total_messages(scenario: &Scenario, formula: &str, value: f64) -> Option<(String, f64)> {
+    let links = &scenario.links;
+    let has_no_overhead =
+        links.is_assumed() || links.guarantee() == LinkGuarantee::FairLoss && !links.is_tcp();
+    let is_single = |entry: &WorkloadEntry| matches!(entry.schedule, RequestSchedule::Once { .. });
+    if !has_no_overhead || !scenario.workload.iter().all(is_single) {
+        return None;
+    }
+    let requests = u32::try_from(scenario.workload.len()).ok()?;
+    let total = match requests {
+        1 => formula.to_owned(),
+        _ if is_product(formula) => format!("{requests}*{formula}"),
+        _ => format!("{requests}*({formula})"),
     };
-    Some((text, value))
+    Some((total, value * f64::from(requests)))
 }
 
 /// Returns whether the formula has no `+` or `-` outside parentheses.

@@ -179,7 +179,7 @@ codes! {
         "params: { \"k\": 1 }, sweep: (vary: { \"k\": [1, 3, 5..=9] }),",
     S141:
         "invalid sweep assertion",
-        "A sweep assertion has one of two forms. `exponent(METRIC, PARAMETER) in A .. B` bounds how a metric grows \
+        "A sweep assertion has one of two forms. `exponent(METRIC, PARAMETER) in A..=B` bounds how a metric grows \
             with a parameter. The exponent is the degree of the formula that fits all points exactly (2 for n(n-1)), \
             or otherwise the slope of a log-log fit. `mean(METRIC) <= EXPR` bounds a statistic over the runs of each \
             point: mean, min, max or a nearest-rank percentile (p1 .. p99, p999). METRIC is listed by `stormglass list \

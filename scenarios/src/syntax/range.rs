@@ -1,10 +1,44 @@
-//! Integer ranges in all common notations. Every notation includes both ends, because half-open ranges are easily
-//! misread.
+//! Integer ranges. The only valid notation is `1..=3`, because readers disagree about whether `1..3` includes 3.
 
-use super::context::parse_u64;
+use super::context::{Context, parse_u64};
+use super::diagnostic::{Code, Diagnostic};
+use super::message_text::sanitize_input;
+use super::source_span::SourceSpan;
 
-/// Parses a range and returns its first and last value. `1..100`, `1..=100`, `1-100` and `[1..100]` are equivalent.
-/// Returns `None` for other input, including the subtraction `5-3`.
+/// Checks the notation of a range, or of the ranges in a comma-separated list. Other text is accepted.
+///
+/// # Errors
+/// Returns the correct notation for the first range that is written as `1..3` or `1-3`.
+pub fn check_range_notation(text: &str) -> Result<(), String> {
+    for item in text
+        .split(',')
+        .map(|it| it.trim_matches([' ', '[', ']', '"']))
+    {
+        let ends = match item.split_once("..") {
+            Some((_, last)) if last.is_empty() || last.starts_with('=') => None,
+            None => parse_range(item).and(item.split_once('-')),
+            ends => ends,
+        };
+        if let Some((first, last)) = ends {
+            let [first, last] = [first, last].map(|it| sanitize_input(it.trim()));
+            return Err(format!("write `{first}..={last}`, which includes {last}"));
+        }
+    }
+    Ok(())
+}
+
+impl Context<'_> {
+    /// Reports an error and returns `None` unless [`check_range_notation`] accepts `text`.
+    pub(crate) fn check_range_notation(&self, span: SourceSpan, text: &str) -> Option<()> {
+        let report = |label| {
+            self.report(Diagnostic::error(Code::S105, span, "a range must use `..=`").label(label))
+        };
+        check_range_notation(text).map_err(report).ok()
+    }
+}
+
+/// Returns the first and last value of a range. It also recognizes `1..3` and `1-3`, so that the caller can reject
+/// them with [`check_range_notation`]. Returns `None` for other input, including the subtraction `5-3`.
 #[must_use]
 pub fn parse_range(text: &str) -> Option<(u64, u64)> {
     let text = text.trim();
@@ -37,7 +71,7 @@ pub(crate) fn parse_ranges(text: &str) -> Option<Vec<(u64, u64)>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{parse_range, parse_ranges};
+    use super::{check_range_notation, parse_range, parse_ranges};
 
     #[test]
     fn parses_list_of_numbers_and_ranges() {
@@ -51,7 +85,18 @@ mod tests {
     }
 
     #[test]
-    fn all_notations_are_equivalent() {
+    fn only_the_inclusive_notation_is_valid() {
+        for text in ["1..3", "1-3", "[0, 1 .. 3]", "\"1..3\""] {
+            let error = "write `1..=3`, which includes 3".to_owned();
+            assert_eq!(check_range_notation(text), Err(error), "{text}");
+        }
+        for text in ["1..=3", "[0, 1..=3]", "5-3", "n-1", "1e-5", "1.."] {
+            assert_eq!(check_range_notation(text), Ok(()), "{text}");
+        }
+    }
+
+    #[test]
+    fn all_notations_are_recognized() {
         for text in [
             "1..100",
             "1..=100",

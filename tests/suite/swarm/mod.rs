@@ -58,14 +58,7 @@ fn every_protocol_passes_with_random_settings_and_faults(runs: u64) {
     let mut missing: BTreeSet<&str> = names.collect();
     let (mut total, mut inconclusive) = (0, 0);
     for_each_search(|search| {
-        missing.remove(
-            search
-                .scenario
-                .protocol_text
-                .split('(')
-                .next()
-                .unwrap_or_default(),
-        );
+        missing.remove(search.scenario.protocol_name);
         search.run(
             SearchSeeds::unsharded(1, runs),
             2,
@@ -144,12 +137,7 @@ fn every_declared_setting_is_sampled() {
     let (mut declared, mut sampled) = (BTreeSet::new(), BTreeSet::new());
     for_each_search(|search| {
         let mut unset: BTreeSet<&str> = search.scenario.varied_settings().into_iter().collect();
-        let protocol = search
-            .scenario
-            .protocol_text
-            .split('(')
-            .next()
-            .unwrap_or_default();
+        let protocol = search.scenario.protocol_name;
         declared.extend(unset.iter().map(|name| format!("{protocol}.{name}")));
         unset.retain(|name| !sampled.contains(&format!("{protocol}.{name}")));
         for seed in (0..300).step_by(10) {

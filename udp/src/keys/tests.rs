@@ -130,7 +130,7 @@ fn keygen_creates_owner_only_files() {
     }
 }
 
-/// Key generation is all or nothing, because nodes whose keys come from different runs of `keygen` cannot communicate.
+/// Key generation is all or nothing, because nodes whose keys come from different runs of `udp keygen` cannot communicate.
 #[test]
 fn failed_keygen_leaves_directory_unchanged() {
     let directory = tempfile::tempdir().unwrap();

@@ -4,6 +4,7 @@ mod axis_mapping;
 mod frame;
 mod heat_map;
 mod legend;
+mod panels;
 mod series;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,7 @@ use crate::backend::{Backend, Painter};
 use crate::chart::{Body, Chart};
 
 use axis_mapping::AxisMapping;
+pub(crate) use panels::draw_panels;
 
 /// The drawing area of the whole image.
 type Root<'a, P> = DrawingArea<Backend<'a, P>, Shift>;
@@ -25,7 +27,7 @@ type Plot<'a, P> = ChartContext<'a, Backend<'a, P>, Cartesian2d<AxisMapping, Axi
 type DrawResult<T = ()> = Result<T, DrawingAreaErrorKind<Infallible>>;
 
 /// Draws a chart.
-pub(crate) fn draw<P: Painter>(chart: &Chart, painter: &mut P) {
+fn draw<P: Painter>(chart: &Chart, painter: &mut P) {
     let result = match &chart.body {
         Body::Series(all_series) => series::draw(chart, all_series, painter),
         Body::HeatMap(heat) => heat_map::draw(chart, heat, painter),

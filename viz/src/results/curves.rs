@@ -6,10 +6,8 @@ use stats::{ComplexityRanking, PowerLaw, exact_formula};
 use crate::chart::{Curve, Series, Unit};
 use crate::number::{NumberFormat, format_significant, format_two_decimals};
 
-use super::ChartSpec;
-
-/// Fits a power law to a series. Returns a note that describes the fit and its confidence interval.
-pub(super) fn add_fit(series: &mut Series, spec: &ChartSpec, unit: &Unit) -> Option<String> {
+/// Fits a power law in the parameter `x` to a series. Returns a note that describes the fit and its confidence interval.
+pub(super) fn add_fit(series: &mut Series, x: &str, unit: &Unit) -> Option<String> {
     let points: Vec<(f64, f64)> = series
         .points
         .iter()
@@ -20,7 +18,7 @@ pub(super) fn add_fit(series: &mut Series, spec: &ChartSpec, unit: &Unit) -> Opt
         "" => (String::new(), "Fit: ".to_owned()),
         name => (format!("{name}: "), format!("Fit for {name}: ")),
     };
-    if let (Some(formula), Unit::None) = (exact_formula(&points, spec.x), unit) {
+    if let (Some(formula), Unit::None) = (exact_formula(&points, x), unit) {
         let note = format!(
             "{fit_prefix}{}, at all {} points.",
             formula.text,
@@ -38,10 +36,10 @@ pub(super) fn add_fit(series: &mut Series, spec: &ChartSpec, unit: &Unit) -> Opt
         return Some(note);
     }
     let form =
-        ComplexityRanking::fit(&points).map(|forms| format!("; form: {}", forms.describe(spec.x)));
+        ComplexityRanking::fit(&points).map(|forms| format!("; form: {}", forms.describe(x)));
     let form = form.unwrap_or_default();
     if !power_law.is_good_fit() {
-        let (x, count) = (spec.x, points.len());
+        let count = points.len();
         return Some(match count {
             0..=2 => format!("{name_prefix}{count} points are too few for a fit."),
             _ => format!(
@@ -57,11 +55,7 @@ pub(super) fn add_fit(series: &mut Series, spec: &ChartSpec, unit: &Unit) -> Opt
         _ => NumberFormat::new(&Unit::None, 0.0),
     };
     let factor = format_significant(number_format.to_display_unit(power_law.factor), 2);
-    let power = format!(
-        "{factor}·{}^{}",
-        spec.x,
-        format_two_decimals(power_law.exponent)
-    );
+    let power = format!("{factor}·{x}^{}", format_two_decimals(power_law.exponent));
     let label = format!("{power} {}", number_format.unit)
         .trim_end()
         .to_owned();

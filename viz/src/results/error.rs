@@ -17,34 +17,44 @@ pub enum ResultsError {
     #[error("sweep.json: {0}")]
     InvalidSweepJson(String),
     /// The directory has an unsupported format version.
-    #[error("unsupported results format {0} (expected format 1)")]
+    #[error("unsupported results format {0}; repeat the `stormglass sweep` command")]
     UnsupportedFormat(u64),
     /// `runs.csv` is malformed.
     #[error("runs.csv: {0}")]
     InvalidCsv(String),
-    /// There is no such column.
+    /// A name is not that of a parameter or a metric, or is not valid in its role.
     #[error(
-        "the results have no column `{requested}`{}; available columns: {}",
+        "the results have no `{requested}`{}; expected one of {}",
         .nearest.as_ref().map_or(String::new(), |name| format!(" (did you mean `{name}`?)")),
-        .columns.join(", ")
+        .known.join(", ")
     )]
-    NoColumn {
-        /// The requested column name.
+    UnknownName {
+        /// The requested name.
         requested: String,
-        /// The most similar column name.
+        /// The most similar valid name.
         nearest: Option<String>,
-        /// All available columns.
-        columns: Vec<String>,
+        /// All valid names.
+        known: Vec<String>,
     },
-    /// A cell contains text where a number is required.
-    #[error("runs.csv:{line}: `{column}` is `{text}`, but an axis requires numbers")]
+    /// No run has a value for a metric.
+    #[error(
+        "no run of {scenario} has a value for `{metric}`; repeat the sweep with `--measure '{metric}'`"
+    )]
+    NotMeasured {
+        /// The name of the scenario.
+        scenario: String,
+        /// The name of the metric.
+        metric: String,
+    },
+    /// The parameter on an axis has a value that is not a number.
+    #[error(
+        "`{parameter}` is `{value}`, but an axis requires numbers; select another parameter with `-x`"
+    )]
     NotANumber {
-        /// The cell's column.
-        column: String,
-        /// The line number in `runs.csv`.
-        line: usize,
-        /// The cell's contents.
-        text: String,
+        /// The name of the parameter.
+        parameter: String,
+        /// The value.
+        value: String,
     },
     /// The directory contains no completed sweep.
     #[error(
@@ -53,35 +63,38 @@ pub enum ResultsError {
         .0.display()
     )]
     NoSweep(PathBuf),
-    /// A CDF or heat map was requested for more than one sweep.
-    #[error("a distribution or heat map requires exactly one sweep")]
-    MultipleSweeps,
-    /// No run has values in both columns.
+    /// There is no sweep to plot.
+    #[error("nothing to plot")]
+    NoRuns,
+    /// The values of these parameters would need too many panels.
     #[error(
-        "nothing to plot: no run has both `{x}` and `{y}` (record more metrics with `stormglass sweep --measure`)"
+        "too many panels, one for each value of {0}; repeat the sweep with a parameter fixed by `-p`"
     )]
-    NoData {
-        /// The column of the horizontal axis.
-        x: String,
-        /// The column of the vertical axis.
-        y: String,
-    },
+    TooManyPanels(String),
 }
 
 impl ResultsError {
-    pub(super) fn no_column(requested: &str, columns: &[String]) -> ResultsError {
-        let distance = |column: &&String| strsim::damerau_levenshtein(requested, column);
-        // Fall back to a prefix match, such as `latency` for `latency_ns_p99`.
-        let has_prefix = |column: &&String| !requested.is_empty() && column.starts_with(requested);
-        let closest = columns
+    pub(super) fn unknown<'a>(
+        requested: &str,
+        names: impl Iterator<Item = &'a str>,
+    ) -> ResultsError {
+        let mut known: Vec<String> = Vec::new();
+        for name in names {
+            if !known.iter().any(|it| it == name) {
+                known.push(name.to_owned());
+            }
+        }
+        let distance = |name: &&String| strsim::damerau_levenshtein(requested, name);
+        let closest = known
             .iter()
-            .filter(|column| distance(column) <= 2)
+            .filter(|name| distance(name) <= requested.len() / 3)
             .min_by_key(distance);
-        let nearest = closest.or_else(|| columns.iter().find(has_prefix)).cloned();
-        ResultsError::NoColumn {
+        // Fall back to a part of a name, such as `latency` for `call_latency`.
+        let contains = |name: &&String| !requested.is_empty() && name.contains(requested);
+        ResultsError::UnknownName {
             requested: requested.to_owned(),
-            nearest,
-            columns: columns.to_vec(),
+            nearest: closest.or_else(|| known.iter().find(contains)).cloned(),
+            known,
         }
     }
 }

@@ -1,25 +1,33 @@
-//! Reads the results directory of a sweep. `sweep.json` holds the configuration, and `runs.csv` has one row per run.
+//! Reads and plots the results of sweeps. `sweep.json` holds the configuration, and `runs.csv` has one row per run.
+//!
+//! **Invariant:** a plotted value combines only runs that differ in nothing but their seed. Every other difference
+//! between runs becomes a position, a series or a panel.
 //!
 //! ```no_run
-//! use viz::results::{ChartSpec, Results};
+//! use viz::results::{ChartSpec, Results, charts};
 //! let results = Results::read("runs/eager/sweep-77c0aa".as_ref())?;
-//! let spec = ChartSpec { by: Some("variant"), fit: true, ..ChartSpec::new("n", "messages").log() };
-//! let chart = results.chart(&spec)?;
+//! let panels = charts(&[results], &ChartSpec::default())?;
 //! # Ok::<(), viz::results::ResultsError>(())
 //! ```
 
-mod chart_spec;
+mod charts;
+mod columns;
 mod curves;
 mod error;
+mod layout;
+mod notes;
 mod sweep_info;
 
-pub use chart_spec::{ChartSpec, compare, sweep_labels};
+pub use charts::{ChartKind, ChartSpec, Comparison, SampledPoint, charts, comparisons};
 pub use error::ResultsError;
-pub use sweep_info::{NumericValues, Parameter, SweepInfo, Theory};
+pub use sweep_info::{Column, NumericValues, Parameter, SweepInfo, Theory};
 
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
+
+use columns::PASSED;
+use layout::Case;
 
 /// The configuration and results of a sweep.
 #[derive(Clone, Debug, PartialEq)]
@@ -65,7 +73,7 @@ impl Results {
         }
         // Add a 0/1 column whose mean is the pass rate, as in the sweep summary table.
         if let Some(verdict) = columns.iter().position(|column| column == "verdict") {
-            columns.push("passed".to_owned());
+            columns.push(PASSED.to_owned());
             for row in &mut rows {
                 let passed = u8::from(row[verdict] == "pass");
                 row.push(passed.to_string());
@@ -78,37 +86,24 @@ impl Results {
         })
     }
 
-    /// Returns the column names in file order.
+    /// Returns whether any run has a nonzero value in the column with this header.
     #[must_use]
-    pub fn columns(&self) -> &[String] {
-        &self.columns
+    pub fn has_nonzero(&self, column: &str) -> bool {
+        let values = self.cases().flat_map(|case| case.numbers(column));
+        values.into_iter().any(|value| value != 0.0)
     }
 
-    /// Returns the number of runs.
-    #[must_use]
-    pub fn run_count(&self) -> usize {
-        self.rows.len()
+    /// Returns the groups of runs that differ only in their seed. The rows of such a group are consecutive.
+    fn cases(&self) -> impl Iterator<Item = Case<'_>> {
+        let key = ["point", "variant"].map(|name| self.position(name));
+        let is_same_case = move |a: &Vec<String>, b: &Vec<String>| {
+            key.iter().flatten().all(|column| a[*column] == b[*column])
+        };
+        let groups = self.rows.chunk_by(is_same_case);
+        groups.map(|rows| Case { sweep: self, rows })
     }
 
-    /// Returns the index of a column, or an error that lists the available columns.
-    fn column(&self, name: &str) -> Result<usize, ResultsError> {
-        let found = self.columns.iter().position(|column| column == name);
-        found.ok_or_else(|| ResultsError::no_column(name, &self.columns))
-    }
-
-    /// Returns the number in a cell, or `None` if the cell is empty.
-    fn number(&self, row: usize, column: usize) -> Result<Option<f64>, ResultsError> {
-        let text = self.rows[row][column].trim();
-        if text.is_empty() {
-            return Ok(None);
-        }
-        let number = text.parse::<f64>().ok().filter(|number| number.is_finite());
-        let number = number.or_else(|| self.info.numeric_value(&self.columns[column], text));
-        number.map(Some).ok_or_else(|| ResultsError::NotANumber {
-            column: self.columns[column].clone(),
-            // The header is line 1.
-            line: row + 2,
-            text: text.to_owned(),
-        })
+    fn position(&self, column: &str) -> Option<usize> {
+        self.columns.iter().position(|name| name == column)
     }
 }

@@ -1,24 +1,24 @@
 //! The contents of `sweep.json`. Unknown fields are ignored for forward compatibility.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
+use sim_core::kernel::property::MetricUnit;
 
 use super::ResultsError;
 
 /// The supported format version of results directories.
-const FORMAT: u64 = 1;
+const FORMAT: u64 = 2;
 
 /// The configuration of a sweep.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct SweepInfo {
-    /// The format version of the directory.
-    pub format: u64,
     /// The name of the scenario.
     pub scenario: String,
-    /// The name of the protocol.
+    /// The names of the variants. The empty string is the base scenario.
     #[serde(default)]
-    pub protocol: String,
+    pub variants: Vec<String>,
+    /// The protocol name of each variant. A name is empty if the protocol differs between points.
+    #[serde(default)]
+    pub protocols: Vec<String>,
     /// A one-line description of the scenario.
     #[serde(default)]
     pub description: String,
@@ -31,9 +31,28 @@ pub struct SweepInfo {
     /// The number of runs per point.
     #[serde(default)]
     pub seeds: u64,
-    /// Theoretical costs by metric, where known.
+    /// The theoretical predictions, by variant and metric.
     #[serde(default)]
-    pub theory: BTreeMap<String, Theory>,
+    pub theory: Vec<Theory>,
+    /// The numeric columns that the rows can have.
+    #[serde(default)]
+    pub columns: Vec<Column>,
+    /// The column that a chart shows by default.
+    #[serde(default)]
+    pub cost: String,
+}
+
+/// A numeric column of `runs.csv`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct Column {
+    /// The header in `runs.csv`, such as `call_latency_ns_p99`.
+    pub name: String,
+    /// The expression that assertions and options use, such as `p99(call_latency)`.
+    pub label: String,
+    /// The metric that the column is computed from, such as `call_latency`.
+    pub metric: String,
+    /// The unit of the values.
+    pub unit: MetricUnit,
 }
 
 /// A parameter and its values.
@@ -61,6 +80,10 @@ pub struct NumericValues {
 /// The theoretical prediction for a metric.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Theory {
+    /// The variant that the prediction applies to. Empty for the base scenario.
+    pub variant: String,
+    /// The predicted metric.
+    pub metric: String,
     /// A formula over the parameters, such as `n*(n-1)`. Empty if the prediction is a table of values.
     pub formula: String,
     /// The citation. May be empty.
@@ -86,25 +109,36 @@ impl SweepInfo {
     }
 
     pub(super) fn parse(text: &str) -> Result<SweepInfo, ResultsError> {
-        let info: SweepInfo = serde_json::from_str(text)
-            .map_err(|error| ResultsError::InvalidSweepJson(error.to_string()))?;
-        if info.format == FORMAT {
-            Ok(info)
-        } else {
-            Err(ResultsError::UnsupportedFormat(info.format))
+        #[derive(Deserialize)]
+        struct Version {
+            format: u64,
+        }
+        let invalid = |error: serde_json::Error| ResultsError::InvalidSweepJson(error.to_string());
+        match serde_json::from_str(text).map_err(invalid)? {
+            Version { format: FORMAT } => serde_json::from_str(text).map_err(invalid),
+            Version { format } => Err(ResultsError::UnsupportedFormat(format)),
         }
     }
 
-    /// Returns the legend label for a metric's theoretical curve: the typeset formula, such as `n·(n−1)`, the citation,
-    /// or both.
-    pub(super) fn theory(&self, metric: &str) -> Option<String> {
-        let Theory { formula, source } = self.theory.get(metric)?;
-        let formula = formula.replace('*', "·").replace('-', "−");
-        Some(match (formula.as_str(), source.as_str()) {
-            ("", "") => return None,
-            ("", source) => source.to_owned(),
-            (_, "") => formula,
-            (_, source) => format!("{formula} ({source})"),
-        })
+    /// Returns the protocol name of a variant, or an empty string if it has several.
+    pub(super) fn protocol(&self, variant: &str) -> &str {
+        let mut protocols = self.variants.iter().zip(&self.protocols);
+        protocols
+            .find(|(name, _)| *name == variant)
+            .map_or("", |(_, protocol)| protocol)
+    }
+
+    /// Returns the legend label of a theoretical curve: the typeset formula, such as `n·(n−1)`, the citation, or both.
+    pub(super) fn theory_label(&self, variant: &str, metric: &str) -> String {
+        let theory = self
+            .theory
+            .iter()
+            .find(|it| it.variant == variant && it.metric == metric);
+        let (formula, source) = theory.map_or(("", ""), |it| (&it.formula, &it.source));
+        match (formula.replace('*', "·").replace('-', "−").as_str(), source) {
+            ("", "") => "theory".to_owned(),
+            ("", label) | (label, "") => label.to_owned(),
+            (formula, source) => format!("{formula} ({source})"),
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use scenarios::format::{ChaosSettings, Scenario, parse_range};
+use scenarios::format::{ChaosSettings, Scenario, check_range_notation, parse_range};
 use scenarios::search::{FaultFamily, SearchSeeds};
 use sim_core::kernel::time::SimDuration;
 
@@ -14,12 +14,17 @@ use crate::output::ci::CiArgs;
 #[derive(Clone, Debug, Args)]
 pub struct CheckArgs {
     /// Scenario files or directories
-    #[arg(required = true, value_name = "PATH")]
+    #[arg(required_unless_present = "shrink", value_name = "PATH")]
     pub files: Vec<PathBuf>,
     /// Overrides
     #[command(flatten)]
     pub overriding: OverrideArgs,
-    /// Number of runs per scenario, or a range of seeds such as `1001..5000`
+    /// Instead of searching, shrink the failure of a saved run [default: latest]
+    #[arg(long, value_name = "RUN", num_args = 0..=1, default_missing_value = "latest")]
+    #[arg(conflicts_with_all = ["files", "OverrideArgs", "seeds", "long", "max_inconclusive", "first", "only", "chaos"])]
+    #[arg(conflicts_with_all = ["faulty", "vary_settings", "shard", "jobs", "json", "CiArgs"])]
+    pub shrink: Option<String>,
+    /// Number of runs per scenario, or a range of seeds such as `1001..=5000`
     #[arg(long, value_name = "N", default_value = "1000", value_parser = parse_seeds)]
     pub seeds: SearchSeeds,
     /// Time budget for the whole command, instead of a number of runs: `--for 60s`
@@ -137,12 +142,13 @@ fn parse_fault_families(text: &str) -> Result<FaultFamilies, String> {
 }
 
 fn parse_seeds(text: &str) -> Result<SearchSeeds, String> {
+    check_range_notation(text)?;
     let (first, last) = match parse_range(text) {
         Some(bounds) => bounds,
         None => (1, parse_integer(text)?),
     };
     match first > 0 && first <= last {
         true => Ok(SearchSeeds::unsharded(first, last)),
-        false => Err("expected a count such as 1000, or a range such as 1001..5000".to_owned()),
+        false => Err("expected a count such as 1000, or a range such as 1001..=5000".to_owned()),
     }
 }

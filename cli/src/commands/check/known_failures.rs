@@ -23,7 +23,7 @@ impl ScenarioCheck<'_> {
         let protocol = &self.planned_run.scenario.protocol_text;
         let mut sets = vec![format!("protocol={protocol}")];
         // Keep the settings that `--vary-settings` sampled, because the failure may not occur without them.
-        if saved_scenario.protocol_text.split('(').next() == protocol.split('(').next() {
+        if saved_scenario.protocol_name == self.planned_run.scenario.protocol_name {
             sets.extend(saved_scenario.sampled_settings(&self.planned_run.scenario));
         }
         let overrides = Overrides {

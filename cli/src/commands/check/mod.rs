@@ -7,6 +7,7 @@ mod known_failures;
 mod report;
 mod runs_to_failure;
 mod shard;
+mod shrink;
 mod stats;
 mod table;
 
@@ -48,8 +49,11 @@ const RUNS_PER_SEARCH_SEED: u64 = 1_000_000_000;
 /// An example scenario with event-triggered faults.
 const TRIGGER_EXAMPLE: &str = "double-vote";
 
-/// Runs the search for each scenario.
+/// Runs the search for each scenario, or shrinks a saved run.
 pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit, Error> {
+    if let Some(run) = &args.shrink {
+        return shrink::shrink(out, registry, run, args);
+    }
     let (sources, planned) =
         plan_runs_in_ci(out, registry, &args.files, &args.overriding, &args.ci)?;
     if planned.is_empty() {

@@ -191,8 +191,7 @@ impl ScenarioCheck<'_> {
 
     /// Returns the protocol's marks that no run recorded.
     fn unreached_marks(&self, stats: &SearchStats) -> Vec<&'static str> {
-        let text = &self.planned_run.scenario.protocol_text;
-        let name = text.split('(').next().unwrap_or_default();
+        let name = self.planned_run.scenario.protocol_name;
         let mut entries = self.loader.registry.iter();
         let entry = entries.find(|entry| entry.info().name == name);
         let marks = entry.map_or(&[][..], |entry| entry.marks()).iter();

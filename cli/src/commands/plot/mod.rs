@@ -8,16 +8,16 @@ use std::path::PathBuf;
 use clap::Args;
 use scenarios::registry::Registry;
 use sim_core::kernel::time::SimDuration;
-use viz::results::{ChartSpec, Results, ResultsError};
+use viz::Chart;
 use viz::runs::{self, LabeledTrace};
-use viz::{Chart, Scale};
 
+use crate::args::chart::ChartArgs;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::output::chart::{PNG_SCALE, is_png, theme, write_chart};
+use crate::output::chart::{PNG_SCALE, is_png, theme, write_charts};
 use crate::output::console::Console;
 use crate::output::write::write_file;
-use crate::saved::results::{column_name, combined_chart, read_results, results_error, x_column};
+use crate::saved::results::read_results;
 use crate::saved::trace::load_trace;
 
 /// Arguments of `stormglass plot`.
@@ -26,45 +26,26 @@ pub struct PlotArgs {
     /// Sweep directories or `latest`. Several sweeps share the same axes. `--spread`, `--latency`, `--over-time` and
     /// `--services` take run directories instead of sweep directories.
     #[arg(required = true, value_name = "RESULTS")]
-    pub results: Vec<PathBuf>,
-    /// Parameter or metric on the x-axis [default: the only varied parameter, or `n`]
-    #[arg(short, value_name = "COLUMN")]
-    pub x: Option<String>,
-    /// Metric on the y-axis
-    #[arg(short, value_name = "METRIC", default_value = "messages")]
-    pub y: String,
-    /// Plot one series per value of this column: a parameter name, `variant` or `protocol`
-    #[arg(long, value_name = "COLUMN")]
-    pub by: Option<String>,
-    /// Use logarithmic axes
-    #[arg(long)]
-    pub log: bool,
-    /// Use a logarithmic x-axis
-    #[arg(long, conflicts_with = "log")]
-    pub log_x: bool,
-    /// Use a logarithmic y-axis
-    #[arg(long, conflicts_with = "log")]
-    pub log_y: bool,
-    /// Fit a power law
-    #[arg(long)]
-    pub fit: bool,
-    /// Plot the cumulative distribution of the metric over runs
-    #[arg(long, conflicts_with_all = ["fit", "heat"])]
-    pub cdf: bool,
-    /// Plot a heat map with this parameter on the y-axis
-    #[arg(long, value_name = "COLUMN", conflicts_with = "fit")]
-    pub heat: Option<String>,
+    pub results: Vec<String>,
+    /// Options for the chart of a sweep
+    #[command(flatten)]
+    pub chart: ChartArgs,
     /// Plot the infection curve of a run: how many nodes have delivered the message at each point in time
-    #[arg(long, conflicts_with_all = ["fit", "heat", "cdf", "by", "log", "log_x", "log_y"])]
+    #[arg(long, group = "of_run", conflicts_with = "ChartArgs")]
     pub spread: bool,
     /// Plot the distribution of delivery latency in a run
-    #[arg(long, conflicts_with_all = ["fit", "heat", "cdf", "by", "log", "log_x", "log_y", "spread"])]
+    #[arg(long, group = "of_run", conflicts_with = "ChartArgs")]
     pub latency: bool,
     /// Plot a metric of a run against virtual time, such as `throughput` or `p99(call_latency)`. Can be repeated.
-    #[arg(long, value_name = "METRIC", conflicts_with_all = ["fit", "heat", "cdf", "by", "log", "log_x", "log_y", "spread", "latency"])]
+    #[arg(
+        long,
+        value_name = "METRIC",
+        group = "of_run",
+        conflicts_with = "ChartArgs"
+    )]
     pub over_time: Vec<String>,
     /// Draw the service graph of a run, with the load, latency and errors on each edge
-    #[arg(long, conflicts_with_all = ["fit", "heat", "cdf", "by", "log", "log_x", "log_y", "spread", "latency", "over_time"])]
+    #[arg(long, group = "of_run", conflicts_with = "ChartArgs")]
     pub services: bool,
     /// Start of the time window for `--services` [default: the start of the run]
     #[arg(long, value_name = "TIME", requires = "services")]
@@ -96,7 +77,7 @@ pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Result<Exit, 
             return Err(Error::usage("`--services` draws a single run"));
         };
         let window = [args.from, args.until];
-        let graph = services::build_graph(registry, &args.runs, &run.to_string_lossy(), window)?;
+        let graph = services::build_graph(registry, &args.runs, run, window)?;
         out.print(services::format_graph(&graph));
         let bytes = match is_png(&args.output) {
             true => graph.png(theme(args.dark), PNG_SCALE),
@@ -105,21 +86,20 @@ pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Result<Exit, 
         write_file(out, &args.output, &bytes, args.force)?;
         return Ok(Exit::Success);
     }
-    let chart = if !args.over_time.is_empty() {
-        let runs = args
-            .results
-            .iter()
-            .map(|run| run.to_string_lossy().into_owned());
-        let runs: Vec<String> = runs.collect();
-        over_time::build_chart(registry, &args.runs, &runs, &args.over_time)?
+    let charts = if !args.over_time.is_empty() {
+        vec![over_time::build_chart(
+            registry,
+            &args.runs,
+            &args.results,
+            &args.over_time,
+        )?]
     } else if args.spread || args.latency {
-        build_trace_chart(out, args)?
+        vec![build_trace_chart(out, args)?]
     } else {
-        read_results(out, &args.results, &args.runs)
-            .and_then(|results| build_chart(registry, &results, args))
-            .map_err(|error| results_error(registry, error))?
+        args.chart
+            .charts(&read_results(out, &args.runs, &args.results)?)?
     };
-    write_chart(out, &chart, args.dark, &args.output, args.force)?;
+    write_charts(out, &charts, args.dark, &args.output, args.force)?;
     Ok(Exit::Success)
 }
 
@@ -127,7 +107,7 @@ pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Result<Exit, 
 fn build_trace_chart(out: Console, args: &PlotArgs) -> Result<Chart, Error> {
     let mut traces = Vec::new();
     for run in &args.results {
-        let (header, trace, _) = load_trace(out, &args.runs, &run.to_string_lossy())?;
+        let (header, trace, _) = load_trace(out, &args.runs, run)?;
         traces.push((header, trace));
     }
     let mut labeled_traces: Vec<LabeledTrace<'_>> = Vec::new();
@@ -143,34 +123,4 @@ fn build_trace_chart(out: Console, args: &PlotArgs) -> Result<Chart, Error> {
             "cannot plot latency: no request in these runs led to a delivery on another node";
         runs::latency_chart(&labeled_traces).ok_or_else(|| Error::usage(message))
     }
-}
-
-fn build_chart(
-    registry: &Registry,
-    results: &[Results],
-    args: &PlotArgs,
-) -> Result<Chart, ResultsError> {
-    let by = args.by.as_deref();
-    let (x, y) = (
-        &column_name(registry, x_column(results, args.x.as_deref())),
-        &column_name(registry, &args.y),
-    );
-    if results.len() > 1 && (args.cdf || args.heat.is_some()) {
-        return Err(ResultsError::MultipleSweeps);
-    }
-    if let ([single], true) = (results, args.cdf) {
-        return single.distribution(y, by);
-    }
-    let scale = |log: bool| if log { Scale::Log } else { Scale::Linear };
-    if let ([single], Some(heat)) = (results, &args.heat) {
-        return single.heat_map(x, heat, y, scale(args.log));
-    }
-    let spec = ChartSpec {
-        by,
-        fit: args.fit,
-        x_scale: scale(args.log || args.log_x),
-        y_scale: scale(args.log || args.log_y),
-        ..ChartSpec::new(x, y)
-    };
-    combined_chart(results, &spec)
 }

@@ -18,7 +18,7 @@ use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
 
 use crate::error::Error;
 use crate::files;
-use crate::saved::time_series::{chart_unit, check_reproduced, parse_metrics, sample_points};
+use crate::saved::time_series::{check_reproduced, parse_metrics, sample_points};
 
 /// File name of the table in a run directory.
 const CSV_FILE: &str = "over-time.csv";
@@ -66,8 +66,7 @@ pub fn build_chart(
         check_reproduced(root, run, &outcome)?;
         let mut columns = Vec::new();
         for (text, (expression, info)) in requested.iter().zip(&expressions) {
-            let points = sample_points(&outcome, expression, info);
-            let unit = chart_unit(info, &points);
+            let (points, unit) = sample_points(&outcome, expression, info);
             let (label, known) = axis.get_or_insert_with(|| (text.replace('_', " "), unit.clone()));
             if *known != unit {
                 let error =

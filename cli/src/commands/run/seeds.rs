@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-use scenarios::format::{Sources, TraceLevel, parse_range};
+use scenarios::format::{Sources, TraceLevel, check_range_notation, parse_range};
 use scenarios::registry::Registry;
 use scenarios::run::{Run, RunOptions, Verdict, run};
 
@@ -31,7 +31,7 @@ impl Seeds {
     }
 }
 
-/// Parses an inclusive range (`1..100`, `1..=100`, `1-100`, or `100`) or a list (`1,5,9`), optionally in brackets.
+/// Parses a range (`1..=100`), a count (`100`) or a list (`1,5,9`), optionally in brackets.
 impl FromStr for Seeds {
     type Err = String;
 
@@ -42,13 +42,14 @@ impl FromStr for Seeds {
             .and_then(|rest| rest.strip_suffix(']'));
         let text = inner.unwrap_or(text);
         let number = |text: &str| text.trim().replace('_', "").parse::<u64>().ok();
-        let malformed = || "expected seeds such as 1..100, 1,5,9, or 100 for 1 to 100".to_owned();
+        let malformed = || "expected seeds such as 1..=100, 1,5,9, or 100 for 1 to 100".to_owned();
         if let Some(last) = number(text) {
             return match last {
                 0 => Err("the number of seeds must be at least 1".to_owned()),
                 last => Ok(Seeds(vec![1..=last])),
             };
         }
+        check_range_notation(text)?;
         let part = |part: &str| {
             let (first, last) = match parse_range(part) {
                 Some(bounds) => bounds,
@@ -193,25 +194,24 @@ mod tests {
     #[test]
     fn parses_ranges_lists_and_counts() {
         for text in [
-            "1..100",
             "1..=100",
-            "1-100",
             "100",
-            " 1 .. 100",
-            "1..50,51..=100",
-            "[1..100]",
-            "[1..50, 51-100]",
+            " 1 ..= 100",
+            "1..=50,51..=100",
+            "[1..=100]",
         ] {
             let seeds: Seeds = text.parse().expect(text);
             assert_eq!(seeds.iter().sum::<u64>(), 5050, "{text}");
             assert_eq!(seeds.count(), 100);
         }
-        let seeds: Seeds = "9,1,5-6".parse().expect("the list should parse");
+        let seeds: Seeds = "9,1,5..=6".parse().expect("the list should parse");
         assert_eq!(seeds.iter().collect::<Vec<_>>(), [9, 1, 5, 6]);
-        for text in ["", "0", "1..", "..9", "9..1", "1,,2", "a", "-3"] {
+        for text in [
+            "", "0", "1..", "..9", "9..=1", "1..9", "1-9", "1,,2", "a", "-3",
+        ] {
             assert!(text.parse::<Seeds>().is_err(), "{text}");
         }
-        let all_seeds: Seeds = format!("0..{}", u64::MAX)
+        let all_seeds: Seeds = format!("0..={}", u64::MAX)
             .parse()
             .expect("the range should parse");
         assert_eq!(all_seeds.count(), usize::MAX);

@@ -1,36 +1,40 @@
 //! `stormglass sweep`: runs a scenario over a parameter grid and aggregates the results.
 
+mod comparison;
 mod report;
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenarios::format::{Diagnostic, Overrides, Severity, Sources, read};
 use scenarios::registry::Registry;
-use scenarios::storage::run_directory;
 use scenarios::sweep::{
-    self, BuildSelection, CompletedRuns, MergedSweep, Plan, RunRow, Shard, ShardFile,
-    SweepAssertionResult,
+    self, BuildSelection, CompletedRuns, LINK_OVERHEAD, MergedSweep, Plan, RunRow, Shard, ShardFile,
 };
+use viz::results::{Results, comparisons};
 
-use crate::args::{OverrideArgs, parse_integer, parse_positive, resolve_shard};
+use crate::args::chart::ChartArgs;
+use crate::args::{OverrideArgs, Seed, parse_integer, parse_positive, resolve_shard};
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
+use crate::output::chart::write_charts;
 use crate::output::console::Console;
 use crate::output::progress::Progress;
-use crate::output::sweep_table;
 use crate::plan;
 use crate::saved::shards::read_shard_files;
 use crate::shell::{program_name, shell_join};
 
 /// Arguments of `stormglass sweep`.
-#[derive(Clone, Debug, Default, Args)]
+#[derive(Clone, Debug, Args)]
 #[command(after_help = "\
+To compare best-effort multicast, eager multicast and gossip:
+  stormglass sweep multicast-cost --all-variants --plot cost.svg
+
 AXIS gives the values of a parameter, in one of these forms:
   -s n=4,8,16                  a list of numbers
   -s mode=ring,star            a list of names
@@ -42,17 +46,16 @@ AXIS gives the values of a parameter, in one of these forms:
 If the scenario file already varies a parameter, `-s` replaces its values. Parameters set with `-p` stay fixed.
 Sweeps are resumable: repeating the command reuses the completed runs, unless they came from another build.")]
 pub struct SweepArgs {
-    /// A scenario file, or `-` for standard input
-    #[arg(value_name = "FILE")]
-    pub file: PathBuf,
+    /// A scenario file, a built-in scenario, or `-` for standard input. Several scenarios are compared on the same seeds.
+    #[arg(required = true, value_name = "FILE")]
+    pub files: Vec<PathBuf>,
     /// Vary a parameter: `-s n=4,8,16..=64`
     #[arg(short, long = "vary", value_name = "NAME=AXIS")]
     pub sweep: Vec<String>,
     /// Number of runs per point, or a range of seeds such as `100..=119`
     #[arg(long, value_name = "K")]
     pub seeds: Option<String>,
-    /// Plot the message count against the first varied parameter, with the theoretical curve and a fit. FILE must be
-    /// `.svg` or `.png`.
+    /// Plot the results, as `stormglass plot` does. FILE must be `.svg` or `.png`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["list", "run", "only", "shard", "json"])]
     pub plot: Option<PathBuf>,
     /// Overwrite a file that Stormglass did not create
@@ -91,49 +94,87 @@ pub struct SweepArgs {
     /// Succeed if there is nothing to run
     #[arg(long)]
     pub allow_empty: bool,
+    /// Options for the chart
+    #[command(flatten, next_help_heading = "Chart")]
+    pub chart: ChartArgs,
 }
 
-/// Runs a sweep or one of its shards.
+/// Runs the sweep of each scenario, or one shard of a sweep.
 pub fn sweep(out: Console, registry: &Registry, args: &SweepArgs) -> Result<Exit, Error> {
-    Sweep::new(out, registry, args)?.run()
-}
-
-/// A sweep whose runs are all complete and saved.
-pub struct CompletedSweep {
-    /// The sweep's directory.
-    pub dir: PathBuf,
-    /// One row per run.
-    pub rows: Vec<RunRow>,
-    /// Description of the assertions that failed in some runs.
-    pub unmet_assertions: String,
-    /// Results of the sweep-level assertions.
-    pub assertions: Vec<SweepAssertionResult>,
-}
-
-/// Runs a sweep to completion without printing its results. Fails if the sweep varies a parameter other than `axis`.
-pub fn run_to_completion(
-    out: Console,
-    registry: &Registry,
-    args: &SweepArgs,
-    axis: &str,
-) -> Result<CompletedSweep, Error> {
-    let sweep = Sweep::new(out, registry, args)?;
-    sweep.check_unique_ids()?;
-    let axes = &sweep.plan.description.axes;
-    if let Some(other) = axes.iter().find(|other| other.name != axis) {
-        let (file, name) = (args.file.display(), &other.name);
-        let error = format!(
-            "{file} also varies `{name}`, but the comparison is only along `{axis}` (fix it with `-p {name}=..`)"
-        );
-        return Err(Error::usage(error));
+    let is_comparison = args.files.len() > 1;
+    let is_partial = args.list || args.run.is_some() || args.only.is_some() || args.shard.is_some();
+    if is_comparison && (is_partial || args.json) {
+        return Err(Error::usage(
+            "--list, --run, --only, --shard and --json apply to one scenario; sweep each one separately",
+        ));
     }
-    sweep.run_to_completion()
+    let metrics_only = ChartArgs {
+        y: args.chart.y.clone(),
+        ..ChartArgs::default()
+    };
+    if args.plot.is_none() && args.chart != metrics_only {
+        return Err(Error::usage("the chart options require `--plot FILE`"));
+    }
+    let mut args = args.clone();
+    if is_comparison {
+        // The files can have different base seeds.
+        args.overrides.seed.get_or_insert(Seed {
+            value: 1,
+            is_random: false,
+        });
+    }
+    // Validate every file before the first run.
+    let sweeps = args
+        .files
+        .iter()
+        .map(|file| Sweep::new(out, registry, &args, file));
+    let sweeps: Vec<Sweep<'_>> = sweeps.collect::<Result<_, _>>()?;
+    let mut exit = Exit::Success;
+    for sweep in &sweeps {
+        exit = exit.worst(sweep.run()?);
+        if is_comparison {
+            out.print("\n");
+        }
+    }
+    if is_comparison || args.plot.is_some() {
+        let dirs: Vec<&Path> = sweeps.iter().map(|sweep| sweep.dir.as_path()).collect();
+        if let Err(error) = compare_and_plot(out, &args, &dirs) {
+            exit = exit.worst(out.report(error));
+        }
+    }
+    Ok(exit)
+}
+
+/// Prints the comparison of several completed sweeps, and writes the chart if there is to be one.
+fn compare_and_plot(out: Console, args: &SweepArgs, dirs: &[&Path]) -> Result<(), Error> {
+    let results: Vec<Results> = dirs
+        .iter()
+        .map(|dir| Results::read(dir))
+        .collect::<Result<_, _>>()?;
+    if dirs.len() > 1 {
+        for spec in args.chart.specs() {
+            for panel in comparisons(&results, &spec)? {
+                out.print(comparison::format_comparison(&panel));
+            }
+        }
+        let dirs: Vec<String> = dirs.iter().map(|dir| dir.display().to_string()).collect();
+        out.print(format_args!(
+            "view       {} view {}\n",
+            program_name(),
+            shell_join(&dirs)
+        ));
+    }
+    match &args.plot {
+        Some(file) => write_charts(out, &args.chart.charts(&results)?, false, file, args.force),
+        None => Ok(()),
+    }
 }
 
 struct Sweep<'a> {
     out: Console,
     registry: &'a Registry,
     args: &'a SweepArgs,
+    file: &'a Path,
     sources: Sources,
     plan: Plan,
     shard: Shard,
@@ -142,13 +183,18 @@ struct Sweep<'a> {
 
 impl<'a> Sweep<'a> {
     /// Reads the file and plans the runs.
-    fn new(out: Console, registry: &'a Registry, args: &'a SweepArgs) -> Result<Sweep<'a>, Error> {
+    fn new(
+        out: Console,
+        registry: &'a Registry,
+        args: &'a SweepArgs,
+        path: &'a Path,
+    ) -> Result<Sweep<'a>, Error> {
         let shard = resolve_shard(args.shard.as_deref(), args.shards)?;
         check_set_and_varied(args)?;
-        let text = files::read_scenario(registry, &args.file)?;
+        let text = files::read_scenario(registry, path)?;
         let mut sources = files::library_sources(registry);
         let mut overrides = plan::register_overrides(&mut sources, &args.overrides);
-        let file = sources.add(args.file.display().to_string(), text);
+        let file = sources.add(path.display().to_string(), text);
         let axes = args
             .sweep
             .iter()
@@ -159,7 +205,13 @@ impl<'a> Sweep<'a> {
                 .sets
                 .push(sources.add("--seeds", format!("sweep.seeds={seeds}")));
         }
-        let measures = args.measure.iter();
+        // These two columns are not metrics of a run.
+        let plotted = args
+            .chart
+            .y
+            .iter()
+            .filter(|it| ![LINK_OVERHEAD, "passed"].contains(&it.as_str()));
+        let measures = args.measure.iter().chain(plotted);
         overrides.measures = measures
             .map(|name| sources.add("metric", name.as_str()))
             .collect();
@@ -201,6 +253,7 @@ impl<'a> Sweep<'a> {
             out,
             registry,
             args,
+            file: path,
             sources,
             plan,
             shard,
@@ -242,30 +295,6 @@ impl<'a> Sweep<'a> {
             false => self.merge_shards()?,
         };
         Ok((merged, selected_indices.len() - pending_indices.len()))
-    }
-
-    /// Completes the whole sweep and returns all rows.
-    fn run_to_completion(&self) -> Result<CompletedSweep, Error> {
-        let (merged, _) = self.run_missing(&self.selected_indices()?)?;
-        let results = sweep::write_results(&self.dir, &merged)
-            .and_then(|results| {
-                run_directory::update_latest(&self.args.runs_dir, &self.dir).map(|()| results)
-            })
-            .map_err(Error::io)?;
-        self.save_examples(&merged.rows);
-        let reproduce_command = |row: &RunRow| self.reproduce_command(row);
-        let unmet_assertions = sweep_table::format_unmet_assertions(
-            &merged.description,
-            &merged.rows,
-            self.out,
-            &reproduce_command,
-        );
-        Ok(CompletedSweep {
-            dir: self.dir.clone(),
-            rows: merged.rows,
-            unmet_assertions,
-            assertions: results.assertions,
-        })
     }
 
     /// Checks that no two points have the same id.
@@ -444,7 +473,7 @@ impl<'a> Sweep<'a> {
         override_args.params.extend(params);
         override_args.set.extend(sets);
         let variant = (!variant.is_empty()).then_some(variant.as_str());
-        let file = self.args.file.display().to_string();
+        let file = self.file.display().to_string();
         let arguments = plan::reproduce_arguments_for(&file, variant, run.seed, &override_args);
         format!("{} run {}", program_name(), shell_join(&arguments))
     }

@@ -1,17 +1,13 @@
 //! Prints a sweep's plan before it runs and its results afterward.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use scenarios::sweep::{MergedSweep, RunRow};
-use viz::results::{ChartSpec, Results};
 
 use super::Sweep;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::output::chart::write_chart;
 use crate::output::sweep_table;
-use crate::saved::results::results_error;
 use crate::saved::shards::write_and_print_results;
 
 impl<'a> Sweep<'a> {
@@ -90,10 +86,7 @@ impl<'a> Sweep<'a> {
             );
             let exit = result.unwrap_or_else(|error| self.out.report(error));
             self.save_examples(&merged.rows);
-            return match self.args.plot.as_ref().map(|file| self.plot(file)) {
-                Some(Err(error)) => exit.worst(self.out.report(error)),
-                _ => exit,
-            };
+            return exit;
         }
         let ids: BTreeSet<&str> = indices
             .iter()
@@ -134,27 +127,5 @@ impl<'a> Sweep<'a> {
             }
         }
         sweep_table::exit_for_runs(&rows)
-    }
-
-    /// Plots the message count against the first axis. Draws one series per variant, or per value of the second axis if
-    /// the sweep has only one variant.
-    fn plot(&self, file: &Path) -> Result<(), Error> {
-        let mut axis_names = self.plan.description.axes.iter().map(|axis| &axis.name);
-        let Some(x) = axis_names.next() else {
-            return Err(Error::usage("--plot needs an axis: `-s n=4,8,16..=64`"));
-        };
-        let by = match self.plan.description.variants.len() {
-            1 => axis_names.next().map(String::as_str),
-            _ => Some("variant"),
-        };
-        let spec = ChartSpec {
-            by,
-            fit: true,
-            ..ChartSpec::new(x, "messages").log()
-        };
-        match Results::read(&self.dir).and_then(|results| results.chart(&spec)) {
-            Ok(chart) => write_chart(self.out, &chart, false, file, self.args.force),
-            Err(error) => Err(results_error(self.registry, error)),
-        }
     }
 }

@@ -13,7 +13,7 @@ use crate::error::Error;
 /// Key options for a run whose keys were not derived from the seed.
 #[derive(Clone, Debug, Args)]
 pub struct KeyArgs {
-    /// Key file from `stormglass keygen`; repeat for each recorded node
+    /// Key file from `stormglass udp keygen`; repeat for each recorded node
     #[arg(long, value_name = "FILE", requires = "peers")]
     pub key: Vec<PathBuf>,
     /// Peer list of the run, if it used keys

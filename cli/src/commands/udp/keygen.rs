@@ -1,4 +1,4 @@
-//! `stormglass keygen`: generates node keys and a peer list template.
+//! `stormglass udp keygen`: generates node keys and a peer list template.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -15,7 +15,7 @@ use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::shell::shell_quote;
 
-/// Arguments of `stormglass keygen`.
+/// Arguments of `stormglass udp keygen`.
 #[derive(Clone, Debug, Args)]
 pub struct KeygenArgs {
     /// Directory to create

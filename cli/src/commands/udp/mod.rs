@@ -16,9 +16,6 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 
-pub use keygen::{KeygenArgs, keygen};
-pub use replay::{ReplayArgs, replay};
-
 /// Subcommands of `stormglass udp`.
 #[derive(Debug, Subcommand)]
 pub enum UdpCommand {
@@ -31,6 +28,11 @@ pub enum UdpCommand {
     /// Merge the recordings of the nodes and check the assertions
     #[command(arg_required_else_help = true)]
     Collect(collect::CollectArgs),
+    /// Replay the recording of a run in the simulator, and verify that every output matches
+    Replay(replay::ReplayArgs),
+    /// Generate keys and a peer list template for a cluster
+    #[command(arg_required_else_help = true)]
+    Keygen(keygen::KeygenArgs),
     /// Run one node for `udp run --processes`
     #[command(hide = true)]
     Child(child::ChildArgs),
@@ -44,5 +46,7 @@ pub fn udp(out: Console, registry: &Registry, command: &UdpCommand) -> Result<Ex
         UdpCommand::Run(args) => run::run(out, registry, args),
         UdpCommand::Node(args) => node::node(out, registry, args),
         UdpCommand::Collect(args) => collect::collect(out, registry, args),
+        UdpCommand::Replay(args) => replay::replay(out, registry, args),
+        UdpCommand::Keygen(args) => keygen::keygen(out, args),
     }
 }

@@ -89,13 +89,13 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, 
     let keys = keys_from_files(scenario, args.key.as_slice(), Some(&peers)).map_err(key_error)?;
     if scenario.links.is_encrypted() && keys.static_keys.is_none() {
         return Err(Error::usage(
-            "this scenario uses encrypted links, but the peers have no keys; generate them with `stormglass keygen`",
+            "this scenario uses encrypted links, but the peers have no keys; generate them with `stormglass udp keygen`",
         ));
     }
     let is_authenticated = scenario.links.guarantee() == LinkGuarantee::Authenticated;
     if is_authenticated && keys.fingerprints.is_empty() {
         return Err(Error::usage(
-            "this scenario uses authenticated links, but the peers have no keys; generate them with `stormglass keygen`",
+            "this scenario uses authenticated links, but the peers have no keys; generate them with `stormglass udp keygen`",
         ));
     }
     if peers.multicast().is_some() && !keys.fingerprints.is_empty() {

@@ -1,4 +1,4 @@
-//! `stormglass replay`: feeds the recorded inputs of a UDP run to the same protocol in the simulator.
+//! `stormglass udp replay`: feeds the recorded inputs of a UDP run to the same protocol in the simulator.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::saved::bundle::{report_fingerprint_match, rerun_fingerprint};
 
-/// Arguments of `stormglass replay`.
+/// Arguments of `stormglass udp replay`.
 #[derive(Clone, Debug, Args)]
 pub struct ReplayArgs {
     /// The directory of a UDP run, a recording, a bundle, or `latest`

@@ -286,7 +286,7 @@ impl RunCommand<'_> {
             let (flag, program) = (run_report::runs_flag(&args.runs_dir), program_name());
             text.push_str(&format!(
                 "view       {program} trace latest{flag}\n\
-                 replay     {program} replay latest{flag}\n\
+                 replay     {program} udp replay latest{flag}\n\
                  saved      {}\n",
                 dir.display()
             ));

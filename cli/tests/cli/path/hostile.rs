@@ -194,7 +194,7 @@ impl Attacker {
                     .expect("the socket is bound")
             }
         };
-        // Replace the addresses from `keygen` with the on-path addresses.
+        // Replace the addresses from `udp keygen` with the on-path addresses.
         keys.replace("127.0.0.1:41000", &address_of(0).to_string())
             .replace("127.0.0.1:41001", &address_of(1).to_string())
     }
@@ -509,7 +509,7 @@ fn assert_withstands_attack(count: u64) {
     let directory = TempDir::new().expect("a temporary directory can be created");
     let keys = directory.path().join("keys");
     let keygen = stormglass()
-        .args(["keygen", "-n", "2", "--cluster", CLUSTER])
+        .args(["udp", "keygen", "-n", "2", "--cluster", CLUSTER])
         .arg(&keys)
         .output()
         .expect("the command should start");

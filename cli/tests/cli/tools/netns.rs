@@ -43,7 +43,7 @@ fn run_in_namespaces(command: &[&std::ffi::OsStr]) -> Output {
 fn generate_peers(directory: &Path) -> PathBuf {
     let keys = directory.join("keys");
     let keygen = stormglass()
-        .args(["keygen", "-n", "2"])
+        .args(["udp", "keygen", "-n", "2"])
         .arg(&keys)
         .output()
         .expect("the command should start");

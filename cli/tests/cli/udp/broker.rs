@@ -52,7 +52,7 @@ fn assert_survives_kills(kills: u32, seconds: u32) {
     let run = cluster.collect();
     assert_eq!(run["verdict"], "pass", "{run}");
     // Every incarnation replays byte for byte.
-    let replay = cluster.workspace.run(&["replay", "out"]);
+    let replay = cluster.workspace.run(&["udp", "replay", "out"]);
     assert_eq!(replay.code, Some(0), "{replay:?}");
 }
 

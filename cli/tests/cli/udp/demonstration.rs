@@ -89,7 +89,7 @@ fn a_scenario_runs_on_real_sockets() {
         mask_numbers(&to_text(&output.stdout)),
         mask_numbers(expected_output)
     );
-    let replayed = run_line(directory.path(), "stormglass replay latest");
+    let replayed = run_line(directory.path(), "stormglass udp replay latest");
     assert_eq!(
         replayed.status.code(),
         Some(0),
@@ -115,7 +115,7 @@ fn demo_commands() -> Vec<String> {
     lines.map(str::to_owned).collect()
 }
 
-/// Replaces the ports that `keygen` wrote to a peers file with free ports.
+/// Replaces the ports that `udp keygen` wrote to a peers file with free ports.
 fn assign_free_ports(peers: &Path) {
     let mut list = fs::read_to_string(peers).expect("keygen should have written the peer list");
     let sockets: Vec<UdpSocket> = (0..2)
@@ -197,7 +197,7 @@ fn two_terminal_demo_passes() {
     let printed = to_text(&replayed.stdout);
     assert_eq!(replayed.status.code(), Some(0), "{printed}");
     // Replay fails without the original keys.
-    let keyless_replay = run_line(path, "stormglass replay runs/node");
+    let keyless_replay = run_line(path, "stormglass udp replay runs/node");
     assert_eq!(
         keyless_replay.status.code(),
         Some(2),

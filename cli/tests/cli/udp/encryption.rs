@@ -27,6 +27,6 @@ fn a_restarted_process_reconnects_and_the_run_replays_without_keys() {
         last["counts"]["encryption"]["sessions"].as_u64() >= Some(2),
         "{last}"
     );
-    let replayed = workspace.run(&["replay", "latest"]);
+    let replayed = workspace.run(&["udp", "replay", "latest"]);
     assert_eq!(replayed.code, Some(0), "{replayed:?}");
 }

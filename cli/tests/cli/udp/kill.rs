@@ -200,7 +200,7 @@ fn assert_survives_kills(kills: u32, seconds: u32) {
     let run = cluster.collect();
     assert_eq!(run["verdict"], "pass", "{run}");
     assert!(run["metrics"]["deliveries"].as_u64() > Some(20), "{run}");
-    let replay = cluster.workspace.run(&["replay", "out"]);
+    let replay = cluster.workspace.run(&["udp", "replay", "out"]);
     assert_eq!(replay.code, Some(0), "{replay:?}");
 }
 

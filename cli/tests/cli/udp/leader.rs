@@ -108,7 +108,7 @@ fn assert_survives_kills(kills: u32, seconds: u32) {
         let is_acceptable = verdict == "held" || may_be_pending && verdict == "pending";
         assert!(is_acceptable, "{property}");
     }
-    let replay = cluster.workspace.run(&["replay", "out"]);
+    let replay = cluster.workspace.run(&["udp", "replay", "out"]);
     assert_eq!(replay.code, Some(0), "{replay:?}");
 }
 

@@ -96,9 +96,8 @@ impl UntimedScenario {
                 .counters
                 .received;
         }
-        let name = scenario.protocol_text.split('(').next();
         let mut entries = builtin_registry().entries().iter();
-        let entry = entries.find(|entry| Some(entry.info().name) == name)?;
+        let entry = entries.find(|entry| entry.info().name == scenario.protocol_name)?;
         let (mut assertions, mut invariants) = (Vec::new(), Vec::new());
         let mut is_conclusive = false;
         for assertion in scenario.expect.iter().filter(|it| it.is_enabled()) {

@@ -63,7 +63,7 @@ fn assert_runs_replay(seeds: u64, multi_process: u64, outputs_min: u64) {
             arguments.push("--processes");
         }
         let run = workspace.run(&arguments);
-        (run, workspace.run(&["replay", "latest"]))
+        (run, workspace.run(&["udp", "replay", "latest"]))
     });
     let mut outputs = 0;
     for (case, (run, replay)) in runs.iter().zip(&results) {
@@ -139,7 +139,7 @@ fn changed_output_byte_is_detected() {
     });
     *byte ^= 1;
     rewrite_recording(&path, &recording);
-    let replay = workspace.run(&["replay", "latest"]);
+    let replay = workspace.run(&["udp", "replay", "latest"]);
     assert_eq!(replay.code, Some(6), "{replay:?}");
     let first = format!("output {offset} at ");
     assert!(replay.stdout.contains(&first), "{first:?} in {replay:?}");
@@ -163,7 +163,7 @@ fn missing_output_is_detected() {
         });
     assert!(last.is_some(), "the recording should contain an output");
     rewrite_recording(&path, &recording);
-    let replay = workspace.run(&["replay", "latest"]);
+    let replay = workspace.run(&["udp", "replay", "latest"]);
     assert_eq!(replay.code, Some(6), "{replay:?}");
     assert!(
         replay.stdout.contains("recorded  no further output"),
@@ -185,7 +185,7 @@ fn impossible_input_is_detected() {
         .body
         .clear();
     rewrite_recording(&path, &recording);
-    let replay = workspace.run(&["replay", "latest"]);
+    let replay = workspace.run(&["udp", "replay", "latest"]);
     assert_eq!(replay.code, Some(6), "{replay:?}");
     assert!(
         replay.stdout.contains("replayed  rejected: the data"),
@@ -197,11 +197,11 @@ fn impossible_input_is_detected() {
 #[test]
 fn truncated_recording_replays_its_prefix() {
     let (workspace, path) = record_run();
-    let full_replay = workspace.run(&["replay", "latest"]);
+    let full_replay = workspace.run(&["udp", "replay", "latest"]);
     let bytes = fs::read(&path).expect("the file should be readable");
     let reports_partial_entry = |cut: usize| {
         fs::write(&path, &bytes[..bytes.len() - cut]).expect("writing the file should succeed");
-        let replay = workspace.run(&["replay", "latest"]);
+        let replay = workspace.run(&["udp", "replay", "latest"]);
         assert_eq!(replay.code, Some(0), "truncated by {cut} bytes: {replay:?}");
         assert!(compared_output_count(&replay) <= compared_output_count(&full_replay));
         replay.stderr.contains("ends with a partial entry")
@@ -228,7 +228,7 @@ fn corrupt_recording_is_rejected() {
         let mut corrupted = bytes.clone();
         corrupted[offset] ^= 0x10;
         fs::write(&path, corrupted).expect("writing the file should succeed");
-        let replay = workspace.run(&["replay", "latest"]);
+        let replay = workspace.run(&["udp", "replay", "latest"]);
         assert_eq!(replay.code, Some(74), "byte {offset}: {replay:?}");
         let expected = ["the recording is corrupt", "not a recording"];
         let is_reported = expected
@@ -251,7 +251,7 @@ fn non_recording_input_is_rejected() {
         ("scenarios", 2, "no recording of a real run"),
         ("nowhere", 2, "no such run directory or recording"),
     ] {
-        let replay = workspace.run(&["replay", word]);
+        let replay = workspace.run(&["udp", "replay", word]);
         assert_eq!(replay.code, Some(code), "{word}: {replay:?}");
         assert!(replay.stderr.contains(expected), "{word}: {replay:?}");
     }

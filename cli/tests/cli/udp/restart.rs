@@ -27,7 +27,7 @@ fn restarted_nodes_are_reachable_on_their_new_ports() {
         let (code, run) = workspace.run_udp_json(&["--processes", "restarts.ron"]);
         assert_eq!(code, Some(0), "{run}");
         assert_eq!(run["stop_reason"], "quiescent", "{run}");
-        let replay = workspace.run(&["replay", "latest"]);
+        let replay = workspace.run(&["udp", "replay", "latest"]);
         assert_eq!(replay.code, Some(0), "{replay:?}");
     }
 }

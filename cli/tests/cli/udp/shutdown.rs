@@ -93,7 +93,7 @@ fn interrupted_run_shuts_down_gracefully() {
             assert!(size.is_ok_and(|size| size > 100), "{mode:?}: {name}");
         }
         // A process that was killed would leave a partial recording, which causes a warning.
-        let replay = workspace.run(&["replay", "latest"]);
+        let replay = workspace.run(&["udp", "replay", "latest"]);
         assert_eq!((replay.code, &*replay.stderr), (Some(0), ""), "{mode:?}");
     });
 }
@@ -110,7 +110,7 @@ fn drain_times_out_without_quiescence() {
         process.signal(Signal::TERM);
         let output = process.wait(COMMAND_TIMEOUT);
         assert_eq!(output.code, Some(143), "{extra_args:?}: {output:?}");
-        let replay = workspace.run(&["replay", "latest"]);
+        let replay = workspace.run(&["udp", "replay", "latest"]);
         assert_eq!(replay.code, Some(0), "{extra_args:?}: {replay:?}");
     }
 }

@@ -214,13 +214,25 @@ fn invalid_peers_are_rejected() {
 #[test]
 fn wrong_keys_are_rejected() {
     let node = Node::new();
-    let output = node
-        .workspace
-        .run(&["keygen", "keys", "--count", "3", "--cluster", "brief"]);
+    let output = node.workspace.run(&[
+        "udp",
+        "keygen",
+        "keys",
+        "--count",
+        "3",
+        "--cluster",
+        "brief",
+    ]);
     assert_eq!(output.code, Some(0), "{output:?}");
-    let output = node
-        .workspace
-        .run(&["keygen", "other", "--count", "3", "--cluster", "brief"]);
+    let output = node.workspace.run(&[
+        "udp",
+        "keygen",
+        "other",
+        "--count",
+        "3",
+        "--cluster",
+        "brief",
+    ]);
     assert_eq!(output.code, Some(0), "{output:?}");
     let key_args = |key: &'static str| ["--fresh", "--peers", "keys/peers.ron", "--key", key];
     node.assert_fails(

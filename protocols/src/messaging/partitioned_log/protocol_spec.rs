@@ -2,6 +2,7 @@
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::Metric;
+use sim_core::kernel::property::MetricUnit;
 
 use super::log_settings::LogSettings;
 use super::{Broker, LogConsumer, Message};
@@ -37,7 +38,8 @@ impl ProtocolSpec for PartitionedLogSettings {
         Metric::gauge(
             "log_bytes",
             "size of the log in bytes, if `retention` or `disk` limits it",
-        ),
+        )
+        .with_unit(MetricUnit::Size),
     ];
     const TEMPLATE: Template = Template {
         parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::Metric;
+use sim_core::kernel::property::MetricUnit;
 use sim_core::kernel::random::Sampler;
 use sim_core::kernel::settings::Variation;
 
@@ -171,7 +172,8 @@ impl ProtocolSpec for QueueSpec {
         Metric::gauge(
             "queue_bytes",
             "size of the queued messages in bytes, if `limit_bytes` limits it",
-        ),
+        )
+        .with_unit(MetricUnit::Size),
         Metric::gauge(
             "buffer",
             "messages that a consumer has received but not processed",

@@ -22,6 +22,7 @@ impl AssertionParser<'_> {
         let (comparison, bound, bound_text) = self.parse_comparison(&info, next, self.end)?;
         Some(AssertionKind::Metric {
             expr: metric_expr,
+            unit: info.unit,
             window,
             comparison,
             bound,

@@ -14,7 +14,7 @@ mod metric;
 mod parser;
 mod vocabulary;
 
-use super::entry::{MetricInfo, MetricKind};
+use super::entry::{MetricInfo, MetricKind, MetricUnit};
 use crate::engine_builder::NodeScope;
 use crate::syntax::message_text::{closest_match, sanitize_input};
 use crate::syntax::source_span::SourceSpan;
@@ -71,6 +71,8 @@ pub enum AssertionKind {
     Metric {
         /// The metric to compare.
         expr: MetricExpr,
+        /// The unit of the metric.
+        unit: MetricUnit,
         /// The part of the run to measure.
         window: TimeWindow,
         /// The comparison operator.
@@ -183,13 +185,21 @@ impl fmt::Display for MetricExpr {
         let metric = format!("{}{}", self.metric, kind_suffix.unwrap_or_default());
         match self.statistic {
             None => f.write_str(&metric),
-            Some(Statistic::Mean) => write!(f, "mean({metric})"),
-            Some(Statistic::Min) => write!(f, "min({metric})"),
-            Some(Statistic::Max) => write!(f, "max({metric})"),
-            Some(Statistic::Percentile(thousandths)) if thousandths % 10 == 0 => {
-                write!(f, "p{}({metric})", thousandths / 10)
+            Some(statistic) => write!(f, "{statistic}({metric})"),
+        }
+    }
+}
+
+impl fmt::Display for Statistic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Statistic::Mean => f.write_str("mean"),
+            Statistic::Min => f.write_str("min"),
+            Statistic::Max => f.write_str("max"),
+            Statistic::Percentile(thousandths) if thousandths % 10 == 0 => {
+                write!(f, "p{}", thousandths / 10)
             }
-            Some(Statistic::Percentile(thousandths)) => write!(f, "p{thousandths}({metric})"),
+            Statistic::Percentile(thousandths) => write!(f, "p{thousandths}"),
         }
     }
 }

@@ -159,7 +159,10 @@ fn parse_node_scope(
                 cx.report(*diagnostic);
                 return Err(None);
             }
-            (None, Some(numbers)) if numbers.iter().all(exists) => ranges.extend(numbers),
+            (None, Some(numbers)) if numbers.iter().all(exists) => {
+                cx.check_range_notation(span, item).ok_or(None)?;
+                ranges.extend(numbers);
+            }
             (None, _) => {
                 let label = "expected existing nodes, as in `[0, 2..=5]`";
                 return Err(Some((start..start + colon, label.to_owned())));

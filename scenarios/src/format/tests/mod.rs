@@ -89,7 +89,7 @@ impl RegistryEntry for FakeProtocol {
 fn metrics() -> Vec<Metric> {
     vec![
         Metric::durations("delivery_latency", ""),
-        Metric::number("delivery_ratio", ""),
+        Metric::fraction("delivery_ratio", ""),
     ]
 }
 

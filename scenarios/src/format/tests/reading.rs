@@ -1,6 +1,7 @@
 //! Tests that valid scenarios are parsed correctly.
 
 use super::*;
+use crate::format::MetricUnit;
 use sim_core::kernel::time::SimDuration;
 
 #[test]
@@ -57,6 +58,7 @@ fn parses_first_example() {
             metric: "messages".to_owned(),
             kind: None,
         },
+        unit: MetricUnit::Number,
         window: TimeWindow::WholeRun,
         comparison: Comparison::AtMost,
         bound: Threshold::Number(20.0),
@@ -433,7 +435,7 @@ fn assertion_scope_accepts_node_ranges() {
         format!("{:?}", scenario.expect[0].kind)
     };
     let expected = assertion("[0, 1, 2]");
-    for nodes in ["[0..2]", "[0..=2]", "[0-2]", "0..2", "[1, 0..2, 2]"] {
+    for nodes in ["[0..=2]", "0..=2", "[1, 0..=2, 2]"] {
         assert_eq!(assertion(nodes), expected, "{nodes}");
     }
 }
@@ -450,19 +452,22 @@ fn node_range_is_not_expanded_without_cluster_size() {
 
 /// A node range includes both bounds in every notation.
 #[test]
-fn node_ranges_accept_all_notations() {
+fn node_ranges_have_one_notation() {
     let resolved = |nodes: &str| {
         let text = scenario_with(&format!("faults: [Crash(node: {nodes}, at: \"1ms\")]"));
         Fixture::new(&text).scenario().resolved_text()
     };
     let expected = resolved("1..=3");
     assert!(expected.contains("node: 1..=3"), "{expected}");
-    for nodes in ["1..3", "[1..3]", "[1..=3]", "\"1-3\""] {
-        assert_eq!(resolved(nodes), expected, "{nodes}");
+    assert_eq!(resolved("[1..=3]"), expected);
+    for nodes in ["1..3", "[1..3]", "[0, 1..3]", "\"1-3\""] {
+        let text = scenario_with(&format!("faults: [Crash(node: {nodes}, at: \"1ms\")]"));
+        let errors = Fixture::new(&text).short_diagnostics();
+        assert!(errors[0].contains("must use `..=`"), "{nodes}: {errors:?}");
     }
-    assert_eq!(resolved("[0..2, 4]"), resolved("[0, 1, 2, 4]"));
+    assert_eq!(resolved("[0..=2, 4]"), resolved("[0, 1, 2, 4]"));
     assert_eq!(resolved("\"3-1\""), resolved("2"));
-    let text = scenario_with("faults: [Crash(node: 0..5, at: \"1ms\")]");
+    let text = scenario_with("faults: [Crash(node: 0..=5, at: \"1ms\")]");
     assert_eq!(
         Fixture::new(&text).short_diagnostics(),
         ["test.ron:3:26: error[S120]: node 5 does not exist (ranges include their upper bound)"]

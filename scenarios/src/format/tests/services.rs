@@ -374,10 +374,7 @@ fn sweeps_accept_services_rates_and_labels() {
     );
     let sweep = scenario(&fixture).sweep;
     assert_eq!(sweep.measure, ["calls(api.0)"]);
-    assert_eq!(
-        crate::sweep::column_name(sweep.expect[0].metric()),
-        "wait(my-api->db)_ns_p99"
-    );
+    assert_eq!(sweep.expect[0].metric().name, "wait(my-api->db)");
     let Fixture {
         sources,
         file,

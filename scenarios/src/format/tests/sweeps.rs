@@ -26,10 +26,7 @@ fn axis_accepts_lists_progressions_and_spaced_values() {
         ("[64, 32, 16..=4]", "64 32 16 8 4"),
         ("[10, 8, 6..=1]", "10 8 6 4 2"),
         ("0..=3", "0 1 2 3"),
-        ("0..3", "0 1 2 3"),
-        ("\"0-3\"", "0 1 2 3"),
-        ("[0..3]", "0 1 2 3"),
-        ("[4, 8, 16..64]", "4 8 16 32 64"),
+        ("[0..=3]", "0 1 2 3"),
         ("[0..=2, 7]", "0 1 2 7"),
         ("7", "7"),
         ("[0.0, 0.05, 0.1]", "0 0.05 0.1"),
@@ -91,17 +88,17 @@ fn command_line_axes_need_no_brackets_and_take_precedence() {
         axes(&["k=Lin(0.0, 1.0, 3)", "k=0..=2"]),
         ["n=1,2", "k=0,1,2"]
     );
-    for seeds in ["100..119", "100-119", "[100..=119]", "\"100-119\""] {
+    for seeds in ["100..=119", "[100..=119]"] {
         let fixture = Fixture::new(&file).set(&format!("sweep.seeds={seeds}"));
         let seeds = fixture.scenario().sweep.seeds;
         assert_eq!(seeds, SweepSeeds::Explicit((100..=119).collect()));
     }
-    for seeds in ["9,1,5..6", "[9, 1, 5..=6]", "[9, 1, 5, 6]"] {
+    for seeds in ["9,1,5..=6", "[9, 1, 5..=6]", "[9, 1, 5, 6]"] {
         let fixture = Fixture::new(&file).set(&format!("sweep.seeds={seeds}"));
         let seeds = fixture.scenario().sweep.seeds;
         assert_eq!(seeds, SweepSeeds::Explicit(vec![9, 1, 5, 6]));
     }
-    assert_eq!(axes(&["n=4-6", "k=0..1"]), ["n=4,5,6", "k=0,1"]);
+    assert_eq!(axes(&["n=4..=6", "k=0..=1"]), ["n=4,5,6", "k=0,1"]);
     let fixture = Fixture::new(&file)
         .set("sweep.seeds=100..=119")
         .set("sweep.vary.n=[9]");
@@ -116,6 +113,7 @@ fn command_line_axes_need_no_brackets_and_take_precedence() {
 #[test]
 fn rejects_invalid_sweeps() {
     for (sweep, expected) in [
+        ("vary: { \"n\": 0..3 }", "S105]: a range must use `..=`"),
         (
             "vary: { \"n\": [4, 8, 16..=1] }",
             "S140]: this range is empty",
@@ -264,11 +262,11 @@ fn rejects_invalid_sweeps() {
             "S112]: `where` requires a Boolean expression",
         ),
         (
-            "expect: [\"exponent(messages) in 1 .. 2\"]",
+            "expect: [\"exponent(messages) in 1..=2\"]",
             "S141]: invalid sweep assertion",
         ),
         (
-            "expect: [\"exponent(messages, m) in 1 .. 2\"]",
+            "expect: [\"exponent(messages, m) in 1..=2\"]",
             "S102]: unknown parameter `m`",
         ),
         (
@@ -293,7 +291,7 @@ fn rejects_invalid_sweeps() {
 
 #[test]
 fn error_location_is_exact() {
-    let text = with_sweep("expect: [\"exponent(messages, m) in 1 .. 2\"]");
+    let text = with_sweep("expect: [\"exponent(messages, m) in 1..=2\"]");
     let rendered = Fixture::new(&text).rendered_diagnostics();
     assert!(
         rendered.contains("                                   ^ unknown parameter")
@@ -351,7 +349,7 @@ fn where_condition_filters_points_before_they_are_read() {
 #[test]
 fn corrupted_sweep_never_panics() {
     let valid = "vary: { \"n\": [4, 8, 16..=64], \"k\": Log(1, 9, 3), \"mode\": [\"ring\"] }, zip: [\"n\"], where: \"k < n\", seeds: 1..=3, \
-                 expect: [\"exponent(messages, n) in 1.9 .. 2.1 where k > 1\", \"p05(p99(delivery_latency)) <= 5ms\"]";
+                 expect: [\"exponent(messages, n) in 1.9..=2.1 where k > 1\", \"p05(p99(delivery_latency)) <= 5ms\"]";
     assert_eq!(
         Fixture::new(&with_sweep(valid)).short_diagnostics(),
         Vec::<String>::new()

@@ -175,7 +175,8 @@ fn parse(bytes: &[u8]) -> Result<Vec<Entry>, String> {
         .into_iter()
         .all(has_entry)
     {
-        let reason = "this archive does not contain a run (create one with `stormglass bundle`)";
+        let reason =
+            "this archive does not contain a run (create one with `stormglass export --to bundle`)";
         return Err(reason.to_owned());
     }
     for (name, _) in &entries {
@@ -187,7 +188,7 @@ fn parse(bytes: &[u8]) -> Result<Vec<Entry>, String> {
         }
         if Path::new(name).components().count() > PATH_DEPTH_MAX {
             return Err(format!(
-                "the path `{}` is more than {PATH_DEPTH_MAX} levels deep; recreate the archive with `stormglass bundle`",
+                "the path `{}` is more than {PATH_DEPTH_MAX} levels deep; recreate the archive with `stormglass export --to bundle`",
                 sanitize_input(name)
             ));
         }

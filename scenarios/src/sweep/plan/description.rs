@@ -1,13 +1,12 @@
 //! Sweep metadata.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use sim_core::trace::MODEL_VERSION;
 
-use crate::format::{Amount, Dimension, Scenario, Value};
-use crate::sweep::asserted_columns::asserted_columns;
+use crate::format::{Amount, Dimension, Scenario, Statistic, Value};
+use crate::metrics::MESSAGES_PER_REQUEST;
+use crate::sweep::columns::{Column, asserted_columns};
 use crate::sweep::theory::Theory;
 
 /// Sweep metadata, stored at the start of `sweep.json` and of each shard file. It depends only on the scenario file and
@@ -25,8 +24,6 @@ pub struct SweepDescription {
     /// Hash of the ordered run IDs, the assertions, the measured metrics and the predictions. The name of the sweep
     /// directory contains a prefix of this hash.
     pub scenario_hash: String,
-    /// Protocol name.
-    pub protocol: String,
     /// Description of the scenario.
     pub description: String,
     /// Swept parameters and fields.
@@ -35,21 +32,106 @@ pub struct SweepDescription {
     pub seeds: u32,
     /// Variant names. The empty string is the base scenario.
     pub variants: Vec<String>,
+    /// The protocol name of each variant. A name is empty if the protocol differs between points.
+    #[serde(default)]
+    pub protocols: Vec<String>,
     /// Number of grid points.
     pub points: usize,
     /// Total number of runs.
     pub runs: usize,
-    /// Theoretical predictions that apply to the base scenario, by metric.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty", default)]
-    pub theory: BTreeMap<String, Theory>,
+    /// The theoretical predictions, by variant and metric.
+    #[serde(default)]
+    pub theory: Vec<Theory>,
     /// Assertions on the sweep as a whole.
     pub expect: Vec<String>,
-    /// The metrics that `sweep.measure` or `--measure` lists.
-    #[serde(skip_serializing_if = "Vec::is_empty", default)]
-    pub measure: Vec<String>,
-    /// The columns of the metrics that the base scenario asserts.
-    #[serde(skip_serializing_if = "Vec::is_empty", default)]
-    pub asserted: Vec<String>,
+    /// The numeric columns that the rows can have.
+    #[serde(default)]
+    pub columns: Vec<Column>,
+    /// The column by which protocols are compared: `messages_per_request`, or `messages` if there is no workload.
+    #[serde(default)]
+    pub cost: String,
+    /// The columns of the metrics that the scenario predicts, asserts or requests.
+    #[serde(default)]
+    pub reported: Vec<String>,
+}
+
+impl SweepDescription {
+    /// Returns the column with this name.
+    #[must_use]
+    pub fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+
+    /// Adds what the scenario of one point contributes. The variants of the first point must come first, in order.
+    pub(super) fn add_scenario(
+        &mut self,
+        variant: usize,
+        scenario: &Scenario,
+        columns: Vec<Column>,
+    ) {
+        match self.protocols.get_mut(variant) {
+            None => self.protocols.push(scenario.protocol_name.to_owned()),
+            Some(name) if name != scenario.protocol_name => name.clear(),
+            Some(_) => (),
+        }
+        if scenario.workload.is_empty() {
+            "messages".clone_into(&mut self.cost);
+        }
+        for column in columns {
+            if self.column(&column.name).is_none() {
+                self.columns.push(column);
+            }
+        }
+    }
+
+    /// Adds a prediction. If the points of a variant have different formulas, the prediction has none.
+    pub(super) fn add_theory(&mut self, theory: Theory) {
+        let is_same_curve = |other: &&mut Theory| {
+            (&other.variant, &other.metric) == (&theory.variant, &theory.metric)
+        };
+        match self.theory.iter_mut().find(is_same_curve) {
+            None => self.theory.push(theory),
+            Some(other) if other.formula != theory.formula => other.formula.clear(),
+            Some(_) => (),
+        }
+    }
+
+    /// Selects the reported columns, once all columns are known. A requested distribution is reported as its median
+    /// and its 99th percentile, and a requested gauge as its mean and its maximum.
+    pub(super) fn select_reported(&mut self, base: &Scenario) {
+        let sweep = &base.sweep;
+        let with_label = |label: String| self.columns.iter().find(|it| it.label == label);
+        let predicted = sweep
+            .theory
+            .iter()
+            .filter_map(|it| with_label(it.metric.clone()));
+        let asserted = sweep
+            .expect
+            .iter()
+            .filter_map(|assertion| self.columns.iter().find(|it| it.holds(assertion.metric())));
+        let requested = sweep.measure.iter().flat_map(|metric| {
+            let statistic = |statistic: Statistic| with_label(format!("{statistic}({metric})"));
+            let columns = match statistic(Statistic::Percentile(500)) {
+                Some(median) => [Some(median), statistic(Statistic::Percentile(990))],
+                None => [Statistic::Mean, Statistic::Max].map(statistic),
+            };
+            columns
+                .into_iter()
+                .flatten()
+                .chain(with_label(metric.clone()))
+        });
+        let names = predicted
+            .chain(asserted)
+            .chain(requested)
+            .map(|it| it.name.clone());
+        let mut reported = Vec::new();
+        for name in names.chain(asserted_columns(base).map(|(column, ..)| column.name)) {
+            if !reported.contains(&name) {
+                reported.push(name);
+            }
+        }
+        self.reported = reported;
+    }
 }
 
 impl PartialEq for SweepDescription {
@@ -95,25 +177,23 @@ pub(super) fn describe(
         }
     });
     let seeds = sweep.seeds.count();
-    let name = scenario.protocol_text.split('(').next().unwrap_or_default();
     SweepDescription {
         stormglass: env!("CARGO_PKG_VERSION").to_owned(),
-        format: 1,
+        format: 2,
         model_version: MODEL_VERSION,
         scenario: scenario.name.clone(),
         scenario_hash: String::new(),
-        protocol: name.to_owned(),
         description: scenario.description.clone(),
         axes: axes.collect(),
         seeds,
         points,
         runs: points * variants.len() * seeds as usize,
         variants,
-        theory: BTreeMap::new(),
-        measure: sweep.measure.clone(),
-        asserted: asserted_columns(scenario)
-            .map(|(column, ..)| column)
-            .collect(),
+        protocols: Vec::new(),
+        theory: Vec::new(),
+        columns: Vec::new(),
+        cost: MESSAGES_PER_REQUEST.to_owned(),
+        reported: Vec::new(),
         expect: sweep
             .expect
             .iter()

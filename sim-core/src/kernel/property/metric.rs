@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 use super::RunEnd;
 use crate::kernel::histogram::Histogram;
 use crate::kernel::id::NodeId;
@@ -14,6 +16,8 @@ pub struct Metric {
     pub name: &'static str,
     /// The type of value that the metric has in one run.
     pub kind: MetricKind,
+    /// The unit of the values.
+    pub unit: MetricUnit,
     /// The meaning of the metric over a time window.
     pub windowing: Windowing,
     /// A short description.
@@ -27,10 +31,22 @@ impl Metric {
         Metric::new(name, MetricKind::Number, description)
     }
 
+    /// Defines a metric with one value between 0 and 1 per run. Charts show it as a percentage.
+    #[must_use]
+    pub const fn fraction(name: &'static str, description: &'static str) -> Metric {
+        Metric::number(name, description).with_unit(MetricUnit::Fraction)
+    }
+
+    /// Defines a rate, which [`Measurement::per_second`] measures.
+    #[must_use]
+    pub const fn per_second(name: &'static str, description: &'static str) -> Metric {
+        Metric::number(name, description).with_unit(MetricUnit::PerSecond)
+    }
+
     /// Defines a metric with many duration samples per run, such as a latency.
     #[must_use]
     pub const fn durations(name: &'static str, description: &'static str) -> Metric {
-        Metric::new(name, MetricKind::Durations, description)
+        Metric::new(name, MetricKind::Durations, description).with_unit(MetricUnit::Time)
     }
 
     /// Defines a gauge, which a protocol sets with [`Effects::gauge`](crate::kernel::protocol::Effects::gauge).
@@ -40,13 +56,19 @@ impl Metric {
     }
 
     const fn new(name: &'static str, kind: MetricKind, description: &'static str) -> Metric {
-        let windowing = Windowing::Delta;
         Metric {
             name,
             kind,
-            windowing,
+            unit: MetricUnit::Number,
+            windowing: Windowing::Delta,
             description,
         }
+    }
+
+    /// Returns a copy with a different unit.
+    #[must_use]
+    pub const fn with_unit(self, unit: MetricUnit) -> Metric {
+        Metric { unit, ..self }
     }
 
     /// Returns a copy with a different meaning over time windows.
@@ -54,6 +76,26 @@ impl Metric {
     pub const fn with_windowing(self, windowing: Windowing) -> Metric {
         Metric { windowing, ..self }
     }
+}
+
+/// The unit of a metric. It determines how the values are displayed, and what an assertion can compare them with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MetricUnit {
+    /// A count, or a quotient of two counts.
+    #[serde(rename = "number")]
+    Number,
+    /// A number between 0 and 1.
+    #[serde(rename = "fraction")]
+    Fraction,
+    /// A count per second of virtual time.
+    #[serde(rename = "1/s")]
+    PerSecond,
+    /// A duration in nanoseconds.
+    #[serde(rename = "ns")]
+    Time,
+    /// A size in bytes.
+    #[serde(rename = "bytes")]
+    Size,
 }
 
 /// The way a metric is evaluated over a time window, as in `success_ratio after 20s`.

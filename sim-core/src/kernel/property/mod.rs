@@ -100,7 +100,7 @@ pub use exemptions::ReportExemptions;
 pub use failures::FailurePattern;
 pub use ignored::Ignored;
 pub use info::{PropertyInfo, PropertyKind};
-pub use metric::{MeasuredValue, Measurement, Metric, MetricKind, Windowing};
+pub use metric::{MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Windowing};
 pub use most_nodes::MostNodes;
 pub use obligations::{Exempt, Obligation, ObligationStatus, ObligationSummary, Obligations};
 pub use observation::Observation;

@@ -133,7 +133,7 @@ pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
             "messages_per_operation",
             "messages between nodes and services per operation",
         ),
-        Metric::number(
+        Metric::fraction(
             "ok_ratio",
             "fraction of the completed operations that succeeded; a `Cas` that did not match counts as a success",
         ),

@@ -28,7 +28,7 @@ impl AcceptanceMetrics {
             "accept_latency",
             "time from publishing a message until its producer receives the confirmation",
         ),
-        Metric::number(
+        Metric::per_second(
             "accepted_per_second",
             "confirmed messages per second of virtual time",
         ),

@@ -32,7 +32,7 @@ impl MessageMetrics {
             "effects",
             "number of times that messages were processed, including replays and duplicates",
         ),
-        Metric::number(
+        Metric::per_second(
             "processed_per_second",
             "processed messages per second of virtual time",
         ),
@@ -40,7 +40,7 @@ impl MessageMetrics {
             "deliveries_per_message",
             "mean number of attempts per processed or dead-lettered message",
         ),
-        Metric::number(
+        Metric::fraction(
             "dead_letter_ratio",
             "fraction of the processed or dead-lettered messages that were dead-lettered",
         ),

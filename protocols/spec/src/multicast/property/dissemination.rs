@@ -42,15 +42,15 @@ pub struct Dissemination<P> {
 impl<P: Payload> Dissemination<P> {
     /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[
-        Metric::number(
+        Metric::fraction(
             "delivery_ratio",
             "fraction of the expected deliveries (each message at each correct node) that happened",
         ),
-        Metric::number(
+        Metric::fraction(
             "residue",
             "fraction of the expected deliveries that never happened: the nodes that are still susceptible",
         ),
-        Metric::number(
+        Metric::fraction(
             "atomicity",
             "1 if every correct node delivered every message, otherwise 0; its mean over runs is the probability of atomic delivery",
         )
@@ -60,7 +60,7 @@ impl<P: Payload> Dissemination<P> {
             "rounds from the first broadcast to the last delivery, or communication steps if the protocol has no rounds",
         )
         .with_windowing(Windowing::WholeRun),
-        Metric::number(
+        Metric::per_second(
             "throughput",
             "expected deliveries that happened, per second of virtual time",
         ),

@@ -23,7 +23,7 @@ impl<V> Default for RegisterMetrics<V> {
 
 impl<V> RegisterMetrics<V> {
     /// The metrics that this collector reports.
-    pub const METRICS: &'static [Metric] = &[Metric::number(
+    pub const METRICS: &'static [Metric] = &[Metric::fraction(
         "stale_ratio",
         "fraction of the reads that returned an overwritten value",
     )];

@@ -37,7 +37,7 @@ pub struct Availability {
 impl Availability {
     /// The metrics that this collector reports.
     pub const METRICS: &'static [Metric] = &[
-        Metric::number(
+        Metric::fraction(
             "availability",
             "share of the time in which the service was available; it is unavailable after 1s of pending or failed calls without a success",
         ),

@@ -31,11 +31,11 @@ impl CallMetrics {
             "mean number of attempts per completed call, including retries and hedged requests",
         ),
         Metric::number("executions", "mean number of executions per started call"),
-        Metric::number(
+        Metric::fraction(
             "success_ratio",
             "fraction of the completed calls that succeeded",
         ),
-        Metric::number("throughput", "successful calls per second of virtual time"),
+        Metric::per_second("throughput", "successful calls per second of virtual time"),
     ];
 }
 

@@ -5,6 +5,7 @@ use alloc::string::{String, ToString};
 
 use sim_core::kernel::histogram::Histogram;
 use sim_core::kernel::prelude::*;
+use sim_core::kernel::property::MetricUnit;
 use sim_core::kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation, Windowing,
 };
@@ -21,22 +22,22 @@ use crate::services::{
 pub const METRICS: &[Metric] = &[
     Metric::number("calls", "calls that finished"),
     Metric::number("attempts", "mean number of attempts per call"),
-    Metric::number(
+    Metric::fraction(
         "success_ratio",
         "fraction of the finished calls that succeeded",
     ),
-    Metric::number("throughput", "successful calls per second of virtual time"),
+    Metric::per_second("throughput", "successful calls per second of virtual time"),
     Metric::durations("call_latency", "duration of the successful calls"),
     Metric::durations(
         "first_message_latency",
         "time from the start of a call to the first message of a streaming response",
     ),
     Metric::durations("pool_wait", "time that a call waited for a connection pool"),
-    Metric::number(
+    Metric::fraction(
         "pool_wait_ratio",
         "fraction of the calls that waited for a connection pool or were rejected by it",
     ),
-    Metric::number(
+    Metric::fraction(
         "hit_ratio",
         "fraction of the cache lookups that found an entry; a failed lookup counts as a miss",
     ),
@@ -44,7 +45,7 @@ pub const METRICS: &[Metric] = &[
         "served",
         "requests that servers handled, shed or dropped, counting each attempt",
     ),
-    Metric::number(
+    Metric::fraction(
         "shed_ratio",
         "fraction of the requests that servers rejected because their queue was full",
     ),
@@ -52,7 +53,7 @@ pub const METRICS: &[Metric] = &[
         "queue_time",
         "time that a request waited for a thread or a core",
     ),
-    Metric::number(
+    Metric::fraction(
         "stale_ratio",
         "fraction of the reads from a database that missed a write of the primary",
     ),
@@ -60,11 +61,11 @@ pub const METRICS: &[Metric] = &[
         "poll_delay",
         "time from a write until a poller fetches the row",
     ),
-    Metric::number(
+    Metric::fraction(
         "utilization",
         "fraction of the time in which the cores were busy",
     ),
-    Metric::number(
+    Metric::fraction(
         "thread_utilization",
         "fraction of the time in which the threads or processes were occupied",
     ),
@@ -86,6 +87,7 @@ pub const METRICS: &[Metric] = &[
         "peak_memory_bytes",
         "maximum memory of the processes and threads of one server",
     )
+    .with_unit(MetricUnit::Size)
     .with_windowing(Windowing::WholeRun),
 ];
 

@@ -1,14 +1,14 @@
-//! `stormglass shrink`: minimizes a failing run.
+//! `stormglass check --shrink`: minimizes a failing run.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use clap::Args;
 use scenarios::format::{Overrides, read};
 use scenarios::registry::Registry;
 use scenarios::run::{RunOptions, Verdict, run};
 use scenarios::search::{Failure, ScenarioLoader};
 use scenarios::storage::run_directory;
 
+use super::CheckArgs;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files;
@@ -20,32 +20,23 @@ use crate::runner::RunnerArgs;
 use crate::runner::minimize::{failures_dir, minimize, save_and_run};
 use crate::shell::{program_name, shell_quote};
 
-/// Arguments of `stormglass shrink`.
-#[derive(Clone, Debug, Args)]
-pub struct ShrinkArgs {
-    /// A run directory, or `latest`
-    #[arg(default_value = "latest")]
-    pub run: String,
-    /// Directory for the minimized scenario [default: the current directory]
-    #[arg(short = 'o', long = "output", value_name = "DIR")]
-    pub output_dir: Option<PathBuf>,
-    /// Directory in which runs are saved
-    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
-    pub runs: PathBuf,
-}
-
 /// Minimizes a run that has a violation, even if the scenario expects that violation.
-pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Result<Exit, Error> {
-    if args.run.ends_with(".ron") {
-        let (program, file) = (program_name(), shell_quote(&args.run));
+pub(super) fn shrink(
+    out: Console,
+    registry: &Registry,
+    name: &str,
+    args: &CheckArgs,
+) -> Result<Exit, Error> {
+    if name.ends_with(".ron") {
+        let (program, file) = (program_name(), shell_quote(name));
         return Err(Error::usage(format!(
-            "{file} is a scenario, not a run; use `{program} run {file}` and then `{program} shrink`"
+            "{file} is a scenario, not a run; use `{program} run {file}` and then `{program} check --shrink`"
         )));
     }
     interrupt::install_handler(false);
     let runs = args.runs.as_path();
     let (text, path) =
-        run_directory::read(runs, &args.run, run_directory::RESOLVED).map_err(Error::read)?;
+        run_directory::read(runs, name, run_directory::RESOLVED).map_err(Error::read)?;
     let mut sources = files::library_sources(registry);
     let path = path.display().to_string();
     let file = sources.add(path.as_str(), text);
@@ -83,7 +74,7 @@ pub fn shrink(out: Console, registry: &Registry, args: &ShrinkArgs) -> Result<Ex
         registry: registry.entries(),
     };
     let mut dir = failures_dir("", &scenario.name);
-    if let Some(out) = &args.output_dir {
+    if let Some(out) = &args.out {
         dir = out.join(dir);
     }
     let message = format!("shrinking {}", failure.property);

@@ -1,4 +1,7 @@
-//! `stormglass view`: writes the HTML trace viewer for a run.
+//! `stormglass view`: writes an HTML page for a run, for sweeps or for a directory of runs.
+
+mod report;
+mod run_index;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -8,25 +11,27 @@ use scenarios::registry::Registry;
 use sim_core::trace::first_difference;
 use viz::view::{ViewerRun, render_html};
 
+use crate::args::chart::ChartArgs;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
-use crate::output::write::write_file;
+use crate::output::write::{check_overwrite, write_file};
+use crate::saved::results::results_dir;
 use crate::saved::viewer::load_run;
 
 /// Arguments of `stormglass view`.
 #[derive(Clone, Debug, Args)]
 pub struct ViewArgs {
-    /// Run directories, bundles, or `latest`; two runs are shown side by side
+    /// Runs, bundles, sweeps, a directory of runs, or `latest`. Two runs are shown side by side, and sweeps share their axes.
     #[arg(default_value = "latest")]
     pub run: Vec<String>,
     /// Metrics to plot over time in the viewer, such as `throughput` or `p99(call_latency)`
     #[arg(long, value_name = "METRIC")]
     pub over_time: Vec<String>,
-    /// Output file [default: `view.html` in the run directory]
+    /// Output file [default: `view.html` in the directory of the first argument]
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// Open the viewer in a browser
+    /// Open the page in a browser
     #[arg(long)]
     pub open: bool,
     /// Directory in which runs are saved
@@ -35,10 +40,54 @@ pub struct ViewArgs {
     /// Overwrite a file that Stormglass did not create
     #[arg(long)]
     pub force: bool,
+    /// Options for the charts of sweeps
+    #[command(flatten, next_help_heading = "Charts of sweeps")]
+    pub chart: ChartArgs,
 }
 
-/// Writes the viewer for one or more runs.
+/// Writes the page.
 pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Result<Exit, Error> {
+    let dirs: Vec<PathBuf> = args
+        .run
+        .iter()
+        .map(|it| results_dir(&args.runs, it))
+        .collect();
+    let has_sweep = dirs.iter().any(|dir| dir.join("sweep.json").is_file());
+    let is_index = matches!(&dirs[..], [dir] if run_index::is_runs_directory(dir));
+    if !has_sweep && args.chart != ChartArgs::default() {
+        return Err(Error::usage(
+            "the chart options apply to sweeps; to plot a metric of a run, use `--over-time METRIC`",
+        ));
+    }
+    let (html, output) = if has_sweep || is_index {
+        if !args.over_time.is_empty() {
+            return Err(Error::usage(
+                "`--over-time` applies to a run; to plot a metric of a sweep, use `-y METRIC`",
+            ));
+        }
+        let output = args.output.clone().unwrap_or_else(|| default_output(&dirs));
+        check_overwrite(&output, args.force)?;
+        let html = match has_sweep {
+            true => report::render_sweeps(out, registry, args, &output)?,
+            false => report::render_runs(out, registry, &dirs[0], &output)?,
+        };
+        (html, output)
+    } else {
+        render_traces(out, registry, args)?
+    };
+    write_file(out, &output, html.as_bytes(), args.force)?;
+    if args.open {
+        open_in_browser(&output)?;
+    }
+    Ok(Exit::Success)
+}
+
+/// Returns the trace viewer for one or more runs, and its path.
+fn render_traces(
+    out: Console,
+    registry: &Registry,
+    args: &ViewArgs,
+) -> Result<(String, PathBuf), Error> {
     let (mut loaded, mut dirs) = (Vec::new(), Vec::new());
     for run in &args.run {
         let (mut loaded_run, dir) = load_run(out, registry, &args.runs, run)?;
@@ -56,14 +105,8 @@ pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Result<Exit, 
         (loaded_run.diverges_at, other_run.diverges_at) =
             (first.map(|event| event.id), second.map(|event| event.id));
     }
-    let default_path = default_output(&dirs);
-    let output = args.output.as_ref().unwrap_or(&default_path);
-    let html = render_html(&viewer_data);
-    write_file(out, output, html.as_bytes(), args.force)?;
-    if args.open {
-        open_in_browser(output)?;
-    }
-    Ok(Exit::Success)
+    let output = args.output.clone().unwrap_or_else(|| default_output(&dirs));
+    Ok((render_html(&viewer_data), output))
 }
 
 /// Returns the default output path, in the directory of the first run.

@@ -1,40 +1,30 @@
-//! `stormglass bundle`: packages a run as one file.
+//! `stormglass export --to bundle`: packages a run as one file.
 
-use std::path::PathBuf;
-
-use clap::Args;
 use scenarios::registry::Registry;
 use scenarios::storage::bundle::{BundleManifest, pack};
 use scenarios::storage::run_directory;
 use sim_core::trace::MODEL_VERSION;
 
+use super::ExportArgs;
+use crate::args::event_filter::EventFilter;
 use crate::error::Error;
-use crate::exit::Exit;
 use crate::files;
 use crate::output::console::Console;
 use crate::output::write::write_file;
 use crate::saved::directory::{containing_run_dir, default_file_stem, load_resolved_scenario};
 use crate::shell::{program_name, shell_quote};
 
-/// Arguments of `stormglass bundle`.
-#[derive(Clone, Debug, Args)]
-pub struct BundleArgs {
-    /// A run directory, or `latest`
-    #[arg(default_value = "latest")]
-    pub run: String,
-    /// Output file [default: named after the run, in the current directory]
-    #[arg(short, long, value_name = "FILE.zip")]
-    pub output: Option<PathBuf>,
-    /// Directory in which runs are saved
-    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
-    pub runs: PathBuf,
-    /// Overwrite a file that Stormglass did not create
-    #[arg(long)]
-    pub force: bool,
-}
-
 /// Writes a run and its input files to a bundle.
-pub fn bundle(out: Console, registry: &Registry, args: &BundleArgs) -> Result<Exit, Error> {
+pub(super) fn export_bundle(
+    out: Console,
+    registry: &Registry,
+    args: &ExportArgs,
+) -> Result<(), Error> {
+    if args.filter != EventFilter::default() {
+        return Err(Error::usage(
+            "a bundle contains the whole run; remove the event filters",
+        ));
+    }
     let (_, path) =
         run_directory::read(&args.runs, &args.run, run_directory::RESULT).map_err(Error::read)?;
     let dir = containing_run_dir(&args.runs, &path);
@@ -68,6 +58,5 @@ pub fn bundle(out: Console, registry: &Registry, args: &BundleArgs) -> Result<Ex
         &reproduce,
         &versions,
     );
-    write_file(out, &output, &archive.map_err(Error::read)?, args.force)?;
-    Ok(Exit::Success)
+    write_file(out, &output, &archive.map_err(Error::read)?, args.force)
 }

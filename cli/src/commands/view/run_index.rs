@@ -1,4 +1,4 @@
-//! `stormglass report runs`: a table of saved runs, with links to their trace viewers.
+//! `stormglass view runs`: a table of saved runs, with links to their trace viewers.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,6 @@
-//! `stormglass export`: converts a run to the formats of other tools.
+//! `stormglass export`: converts a run to the formats of other tools, or packages it as a bundle.
+
+mod bundle;
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -58,8 +60,9 @@ pub struct ExportArgs {
 
 /// Exports a run.
 pub fn export(out: Console, registry: &Registry, args: &ExportArgs) -> Result<Exit, Error> {
-    // Streaming formats read the trace in chunks, so its length does not matter.
     match args.to {
+        ExportFormat::Bundle => bundle::export_bundle(out, registry, args)?,
+        // Streaming formats read the trace in chunks, so its length does not matter.
         ExportFormat::Jsonl | ExportFormat::Csv if args.filter.why.is_none() => {
             export_streaming(out, args)?
         }
@@ -200,6 +203,7 @@ fn render(
             };
             shiviz::render(trace, is_selected)
         }
+        ExportFormat::Bundle => unreachable!("a bundle is not rendered from events"),
         ExportFormat::Perfetto => perfetto::render(trace, selected),
         ExportFormat::Pcapng => return Ok(pcapng::render(trace, selected)),
         ExportFormat::Otlp => {

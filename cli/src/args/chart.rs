@@ -1,0 +1,78 @@
+//! The options that select the chart of a sweep. `sweep`, `plot` and `view` share them.
+
+use clap::Args;
+use viz::results::{ChartKind, ChartSpec, Results, charts};
+use viz::{Chart, Scale};
+
+use crate::error::Error;
+
+/// Options for the chart of a sweep.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+pub struct ChartArgs {
+    /// Parameter or metric on the x-axis [default: `n`, or the first parameter that varies]
+    #[arg(short, value_name = "NAME")]
+    pub x: Option<String>,
+    /// Metric on the y-axis. Repeat it for several charts. [default: messages_per_request]
+    #[arg(short, value_name = "METRIC")]
+    pub y: Vec<String>,
+    /// Draw one series per value of this parameter or of `variant`, and one panel per value of the others
+    #[arg(long, value_name = "NAME")]
+    pub by: Option<String>,
+    /// Use logarithmic axes [default if the x values grow geometrically]
+    #[arg(long, group = "scales")]
+    pub log: bool,
+    /// Use a logarithmic x-axis and a linear y-axis
+    #[arg(long, group = "scales")]
+    pub log_x: bool,
+    /// Use a linear x-axis and a logarithmic y-axis
+    #[arg(long, group = "scales")]
+    pub log_y: bool,
+    /// Use linear axes
+    #[arg(long, group = "scales")]
+    pub linear: bool,
+    /// Fit a power law [default if both axes are logarithmic]
+    #[arg(long)]
+    pub fit: bool,
+    /// Plot the cumulative distribution of the metric over seeds
+    #[arg(long, conflicts_with_all = ["fit", "heat", "x"])]
+    pub cdf: bool,
+    /// Plot a heat map with this parameter on the y-axis
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["fit", "by", "log_x"])]
+    pub heat: Option<String>,
+}
+
+impl ChartArgs {
+    /// Returns the specification of the chart for each metric.
+    pub fn specs(&self) -> Vec<ChartSpec<'_>> {
+        let scales = [self.log || self.log_x, self.log || self.log_y];
+        let spec = ChartSpec {
+            kind: match &self.heat {
+                Some(parameter) => ChartKind::HeatMap(parameter),
+                None if self.cdf => ChartKind::Cdf,
+                None => ChartKind::Means,
+            },
+            x: self.x.as_deref(),
+            y: None,
+            by: self.by.as_deref(),
+            scales: (self.linear || scales.contains(&true))
+                .then(|| scales.map(|is_log| if is_log { Scale::Log } else { Scale::Linear })),
+            fit: self.fit,
+        };
+        match self.y.as_slice() {
+            [] => vec![spec],
+            metrics => metrics
+                .iter()
+                .map(|y| ChartSpec { y: Some(y), ..spec })
+                .collect(),
+        }
+    }
+
+    /// Returns the panels of all charts.
+    pub fn charts(&self, sweeps: &[Results]) -> Result<Vec<Chart>, Error> {
+        let mut panels = Vec::new();
+        for spec in self.specs() {
+            panels.extend(charts(sweeps, &spec)?);
+        }
+        Ok(panels)
+    }
+}

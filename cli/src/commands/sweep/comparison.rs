@@ -1,0 +1,90 @@
+//! The tables that compare the sweeps of several scenarios.
+//!
+//! A run's seed depends only on its point and replicate, so all scenarios get the same seeds. Differences are computed
+//! between runs with the same seed (common random numbers).
+
+use std::collections::BTreeMap;
+use std::iter::once;
+
+use scenarios::sweep::describe_fit;
+use stats::Mean;
+use viz::Unit;
+use viz::results::{Comparison, SampledPoint};
+
+use crate::output::sweep_table::{format_fit, format_interval, format_value, render_table};
+
+/// Formats the means of each series, their paired differences from the first series, the fits and the notes.
+pub fn format_comparison(comparison: &Comparison) -> String {
+    let Comparison {
+        panel,
+        x: (x, x_unit),
+        y: (y, unit),
+        series,
+        notes,
+    } = comparison;
+    let Some(((baseline_name, baseline), others)) = series.split_first() else {
+        return String::new();
+    };
+    let mut xs: Vec<f64> = series
+        .iter()
+        .flat_map(|(_, points)| points)
+        .map(|it| it.x)
+        .collect();
+    xs.sort_by(f64::total_cmp);
+    xs.dedup();
+    let table = |series: &[(String, Vec<SampledPoint>)], cell: &dyn Fn(&SampledPoint) -> String| {
+        let header = once(x).chain(series.iter().map(|(name, _)| name)).cloned();
+        let rows = xs.iter().map(|x| {
+            let cells = series
+                .iter()
+                .map(|(_, points)| point_at(points, *x).map_or("-".to_owned(), cell));
+            once(format_value(Some(*x), x_unit)).chain(cells).collect()
+        });
+        render_table(header.collect(), rows.collect(), 0)
+    };
+    let value = |mean: Option<Mean>| format_value(mean.map(|it| it.value), unit);
+    let means = table(series, &|point| value(point.mean()));
+    let mut text = format!("{}\n\n{means}\n", format!("{y}   {panel}").trim_end());
+    if !others.is_empty() {
+        let differences = table(others, &|point| {
+            let difference =
+                point_at(baseline, point.x).and_then(|it| paired_difference(point, it));
+            format!(
+                "{} {}",
+                value(difference),
+                format_interval(difference, unit)
+            )
+        });
+        text += &format!(
+            "difference from {baseline_name} on the same seeds, with the 95% confidence interval\n\n{differences}\n"
+        );
+    }
+    // The coefficients of a fit are in base units, which are readable only for counts.
+    for (name, points) in series.iter().filter(|_| [x_unit, unit] == [&Unit::None; 2]) {
+        let means: Vec<(f64, f64)> = points
+            .iter()
+            .filter_map(|it| Some((it.x, it.mean()?.value)))
+            .collect();
+        text.extend(describe_fit(name, y, x, &means).map(|fit| format_fit(&fit)));
+    }
+    text.extend(notes.iter().map(|note| format!("  {note}\n")));
+    text + "\n"
+}
+
+fn point_at(points: &[SampledPoint], x: f64) -> Option<&SampledPoint> {
+    points.iter().find(|point| point.x == x)
+}
+
+/// Returns the mean difference between the runs of two points that have the same seed.
+fn paired_difference(point: &SampledPoint, baseline: &SampledPoint) -> Option<Mean> {
+    let baseline: BTreeMap<&String, f64> = baseline
+        .values
+        .iter()
+        .map(|(seed, value)| (seed, *value))
+        .collect();
+    let differences = point
+        .values
+        .iter()
+        .filter_map(|(seed, value)| Some(value - baseline.get(seed)?));
+    Mean::from_samples(&Vec::from_iter(differences))
+}

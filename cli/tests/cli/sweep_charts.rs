@@ -1,0 +1,216 @@
+//! The charts and tables of sweeps show the right values.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use scenarios::storage::run_directory::latest;
+use viz::results::{ChartSpec, Results, charts};
+use viz::{Body, Theme, Unit};
+
+use crate::common::{run_successfully, temp_dir};
+
+/// Three protocols with two parameters. The variants also differ in their links and their number of requests.
+const COST: &str = r#"Scenario(name: "cost", params: {"n": 8, "loss": 0.0}, nodes: "n", network: (loss: "loss"),
+    protocol: BestEffortMulticast, workload: [(at: "1ms", node: 0, do: Multicast("x"))],
+    sweep: (vary: {"loss": [0.0, 0.1, 0.2], "n": [12, 3, 6]}, seeds: 3),
+    variants: {
+        "eager": (protocol: EagerMulticast, workload: [(every: "1ms", count: 2, node: 1, do: Multicast("x"))]),
+        "gossip": (protocol: PushGossip(fanout: 2), sweep: (theory: {"messages_per_request": "2*n"})),
+    })"#;
+
+fn sweep(dir: &Path, scenario: &str, options: &[&str]) -> String {
+    fs::write(dir.join("s.ron"), scenario).expect("writing the file should succeed");
+    run_successfully(dir, &[&["sweep", "s.ron"], options].concat())
+}
+
+fn read(path: impl AsRef<Path>) -> String {
+    fs::read_to_string(path).expect("the file should be readable")
+}
+
+/// Returns the cells of the first table row that starts with these cells.
+fn table_row<'a>(printed: &'a str, start: &[&str]) -> Vec<&'a str> {
+    let mut rows = printed
+        .lines()
+        .map(|line| Vec::from_iter(line.split_whitespace()));
+    rows.find(|row| row.starts_with(start))
+        .unwrap_or_else(|| panic!("no row {start:?} in {printed}"))
+}
+
+#[test]
+fn every_plotted_value_follows_from_the_csv_file() {
+    let directory = temp_dir();
+    let dir = directory.path();
+    sweep(dir, COST, &["--all-variants", "--plot", "sweep.svg"]);
+    let results_dir = latest(&dir.join("runs"));
+
+    // The values of each protocol, loss rate and n, from the raw counts.
+    let mut samples: BTreeMap<[String; 3], Vec<f64>> = BTreeMap::new();
+    let mut table =
+        csv::Reader::from_path(results_dir.join("runs.csv")).expect("runs.csv should be readable");
+    for row in table.deserialize() {
+        let row: BTreeMap<String, String> = row.expect("the row should be valid");
+        let number = |column: &str| {
+            row[column]
+                .parse::<f64>()
+                .expect("the cell should be a number")
+        };
+        let protocol = match row["variant"].as_str() {
+            "" => "BestEffortMulticast",
+            "eager" => "EagerMulticast",
+            _ => "PushGossip",
+        };
+        let key = [
+            protocol.to_owned(),
+            format!("loss = {}", row["loss"]),
+            row["n"].clone(),
+        ];
+        samples
+            .entry(key)
+            .or_default()
+            .push(number("sends") / number("requests"));
+    }
+    assert_eq!(samples.len(), 27);
+
+    let results = [Results::read(&results_dir).expect("the results should be readable")];
+    for by in [None, Some("loss")] {
+        let panels = charts(
+            &results,
+            &ChartSpec {
+                by,
+                ..ChartSpec::default()
+            },
+        )
+        .expect("the chart should be valid");
+        let mut unplotted = samples.clone();
+        for chart in &panels {
+            let Body::Series(all) = &chart.body else {
+                panic!("expected series")
+            };
+            for series in all {
+                let theory = series
+                    .theory
+                    .as_ref()
+                    .expect("every protocol should have a theoretical curve");
+                assert_eq!(
+                    Vec::from_iter(series.points.iter().map(|it| it.x)),
+                    [3.0, 6.0, 12.0]
+                );
+                for point in &series.points {
+                    let is_shown = |name: &String| {
+                        series.name == *name || chart.title.ends_with(&format!("({name})"))
+                    };
+                    let mut keys = unplotted.keys().cloned();
+                    let key = keys.find(|[protocol, loss, n]| {
+                        is_shown(protocol) && is_shown(loss) && *n == point.x.to_string()
+                    });
+                    let key = key.unwrap_or_else(|| panic!("{}: {series:?}", chart.title));
+                    let values = unplotted.remove(&key).expect("the key exists");
+                    let mean = values.iter().sum::<f64>() / 3.0;
+                    let variance = values
+                        .iter()
+                        .map(|it| (it - mean) * (it - mean))
+                        .sum::<f64>()
+                        / 2.0;
+                    // The 97.5% quantile of Student's t-distribution with two degrees of freedom.
+                    let high = mean + 4.302_652_73 * (variance / 3.0).sqrt();
+                    assert!(
+                        (point.y - mean).abs() < 1e-9 && (point.high - high).abs() < 1e-6,
+                        "{key:?}: {point:?}"
+                    );
+                    let n = point.x;
+                    let (label, expected) = match key[0].as_str() {
+                        "BestEffortMulticast" => ("n−1", n - 1.0),
+                        "EagerMulticast" => ("n·(n−1)", n * (n - 1.0)),
+                        _ => ("2·n", 2.0 * n),
+                    };
+                    assert!(
+                        theory.label == label && theory.points.contains(&(n, expected)),
+                        "{key:?}: {theory:?}"
+                    );
+                    assert!(
+                        key[0] == "PushGossip" || mean == expected,
+                        "{key:?}: {mean}"
+                    );
+                }
+            }
+        }
+        assert_eq!(unplotted, BTreeMap::new());
+        let options = by.map_or(vec![], |by| vec!["--by", by]);
+        run_successfully(dir, &[&["plot", "latest"], &options[..]].concat());
+        assert!(read(dir.join("plot.svg")) == viz::svg_of_panels(&panels, Theme::Light));
+        if by.is_none() {
+            assert!(read(dir.join("plot.svg")) == read(dir.join("sweep.svg")));
+            assert_eq!(
+                panels[0].notes[..2],
+                [
+                    "Requests per run: 1 for BestEffortMulticast and PushGossip; 2 for EagerMulticast.",
+                    "Link overhead, not included: 100% on Reliable links for BestEffortMulticast and EagerMulticast; 0% on FairLoss links for PushGossip.",
+                ]
+            );
+        }
+    }
+}
+
+#[test]
+fn table_separates_the_protocol_from_its_links() {
+    let directory = temp_dir();
+    let options = [
+        "--all-variants",
+        "-s",
+        "n=16",
+        "-p",
+        "loss=0",
+        "--seeds",
+        "1",
+    ];
+    let printed = sweep(directory.path(), COST, &options);
+    assert_eq!(
+        table_row(&printed, &["variant"])[4..],
+        ["messages_per_request", "theory", "link_overhead", "passed"]
+    );
+    assert_eq!(table_row(&printed, &["-"])[4..], ["15", "15", "15", "1/1"]);
+    assert_eq!(
+        table_row(&printed, &["eager"])[4..],
+        ["240", "240", "240", "1/1"]
+    );
+}
+
+/// The name of a service can contain the word for any unit.
+#[test]
+fn units_do_not_depend_on_names() {
+    for service in ["jobs_nsq", "jobs_ns", "a_bytes_ratio"] {
+        let directory = temp_dir();
+        let scenario = format!(
+            r#"Scenario(name: "s", params: {{"r": 10}}, network: (latency: Fixed("1ms")),
+            services: {{"{service}": (on: {{"put": [Io("1ms")]}})}},
+            workload: [(every: "1s / r", count: 5, do: Call("{service}.put"))],
+            sweep: (vary: {{"r": [10, 20]}}, measure: ["success_ratio({service})", "calls({service})", "call_latency({service})"]))"#
+        );
+        let printed = sweep(directory.path(), &scenario, &[]);
+        assert_eq!(
+            table_row(&printed, &["20"])[4..],
+            ["1", "5", "3ms", "3ms", "1/1"],
+            "{printed}"
+        );
+        let results = [Results::read(&latest(&directory.path().join("runs")))
+            .expect("the results should be readable")];
+        for (metric, unit) in [
+            ("success_ratio", Unit::Fraction),
+            ("calls", Unit::None),
+            ("call_latency", Unit::Nanoseconds),
+        ] {
+            let y = format!("{metric}({service})");
+            let panels = charts(
+                &results,
+                &ChartSpec {
+                    y: Some(&y),
+                    ..ChartSpec::default()
+                },
+            )
+            .expect("the metric was measured");
+            assert_eq!(panels[0].y.unit, unit, "{y}");
+            assert!(panels[0].y.label.contains(service), "{}", panels[0].y.label);
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Finds the column that a name refers to, with its label and unit.
+
+use super::{Results, ResultsError};
+use crate::chart::{Axis, Scale, Unit};
+
+/// The column that is 1 for a run that passed and 0 for any other run.
+pub(super) const PASSED: &str = "passed";
+
+/// A parameter or a metric in the results of one sweep.
+#[derive(Clone, Debug)]
+pub(super) struct Quantity {
+    /// The header in `runs.csv`.
+    pub(super) column: String,
+    /// The name that the user knows it by.
+    pub(super) label: String,
+    pub(super) unit: Unit,
+    pub(super) is_parameter: bool,
+}
+
+impl Quantity {
+    pub(super) fn axis(&self, scale: Scale) -> Axis {
+        // Only the metric's own name consists of words. Its argument can be the name of a service.
+        let label = match self.label.split_once('(') {
+            Some((name, argument)) => format!("{}({argument}", name.replace('_', " ")),
+            None => self.label.replace('_', " "),
+        };
+        Axis {
+            unit: self.unit.clone(),
+            scale,
+            ..Axis::linear(&label)
+        }
+    }
+}
+
+impl Results {
+    /// Returns a parameter of the scenario, whether or not it varies.
+    pub(super) fn parameter(&self, name: &str) -> Option<Quantity> {
+        // A parameter has a prefix if its name is that of another column. Parameters precede the verdict.
+        let mut columns = [format!("param_{name}"), name.to_owned()].into_iter();
+        let column = columns.find(|it| self.position(it).is_some())?;
+        let unit = match self.info.numeric_values(name).map(|it| it.unit.as_str()) {
+            None => Unit::None,
+            Some("ns") => Unit::Nanoseconds,
+            Some("bytes") => Unit::Bytes,
+            Some(unit) => Unit::Named(unit.to_owned()),
+        };
+        (self.position(&column) < self.position("verdict")).then(|| Quantity {
+            column,
+            label: name.to_owned(),
+            unit,
+            is_parameter: true,
+        })
+    }
+
+    /// Returns the metric with this label or header. Without a statistic, a distribution stands for its mean and a gauge
+    /// for its maximum.
+    pub(super) fn metric(&self, name: &str) -> Result<Quantity, ResultsError> {
+        let quantity = |column: &str, label: &str, unit| Quantity {
+            column: column.to_owned(),
+            label: label.to_owned(),
+            unit,
+            is_parameter: false,
+        };
+        if name == PASSED && self.position(PASSED).is_some() {
+            return Ok(quantity(PASSED, PASSED, Unit::Fraction));
+        }
+        let without_spaces = |text: &str| text.split_whitespace().collect::<String>();
+        let find = |name: &str| {
+            let mut columns = self.info.columns.iter();
+            columns.find(|it| it.name == name || without_spaces(&it.label) == without_spaces(name))
+        };
+        let statistic = |statistic: &str| find(&format!("{statistic}({name})"));
+        let default_statistic = if statistic("p50").is_some() {
+            "mean"
+        } else {
+            "max"
+        };
+        let Some(column) = find(name).or_else(|| statistic(default_statistic)) else {
+            let metrics = self.info.columns.iter().map(|it| it.metric.as_str());
+            let axes = self.info.axes.iter().map(|it| it.name.as_str());
+            return Err(ResultsError::unknown(
+                name,
+                axes.chain(metrics).chain([PASSED]),
+            ));
+        };
+        match self
+            .cases()
+            .any(|case| !case.numbers(&column.name).is_empty())
+        {
+            true => Ok(quantity(&column.name, &column.label, column.unit.into())),
+            false => Err(ResultsError::NotMeasured {
+                scenario: self.info.scenario.clone(),
+                metric: column.metric.clone(),
+            }),
+        }
+    }
+
+    /// Returns the parameter with this name, or else the metric.
+    pub(super) fn quantity(&self, name: &str) -> Result<Quantity, ResultsError> {
+        self.parameter(name).map_or_else(|| self.metric(name), Ok)
+    }
+}

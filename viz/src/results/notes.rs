@@ -1,0 +1,95 @@
+//! The notes below a chart, which state the conditions of each series.
+
+use super::layout::{Case, Named, entry};
+use crate::number::format_significant;
+
+/// Describes the workload, the link overhead and the incomplete runs of a panel. `metric` is the plotted column.
+pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<String> {
+    let mut notes = Vec::new();
+    let requests = describe_each(series, |cases| {
+        range(cases.iter().flat_map(|it| it.numbers("requests")), "")
+    });
+    notes.extend(requests.map(|text| format!("Requests per run: {text}.")));
+    let inclusion = match metric {
+        "messages_per_request" | "sends" => ", not included",
+        "messages" | "bytes" => ", included",
+        _ => "",
+    };
+    let overhead = describe_each(series, link_overhead);
+    notes.extend(overhead.map(|text| format!("Link overhead{inclusion}: {text}.")));
+
+    let count = |cases: &[Case<'_>], column: &str, is_counted: &dyn Fn(&str) -> bool| {
+        let cells = cases.iter().flat_map(|case| case.cells(column));
+        let runs: usize = cases.iter().map(|case| case.rows.len()).sum();
+        let count = cells.filter(|cell| is_counted(cell)).count();
+        (count > 0).then(|| format!("{count} of {runs}"))
+    };
+    let mut note_runs = |description: &str, column: &str, is_counted: &dyn Fn(&str) -> bool| {
+        let counts = describe_each(series, |cases| count(cases, column, is_counted));
+        notes.extend(counts.map(|text| format!("Runs {description}: {text}.")));
+    };
+    note_runs("that did not pass", "verdict", &|cell| cell != "pass");
+    note_runs(
+        "that an event limit, a memory limit or a panic cut short",
+        "stop_reason",
+        &|cell| !matches!(cell, "Quiescent" | "Time"),
+    );
+    if !inclusion.is_empty() {
+        note_runs(
+            "whose count covers all traffic until the time limit",
+            "stop_reason",
+            &|cell| cell == "Time",
+        );
+    }
+    note_runs("without a value, which are omitted", metric, &str::is_empty);
+    notes
+}
+
+/// Describes the messages that the links add, as a percentage of those of the protocol.
+fn link_overhead(cases: &[Case<'_>]) -> Option<String> {
+    let percent = |case: &Case<'_>| {
+        let [messages, sends] =
+            ["messages", "sends"].map(|it| case.numbers(it).iter().sum::<f64>());
+        (sends > 0.0).then(|| 100.0 * (messages - sends) / sends)
+    };
+    let mut links: Named<()> = Vec::new();
+    for case in cases {
+        entry(&mut links, case.cell("links").to_owned());
+    }
+    let links: Vec<String> = links.into_iter().map(|(name, ())| name).collect();
+    let percent = range(cases.iter().filter_map(percent), "%")?;
+    Some(format!("{percent} on {} links", links.join(" or ")))
+}
+
+/// Formats the smallest and the largest value, or one value if they look the same.
+fn range(values: impl Iterator<Item = f64>, suffix: &str) -> Option<String> {
+    let (low, high) = values
+        .map(|it| (it, it))
+        .reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))?;
+    let [low, high] = [low, high].map(|it| format_significant(it, 3) + suffix);
+    Some(if low == high {
+        low
+    } else {
+        format!("{low} to {high}")
+    })
+}
+
+/// Joins the descriptions of the series. A description lists its series unless it applies to all of them.
+fn describe_each(
+    series: &Named<Vec<Case<'_>>>,
+    describe: impl Fn(&[Case<'_>]) -> Option<String>,
+) -> Option<String> {
+    let mut groups: Named<Vec<&str>> = Vec::new();
+    for (name, cases) in series {
+        if let Some(description) = describe(cases) {
+            entry(&mut groups, description).push(name);
+        }
+    }
+    let groups = groups
+        .into_iter()
+        .map(|(description, names)| match names.len() == series.len() {
+            true => description,
+            false => format!("{description} for {}", names.join(" and ")),
+        });
+    Some(groups.collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty())
+}
