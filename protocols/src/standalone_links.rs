@@ -11,7 +11,7 @@ use crate::link::IdentityLink;
 
 /// Declares a protocol without parameters that exposes a link directly.
 macro_rules! link {
-    ($name:ident, $guarantee:ident, $description:literal, $messages:literal, $source:literal) => {
+    ($name:ident, $guarantee:ident, $model:ident, $description:literal, $messages:literal, $source:literal) => {
         #[doc = $description]
         #[derive(Clone, Copy, Debug, macros::Settings)]
         pub struct $name;
@@ -24,6 +24,7 @@ macro_rules! link {
                 source: $source,
                 layers: &[],
             };
+            const FAULT_MODEL: FaultModel = FaultModel::$model;
             type Port = Link<Text, $guarantee>;
             type Message = Text;
             type Links = $guarantee;
@@ -38,6 +39,7 @@ macro_rules! link {
 link!(
     FairLossLink,
     FairLoss,
+    CrashStop,
     "fair-loss link: may lose, duplicate and reorder",
     "1",
     "CGR 2.1 (module)"
@@ -45,6 +47,7 @@ link!(
 link!(
     StubbornLink,
     Stubborn,
+    CrashStop,
     "stubborn link: retransmit forever",
     "1 per period",
     "CGR 2.2 (module)"
@@ -52,6 +55,7 @@ link!(
 link!(
     PerfectLink,
     Perfect,
+    CrashStop,
     "perfect link: exactly-once delivery despite loss",
     "1 + 1 ack",
     "CGR 2.3 (module)"
@@ -59,6 +63,7 @@ link!(
 link!(
     LoggedLink,
     Logged,
+    CrashRecovery,
     "logged perfect link: exactly-once delivery across restarts",
     "1 + 1 ack",
     "CGR 2.4 (module)"
@@ -66,6 +71,7 @@ link!(
 link!(
     FifoLink,
     Fifo,
+    CrashStop,
     "FIFO perfect link: exactly-once delivery in order",
     "1 + 1 ack",
     "CGR 2.11 (algorithm)"
@@ -73,6 +79,7 @@ link!(
 link!(
     AuthenticatedLink,
     Authenticated,
+    Byzantine,
     "authenticated perfect link: senders cannot be forged",
     "1 + 1 ack",
     "CGR 2.5 (module)"

@@ -23,6 +23,7 @@ pub mod protocol_spec;
 pub mod registry;
 pub mod run;
 pub mod search;
+pub mod snapshot;
 pub mod storage;
 pub mod sweep;
 mod syntax;

@@ -50,6 +50,10 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// explore` rejects them. The deadline of a liveness property does not count.
     const TIMED_PROPERTIES: &'static [&'static str] = &[];
 
+    /// The properties that the delivery of a forged message would violate. A forgery exercises them even if no message
+    /// is delivered.
+    const AUTHENTICITY_PROPERTIES: &'static [&'static str] = &[];
+
     /// Returns whether the port guarantees a property. Other properties can be asserted but may not hold.
     fn guarantees(_property: &str) -> bool {
         true

@@ -18,8 +18,8 @@ use spec::link::{AnyFrame, Hop};
 
 use crate::engine_builder::{Experiment, MonitorConfig, RecordedObservation, assemble_engine};
 use crate::format::{
-    ConfiguredProtocol, FaultFamily, FaultTolerance, Fields, LinkGuarantee, MarkInfo, MetricInfo,
-    ProtocolInfo, RegistryEntry, Template, Variation,
+    ConfiguredProtocol, FaultFamily, FaultModel, FaultTolerance, Fields, LinkGuarantee, MarkInfo,
+    MetricInfo, ProtocolInfo, RegistryEntry, Template, Variation,
 };
 use crate::library::LibraryFile;
 use crate::port_spec::{PortSpec, property_specs};
@@ -128,6 +128,10 @@ fn assert_unambiguous(entry: &dyn RegistryEntry) {
 struct SpecEntry<R>(PhantomData<fn() -> R>);
 
 impl<R: RunnableSpec> RegistryEntry for SpecEntry<R> {
+    fn fault_model(&self) -> FaultModel {
+        R::FAULT_MODEL
+    }
+
     fn info(&self) -> &ProtocolInfo {
         &R::INFO
     }
@@ -273,6 +277,10 @@ impl<R: RunnableSpec> ConfiguredProtocol for ConfiguredSpec<R> {
         R::Port::CROSS_NODE_PROPERTIES
     }
 
+    fn authenticity_properties(&self) -> &'static [&'static str] {
+        R::Port::AUTHENTICITY_PROPERTIES
+    }
+
     fn timed_properties(&self) -> &'static [&'static str] {
         R::Port::TIMED_PROPERTIES
     }
@@ -300,8 +308,8 @@ impl<R: RunnableSpec> ConfiguredProtocol for ConfiguredSpec<R> {
         R::Links::GUARANTEE
     }
 
-    fn tolerates_restarts(&self) -> bool {
-        R::CRASH_RECOVERY
+    fn fault_model(&self) -> FaultModel {
+        R::FAULT_MODEL
     }
 
     fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {

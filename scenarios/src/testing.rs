@@ -12,18 +12,12 @@
 use std::fs;
 use std::path::Path;
 
-use sim_core::trace::{format_fingerprint, text};
-
 use crate::format::{
     DiagnosticStyle, Overrides, Scenario, Severity, Sources, read, render_diagnostic,
 };
 use crate::registry::Registry;
 use crate::run::{Run, RunOptions, Verdict, run};
-
-/// A snapshot includes the whole trace if it has at most this many lines.
-const FULL_TRACE_LINES_MAX: usize = 300;
-/// Number of lines kept at each end of a longer trace.
-const EDGE_LINES: usize = 20;
+use crate::snapshot::Snapshot;
 
 /// The node count above which a scenario runs only in release builds.
 pub const LARGE_NODE_COUNT: u32 = 20_000;
@@ -168,46 +162,9 @@ impl TestRun {
         &self.run
     }
 
-    /// Returns the snapshot: a line of metrics, the fingerprint and the trace. A long trace is reduced to its start and
-    /// end.
+    /// Returns the text of the run's [`Snapshot`]: a line of metrics, the fingerprint and the trace.
     #[must_use]
     pub fn snapshot(&self) -> String {
-        snapshot(&self.scenario, &self.run)
+        Snapshot::of(&self.scenario).to_string()
     }
-}
-
-/// Returns the snapshot of a run. See [`TestRun::snapshot`].
-#[must_use]
-pub fn snapshot(scenario: &Scenario, run: &Run) -> String {
-    let Run {
-        metrics,
-        fingerprint,
-        trace,
-        ..
-    } = run;
-    let mut snapshot = format!(
-        "{}  seed {}  {} events  {} messages ({} with self)  {} deliveries\nfingerprint {}\n",
-        scenario.name,
-        scenario.seed,
-        metrics.events,
-        metrics.counters.messages,
-        metrics.counters.messages_with_self,
-        metrics.counters.indications,
-        format_fingerprint(*fingerprint),
-    );
-    let Some(trace) = trace else { return snapshot };
-    let all = text::render(trace);
-    let lines: Vec<&str> = all.lines().collect();
-    if lines.len() <= FULL_TRACE_LINES_MAX {
-        snapshot.push_str(&all);
-        return snapshot;
-    }
-    for line in &lines[..EDGE_LINES] {
-        snapshot.push_str(&format!("{line}\n"));
-    }
-    snapshot.push_str(&format!("… {} lines …\n", lines.len() - 2 * EDGE_LINES));
-    for line in &lines[lines.len() - EDGE_LINES..] {
-        snapshot.push_str(&format!("{line}\n"));
-    }
-    snapshot
 }

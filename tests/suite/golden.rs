@@ -9,7 +9,8 @@ use std::sync::LazyLock;
 use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{Run, RunOptions, Verdict, run};
-use scenarios::testing::{is_large, snapshot};
+use scenarios::snapshot::Snapshot;
+use scenarios::testing::is_large;
 use sim_core::sim::StopReason;
 use sim_core::trace::format_fingerprint;
 
@@ -193,7 +194,7 @@ fn one_trace_per_protocol() {
             )
         });
         let shortest = shortest.unwrap_or_else(|| panic!("no short scenario uses {protocol}"));
-        assert_golden(protocol, &snapshot(&shortest.scenario, &shortest.run));
+        assert_golden(protocol, &Snapshot::of(&shortest.scenario).to_string());
     }
 }
 

@@ -33,6 +33,7 @@ mod draws;
 mod examples;
 mod exhaustive;
 mod explanations;
+mod fault_reports;
 mod faults;
 mod golden;
 mod imports;

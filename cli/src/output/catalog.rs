@@ -36,8 +36,9 @@ pub fn describe_protocol(entry: &dyn RegistryEntry, reference: &Reference) -> St
         layers => format!("  layers     {}\n", layers.join(" over ")),
     };
     format!(
-        "{signature}: {}{source}\n{layers}  operations {}\n{marks}{}",
+        "{signature}: {}{source}\n{layers}  faults     {}\n  operations {}\n{marks}{}",
         info.description,
+        entry.fault_model().name(),
         operations.join(", "),
         reference.format_arguments(&path),
     )

@@ -245,9 +245,18 @@ pub fn run_all(
             if let Some(profile) = &profile {
                 out.print(format_args!("\n{profile}"));
             }
-            for fault in run.faults.iter().filter(|fault| fault.is_vacuous()) {
+            for fault in &run.faults {
+                if let Some(reason) = fault.outside_model {
+                    out.note(format_args!(
+                        "warning: {}: {} may not tolerate {} ({}): {reason}",
+                        scenario.name, scenario.protocol_name, fault.id, fault.description
+                    ));
+                }
+                let Some(reason) = &fault.why_never_fired else {
+                    continue;
+                };
                 let message = format!(
-                    "{}: {} never fired ({}), so the run does not test it",
+                    "{}: {} never fired ({}), so the run does not test it: {reason}",
                     scenario.name, fault.id, fault.description
                 );
                 if args.strict {

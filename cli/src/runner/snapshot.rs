@@ -4,9 +4,9 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use scenarios::run::{RunOptions, run};
+use scenarios::format::Scenario;
+use scenarios::snapshot::{FULL_LINES, Snapshot, trace_lines};
 use scenarios::storage::run_directory::write_atomically;
-use scenarios::testing::snapshot;
 use similar::TextDiff;
 
 use crate::error::Error;
@@ -23,15 +23,8 @@ pub(super) fn compare(
 ) -> Result<Option<String>, Error> {
     let path = snapshot_path(planned);
     let (pending_path, name) = (path.with_extension("snap.new"), path.display());
-    // The reported run streamed its trace to a file, so repeat it with the trace in memory.
-    let options = RunOptions {
-        skip_explanations: true,
-        ..RunOptions::default()
-    };
-    let actual = normalize(&snapshot(
-        &planned.scenario,
-        &run(&planned.scenario, options),
-    ));
+    let snapshot = Snapshot::of(&planned.scenario);
+    let actual = normalize(&snapshot.to_string());
     let stored = match fs::read_to_string(&path) {
         Ok(text) => Some(parse(&text).ok_or_else(|| {
             Error::usage(format!("{name}: not a snapshot file; move or delete it"))
@@ -69,6 +62,7 @@ pub(super) fn compare(
     ));
     if let Some(stored) = &stored {
         print_diff(out, stored, &actual);
+        print_first_difference(out, &planned.scenario, &snapshot, stored);
     }
     Ok(Some(reason))
 }
@@ -109,8 +103,37 @@ fn normalize(text: &str) -> String {
         .collect()
 }
 
+/// Prints the first event that differs from the stored snapshot, after the events that precede it.
+fn print_first_difference(out: Console, scenario: &Scenario, snapshot: &Snapshot, stored: &str) {
+    const CONTEXT: usize = 3;
+    let Some(index) = snapshot.first_difference(stored) else {
+        let advice = match snapshot.events() {
+            0 => "the scenario records no trace; use `trace: Messages` to locate a difference",
+            _ => {
+                "the recorded events are equal, so the difference is in the header, a timer, a write or a truncated payload"
+            }
+        };
+        return out.print(format_args!("{advice}\n"));
+    };
+    match index < snapshot.events() {
+        true => out.print(format_args!(
+            "first difference at trace line {}:\n",
+            index + 1
+        )),
+        false => out.print(format_args!("the trace ends early, after line {index}:\n")),
+    }
+    let start = index.saturating_sub(CONTEXT);
+    for (line_index, line) in (start..).zip(trace_lines(scenario, start..index + 1)) {
+        let marker = if line_index == index { '>' } else { ' ' };
+        out.print(format_args!("{marker}{line}\n"));
+    }
+}
+
+/// Prints a diff of the readable start of two snapshots.
 fn print_diff(out: Console, stored: &str, actual: &str) {
-    let diff = TextDiff::from_lines(stored, actual)
+    let start = |text: &str| -> String { text.split_inclusive('\n').take(FULL_LINES).collect() };
+    let (stored, actual) = (start(stored), start(actual));
+    let diff = TextDiff::from_lines(&stored, &actual)
         .unified_diff()
         .header("snapshot", "this run")
         .to_string();

@@ -185,6 +185,65 @@ fn snapshot_fails_until_it_is_accepted() {
 }
 
 #[test]
+fn snapshot_of_an_added_crash_changes_only_the_affected_lines() {
+    let directory = project();
+    let scenario = |faults: &str| {
+        let text = format!(
+            r#"Scenario(name: "s", nodes: 4, protocol: BestEffortMulticast, links: Assumed(Reliable),
+                network: (latency: Fixed("1ms")), faults: [{faults}], expect: ["always no_creation"],
+                workload: [(at: "1ms", node: 0, do: Multicast("a")), (at: "9ms", node: 1, do: Multicast("b"))])"#
+        );
+        fs::write(directory.path().join("s.ron"), text).expect("the file should be writable");
+    };
+    scenario("");
+    assert_eq!(run(&directory, "run s.ron --update-snapshots").1, Some(0));
+    scenario("Crash(node: 0, when: AfterSends(1))");
+    let (output, _) = run(&directory, "run s.ron --snapshot");
+    // The second multicast changes only at the crashed node.
+    let changed = output.lines().filter(|line| line.starts_with(['+', '-']));
+    let changed: Vec<&str> = changed.filter(|line| line.contains("\"b\"")).collect();
+    assert_eq!(changed.len(), 3, "{output}");
+    assert!(
+        changed.iter().all(|line| line.contains("  n0  ")),
+        "{output}"
+    );
+}
+
+#[test]
+fn snapshot_locates_the_first_difference_in_a_long_trace() {
+    let directory = project();
+    // Each request adds seven lines: the request, two sends, two receipts and two deliveries.
+    let scenario = |count: u32, faults: &str| {
+        let text = format!(
+            r#"Scenario(name: "s", nodes: 2, protocol: BestEffortMulticast, links: Assumed(Reliable),
+                network: (latency: Fixed("100us")), faults: [{faults}], expect: ["messages > 0"], stop: (at: "1min"),
+                workload: [(every: "1ms", count: {count}, node: 0, do: Multicast("m"))])"#
+        );
+        fs::write(directory.path().join("s.ron"), text).expect("the file should be writable");
+    };
+    let difference = || run(&directory, "run -q s.ron --snapshot").0;
+    // The trace is longer than the 100,000 events that a run records by default.
+    scenario(16_000, "");
+    assert_eq!(
+        run(&directory, "run -q s.ron --update-snapshots").1,
+        Some(0)
+    );
+    scenario(16_000, r#"Crash(node: 1, at: "15000500us")"#);
+    let output = difference();
+    assert!(
+        output.contains("first difference at trace line 105008:")
+            && output.contains("> 15000.500  n1   CRASH"),
+        "{output}"
+    );
+    scenario(1_000, "");
+    let output = difference();
+    assert!(
+        output.contains("the trace ends early, after line 7000:"),
+        "{output}"
+    );
+}
+
+#[test]
 fn each_seed_selects_other_reproducible_runs() {
     let search = |seed: &str| {
         let directory = project();

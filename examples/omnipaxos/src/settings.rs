@@ -107,6 +107,7 @@ impl ProtocolSpec for OmniPaxos {
         "sync_after_stop_sign",
         "promise_above_leader",
     ];
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = ReplicatedLog<Text>;
     type Message = Packet<Node>;
     type Links = FairLoss;

@@ -96,6 +96,7 @@ impl ProtocolSpec for RaftRs {
     const INFO: ProtocolInfo = ProtocolInfo::new("RaftRs", "Raft from raft-rs 0.7");
     const INTERPOSER: Option<&dyn Interposer> = Some(&LibcInterposer);
     const WARNING_MARKS: &[&str] = &["leader_removed", "gap_in_append"];
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = ReplicatedLog<Text>;
     type Message = Packet<Node>;
     type Links = FairLoss;

@@ -148,7 +148,7 @@ impl ProtocolSpec for CristianSettings {
         source: "Cristian 1989",
         layers: &["Cristian"],
     };
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = ClockSync;
     type Message = Message;
     type Links = FairLoss;

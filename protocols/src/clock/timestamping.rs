@@ -75,7 +75,9 @@ impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
     ) {
         let (me, nodes) = (fx.me(), fx.nodes());
         let Timed { at: sent, payload } = timestamped;
-        if !self.clock.is_valid_timestamp(&sent, nodes) {
+        if !self.clock.is_valid_timestamp(&sent, nodes)
+            || self.clock.is_too_far_ahead(&sent, || fx.now())
+        {
             fx.mark("timestamp_rejected");
             return;
         }
@@ -91,11 +93,29 @@ impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
 
 /// The settings of `ClockedMulticast`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
-#[marks(timestamp_rejected = "a message had an invalid timestamp")]
+#[marks(timestamp_rejected = "a message had an invalid timestamp, or one beyond `max_offset`")]
+#[settings(validate = Self::validate)]
 pub struct ClockedSettings {
     /// Clock that timestamps events: Lamport, vector, matrix, hybrid logical or wall clock.
     #[setting(default = Vector, vary = [Matrix])]
     clock: ClockKind,
+    /// Maximum time by which a received hybrid timestamp may be ahead of the wall clock. Default: unlimited.
+    #[setting(positive)]
+    max_offset: Option<SimDuration>,
+}
+
+impl ClockedSettings {
+    fn validate(&self, reader: &dyn Reader) {
+        if self.max_offset.is_some() && self.clock != ClockKind::Hybrid {
+            let title = "only hybrid logical clocks have a maximum offset";
+            reader.error(
+                ErrorKind::OutOfRange,
+                "max_offset",
+                title,
+                "use `clock: Hybrid`",
+            );
+        }
+    }
 }
 
 impl ProtocolSpec for ClockedSettings {
@@ -111,7 +131,11 @@ impl ProtocolSpec for ClockedSettings {
     type Links = Perfect;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Timestamping::new(AnyClock::new(self.clock)).over(Basic::new())
+        let clock = match AnyClock::new(self.clock) {
+            AnyClock::Hybrid(clock) => AnyClock::Hybrid(clock.with_max_offset(self.max_offset)),
+            clock => clock,
+        };
+        Timestamping::new(clock).over(Basic::new())
     }
 }
 

@@ -229,6 +229,7 @@ impl ProtocolSpec for HeartbeatSettings {
         source: "Chen et al. 2002",
         layers: &["Heartbeats"],
     };
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = Detector<EventuallyAccurate>;
     type Message = Heartbeat;
     type Links = FairLoss;

@@ -20,10 +20,10 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
 use super::data::Data;
+use super::seen_cache::SeenCache;
 use super::targets::send_to_random_peers;
 use crate::MAX_COUNT;
 use crate::broadcast::{Broadcast, Multicast, Probabilistic};
-use crate::seen::SeenSet;
 
 /// A gossip message with its remaining number of rounds.
 #[payload]
@@ -43,21 +43,28 @@ pub struct EagerProbabilistic<P> {
     fanout: u32,
     rounds: u32,
     ids: MsgIdGenerator,
-    delivered: SeenSet,
+    delivered: SeenCache,
     payload: PhantomData<fn() -> P>,
 }
 
 impl<P> EagerProbabilistic<P> {
     /// Creates a layer that forwards each message to `fanout` peers. Local broadcasts travel for `rounds` rounds.
     #[must_use]
-    pub const fn new(fanout: u32, rounds: u32) -> Self {
+    pub fn new(fanout: u32, rounds: u32) -> Self {
         EagerProbabilistic {
             fanout,
             rounds,
             ids: MsgIdGenerator::new(),
-            delivered: SeenSet::new(),
+            delivered: SeenCache::new(None),
             payload: PhantomData,
         }
+    }
+
+    /// Makes the layer forget the ID of a message `ttl` after it first saw the message. `None` keeps IDs forever.
+    #[must_use]
+    pub fn with_seen_ttl(mut self, ttl: Option<SimDuration>) -> Self {
+        self.delivered = SeenCache::new(ttl);
+        self
     }
 }
 
@@ -87,7 +94,7 @@ impl<P: Payload> Protocol for EagerProbabilistic<P> {
 impl<P: Payload> EagerProbabilistic<P> {
     /// Delivers the message if it is new. Forwards it, even if it is a duplicate, while rounds remain.
     fn deliver_and_gossip(&mut self, data: Data<P>, rounds: u32, fx: &mut impl Effects<Self>) {
-        if self.delivered.insert(data.id) {
+        if self.delivered.insert(data.id, fx) {
             fx.indicate(data.deliver());
         }
         if rounds > 0 {
@@ -107,6 +114,9 @@ pub struct EagerSettings {
     /// The message count grows exponentially with the number of rounds, so the range is small.
     #[setting(default = 3, range = 1..=20, vary = [4])]
     rounds: u32,
+    /// Time after which a node forgets that it has seen a message, and delivers a late copy again. Default: never.
+    #[setting(positive)]
+    seen_ttl: Option<SimDuration>,
 }
 
 impl ProtocolSpec for EagerSettings {
@@ -122,7 +132,7 @@ impl ProtocolSpec for EagerSettings {
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        EagerProbabilistic::new(self.fanout, self.rounds)
+        EagerProbabilistic::new(self.fanout, self.rounds).with_seen_ttl(self.seen_ttl)
     }
 }
 

@@ -22,10 +22,10 @@ use sim_core::kernel::text::Text;
 
 use super::data::Data;
 use super::lazy::BUFFER_OVERFLOW;
+use super::seen_cache::SeenCache;
 use super::targets::send_to_random_peers;
 use crate::MAX_COUNT;
 use crate::broadcast::{Broadcast, Multicast, Probabilistic};
-use crate::seen::SeenSet;
 
 /// Maximum number of updates cached to serve requests.
 const MAX_CACHED: usize = 64;
@@ -65,7 +65,7 @@ pub struct LazyPush<P> {
     fanout: u32,
     timeout: SimDuration,
     ids: MsgIdGenerator,
-    seen: SeenSet,
+    seen: SeenCache,
     /// Recent updates, oldest first.
     cache: VecDeque<Data<P>>,
     requests: Vec<PendingRequest>,
@@ -75,15 +75,22 @@ impl<P> LazyPush<P> {
     /// Creates a layer that announces updates to `fanout` peers and retries a request with another peer after
     /// `timeout`.
     #[must_use]
-    pub const fn new(fanout: u32, timeout: SimDuration) -> Self {
+    pub fn new(fanout: u32, timeout: SimDuration) -> Self {
         LazyPush {
             fanout,
             timeout,
             ids: MsgIdGenerator::new(),
-            seen: SeenSet::new(),
+            seen: SeenCache::new(None),
             cache: VecDeque::new(),
             requests: Vec::new(),
         }
+    }
+
+    /// Makes the layer forget the ID of a message `ttl` after it first saw the message. `None` keeps IDs forever.
+    #[must_use]
+    pub fn with_seen_ttl(mut self, ttl: Option<SimDuration>) -> Self {
+        self.seen = SeenCache::new(ttl);
+        self
     }
 }
 
@@ -113,7 +120,7 @@ impl<P: Payload> Protocol for LazyPush<P> {
 impl<P: Payload> LazyPush<P> {
     fn on_update(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
         let id = data.id;
-        if !self.seen.insert(id) {
+        if !self.seen.insert(id, fx) {
             return;
         }
         if let Some(index) = self.find_request(id) {
@@ -129,7 +136,7 @@ impl<P: Payload> LazyPush<P> {
     }
 
     fn on_ihave(&mut self, from: NodeId, id: MsgId, fx: &mut impl Effects<Self>) {
-        if self.seen.contains(id) {
+        if self.seen.contains(id, fx) {
             return;
         }
         match self.find_request(id) {
@@ -190,6 +197,9 @@ pub struct LazyPushSettings {
     /// Time to wait for a payload before requesting it from another peer.
     #[setting(default = "200ms", positive, vary = ["100ms", "50ms"])]
     timeout: SimDuration,
+    /// Time after which a node forgets that it has seen a message, and delivers a late copy again. Default: never.
+    #[setting(positive)]
+    seen_ttl: Option<SimDuration>,
 }
 
 impl ProtocolSpec for LazyPushSettings {
@@ -205,7 +215,7 @@ impl ProtocolSpec for LazyPushSettings {
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        LazyPush::new(self.fanout, self.timeout)
+        LazyPush::new(self.fanout, self.timeout).with_seen_ttl(self.seen_ttl)
     }
 }
 

@@ -13,6 +13,7 @@ mod lazy_push;
 mod push;
 mod rounds;
 mod rumor;
+mod seen_cache;
 pub mod swim;
 mod targets;
 

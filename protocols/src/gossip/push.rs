@@ -19,29 +19,36 @@ use sim_core::kernel::text::Text;
 
 use super::data::Data;
 use super::fanout::Fanout;
+use super::seen_cache::SeenCache;
 use super::targets::send_to_random_peers;
 use crate::broadcast::{Broadcast, Multicast, Probabilistic};
-use crate::seen::SeenSet;
 
 /// The push gossip layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Push<P> {
     fanout: Fanout,
     ids: MsgIdGenerator,
-    seen: SeenSet,
+    seen: SeenCache,
     payload: PhantomData<fn() -> P>,
 }
 
 impl<P> Push<P> {
     /// Creates the layer with the given fanout.
     #[must_use]
-    pub const fn new(fanout: Fanout) -> Self {
+    pub fn new(fanout: Fanout) -> Self {
         Push {
             fanout,
             ids: MsgIdGenerator::new(),
-            seen: SeenSet::new(),
+            seen: SeenCache::new(None),
             payload: PhantomData,
         }
+    }
+
+    /// Makes the layer forget the ID of a message `ttl` after it first saw the message. `None` keeps IDs forever.
+    #[must_use]
+    pub fn with_seen_ttl(mut self, ttl: Option<SimDuration>) -> Self {
+        self.seen = SeenCache::new(ttl);
+        self
     }
 }
 
@@ -66,7 +73,7 @@ impl<P: Payload> Protocol for Push<P> {
 
 impl<P: Payload> Push<P> {
     fn on_update(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
-        if !self.seen.insert(data.id) {
+        if !self.seen.insert(data.id, fx) {
             return;
         }
         fx.indicate(data.deliver());
@@ -84,6 +91,9 @@ pub struct PushSettings {
     /// `Fixed` picks exactly `fanout` peers. `Random` picks each peer independently, giving `fanout` peers on average.
     #[setting(default = Fixed)]
     fanout_mode: FanoutMode,
+    /// Time after which a node forgets that it has seen a message, and delivers a late copy again. Default: never.
+    #[setting(positive)]
+    seen_ttl: Option<SimDuration>,
 }
 
 impl ProtocolSpec for PushSettings {
@@ -104,6 +114,7 @@ impl ProtocolSpec for PushSettings {
             FanoutMode::Fixed => Fanout::Fixed(scaled(1.0)),
             FanoutMode::Random => Fanout::Mean(scaled(1e6)),
         })
+        .with_seen_ttl(self.seen_ttl)
     }
 }
 

@@ -44,7 +44,7 @@ pub struct Update<V> {
 /// * `stale_write_ignored`: a local write was older than the stored value.
 /// * `older_update_dropped`: a remote write was older than the stored value.
 /// * `siblings_kept`: the replica stores concurrent values.
-/// * `timestamp_rejected`: an update had a malformed timestamp, or one of the wrong kind.
+/// * `timestamp_rejected`: the timestamp of an update was malformed, of the wrong kind or too far ahead.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LastWriterWins<V, Q> {
     timestamp_kind: TimestampKind,
@@ -113,6 +113,12 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
                 count,
                 node,
             };
+            if self
+                .hybrid_clock
+                .is_too_far_ahead(&remote_time, || fx.now())
+            {
+                return fx.mark("timestamp_rejected");
+            }
             let me = fx.me();
             self.hybrid_clock.receive(me, &remote_time, || fx.now());
         }
@@ -206,12 +212,30 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
     stale_write_ignored = "a local write was older than the stored value and had no effect",
     older_update_dropped = "an update was older than the stored value and was dropped",
     siblings_kept = "a node kept the values of concurrent writes as siblings",
-    timestamp_rejected = "an update had an invalid timestamp"
+    timestamp_rejected = "an update had an invalid timestamp, or one beyond `max_offset`"
 )]
+#[settings(validate = Self::validate)]
 pub struct LastWriterWinsSettings {
     /// Timestamps that order writes: wall clocks, hybrid logical clocks, or version vectors.
     #[setting(default = Wall, vary = [Hybrid])]
     timestamps: TimestampKind,
+    /// Maximum time by which a received hybrid timestamp may be ahead of the wall clock. Default: unlimited.
+    #[setting(positive)]
+    max_offset: Option<SimDuration>,
+}
+
+impl LastWriterWinsSettings {
+    fn validate(&self, reader: &dyn Reader) {
+        if self.max_offset.is_some() && self.timestamps != TimestampKind::Hybrid {
+            let title = "only hybrid logical clocks have a maximum offset";
+            reader.error(
+                ErrorKind::OutOfRange,
+                "max_offset",
+                title,
+                "use `timestamps: Hybrid`",
+            );
+        }
+    }
 }
 
 impl ProtocolSpec for LastWriterWinsSettings {
@@ -228,12 +252,16 @@ impl ProtocolSpec for LastWriterWinsSettings {
     type Links = FairLoss;
 
     fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Clocks && self.timestamps == TimestampKind::Wall)
-            .then_some("wall-clock timestamps assume synchronized clocks")
+        (family == FaultFamily::Clocks
+            && (self.timestamps == TimestampKind::Wall || self.max_offset.is_some()))
+        .then_some("wall-clock timestamps and `max_offset` assume synchronized clocks")
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        LastWriterWins::new(self.timestamps)
+        LastWriterWins {
+            hybrid_clock: HybridClock::new().with_max_offset(self.max_offset),
+            ..LastWriterWins::new(self.timestamps)
+        }
     }
 }
 

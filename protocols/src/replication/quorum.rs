@@ -396,7 +396,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
 }
 
 impl ProtocolSpec for QuorumSettings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "QuorumRegister",
         description: "linearizable register with read and write quorums (ABD)",

@@ -77,6 +77,27 @@ impl Waiter {
     }
 }
 
+/// The deadline of a call, as a request carries it.
+#[payload(Copy)]
+pub enum Deadline {
+    /// The caller propagates no deadline.
+    None,
+    /// The remaining time, as in gRPC. It does not depend on clock skew, but ignores the time in transit.
+    Relative(SimDuration),
+    /// A time on the caller's wall clock. The server compares it with its own wall clock.
+    Absolute(LocalTime),
+}
+
+impl fmt::Display for Deadline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Deadline::None => f.write_str("no deadline"),
+            Deadline::Relative(remaining) => write!(f, "deadline in {remaining}"),
+            Deadline::Absolute(at) => write!(f, "deadline at {}ns", at.as_nanos()),
+        }
+    }
+}
+
 /// A message between a caller and a server.
 #[payload]
 pub enum Message<Q, R> {
@@ -91,8 +112,8 @@ pub enum Message<Q, R> {
         /// Sequence number of the client's oldest incomplete call (RIFL's `firstIncomplete`). The client no longer
         /// needs the replies to calls with lower sequence numbers.
         first_incomplete: u32,
-        /// Time remaining until the caller's deadline, or `None` if the caller propagates no deadline.
-        remaining: Option<SimDuration>,
+        /// The caller's deadline.
+        deadline: Deadline,
         /// Operation to execute.
         request: Q,
     },

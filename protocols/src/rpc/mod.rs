@@ -40,7 +40,7 @@ pub use backoff::{Backoff, Jitter};
 pub use breaker::{CircuitBreaker, Permit};
 pub use budget::RetryBudget;
 pub use client::Client;
-pub use message::{CallId, CallResult, Message, Timer};
+pub use message::{CallId, CallResult, Deadline, Message, Timer};
 pub use policy::{
     CallPolicy, CircuitBreakerSettings, HedgingPolicy, LoadBalancing, RetryBudgetSettings,
 };

@@ -42,6 +42,12 @@ pub struct CallPolicy {
     #[setting(name = "propagate", default = { defaults.propagate_deadline }, vary = [false])]
     #[setting(when = is_complete, otherwise = defaults.propagate_deadline)]
     pub propagate_deadline: bool,
+    /// Whether a request carries its deadline as a wall-clock time instead of the remaining time.
+    ///
+    /// Clock skew between the caller and the server then shortens or extends the deadline.
+    #[setting(default = { defaults.absolute_deadline })]
+    #[setting(when = is_complete, otherwise = defaults.absolute_deadline)]
+    pub absolute_deadline: bool,
     /// Retry budget, which limits retries and hedged requests. Default: unlimited.
     #[setting(vary = [(), (burst: 1)], forfeits = EXECUTION_PROPERTIES)]
     #[setting(map = budget.or(defaults.budget), when = is_complete, otherwise = defaults.budget)]
@@ -158,6 +164,7 @@ impl CallPolicy {
             timeout,
             deadline: None,
             propagate_deadline: true,
+            absolute_deadline: false,
             max_retries,
             backoff: Backoff::exponential(SimDuration::from_millis(10), SimDuration::from_secs(1)),
             budget: None,

@@ -67,7 +67,7 @@ pub struct RetryRpcSettings {
 }
 
 impl ProtocolSpec for RetryRpcSettings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     // A paused client cannot end a call at its deadline.
     const FAULT_FREE_ONLY: &'static [&'static str] = &["deadline_respected"];
     const INFO: ProtocolInfo = ProtocolInfo {

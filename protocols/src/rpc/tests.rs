@@ -54,7 +54,7 @@ fn request(number: u32, attempt: u32) -> TestMessage {
         attempt,
         key: key(number),
         first_incomplete: number,
-        remaining: None,
+        deadline: Deadline::None,
         request: ADD,
     }
 }
@@ -204,7 +204,7 @@ fn deadline_spans_all_attempts_and_propagates() {
     });
     let sent = call(&mut client);
     assert!(
-        matches!(&sent[1], Effect::Request(sent) if matches!(sent.msg, Message::Request { remaining: Some(time_left), .. } if time_left == deadline))
+        matches!(&sent[1], Effect::Request(sent) if matches!(sent.msg, Message::Request { deadline: Deadline::Relative(time_left), .. } if time_left == deadline))
     );
     client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
     let retry = client
@@ -213,7 +213,7 @@ fn deadline_spans_all_attempts_and_propagates() {
         .effects();
     let time_left = SimDuration::from_millis(10);
     assert!(
-        matches!(&retry[0], Effect::Request(sent) if matches!(sent.msg, Message::Request { remaining: Some(actual), .. } if actual == time_left))
+        matches!(&retry[0], Effect::Request(sent) if matches!(sent.msg, Message::Request { deadline: Deadline::Relative(actual), .. } if actual == time_left))
     );
     assert_eq!(retry[1], arm_attempt_timer(1, time_left));
     let final_effects = client.advance(time_left).timer(Timer::Attempt(1)).effects();
@@ -544,7 +544,7 @@ fn completion_records_are_bounded_and_freed_by_watermark() {
             call_id,
             attempt,
             key,
-            remaining,
+            deadline,
             request,
             ..
         } => Message::Request {
@@ -552,7 +552,7 @@ fn completion_records_are_bounded_and_freed_by_watermark() {
             attempt,
             key,
             first_incomplete: 1,
-            remaining,
+            deadline,
             request,
         },
         other => other,
@@ -591,7 +591,7 @@ fn new_client_incarnation_expires_old_records() {
             ..key(1)
         },
         first_incomplete: 1,
-        remaining: None,
+        deadline: Deadline::None,
         request: ADD,
     };
     let effects = receive(&mut server, 2, new_incarnation_request);
@@ -667,7 +667,7 @@ fn server_drops_jobs_past_their_deadline() {
         attempt: 1,
         key: key(2),
         first_incomplete: 1,
-        remaining: Some(SimDuration::from_millis(5)),
+        deadline: Deadline::Relative(SimDuration::from_millis(5)),
         request: ADD,
     };
     receive(&mut server, 2, short_deadline_request);
@@ -700,7 +700,7 @@ fn event_loop_drops_canceled_and_late_jobs() {
         attempt: 1,
         key: key(3),
         first_incomplete: 1,
-        remaining: Some(SimDuration::from_millis(5)),
+        deadline: Deadline::Relative(SimDuration::from_millis(5)),
         request: ADD,
     };
     receive(&mut server, 2, short_deadline_request);
@@ -754,7 +754,7 @@ fn long_queue_does_not_overflow_the_stack() {
             attempt: 1,
             key: key(number),
             first_incomplete: 1,
-            remaining: Some(SimDuration::from_millis(1)),
+            deadline: Deadline::Relative(SimDuration::from_millis(1)),
             request: ADD,
         };
         receive(&mut server, 2, late);
@@ -815,7 +815,7 @@ fn proxy_forwards_client_key_and_holds_a_thread() {
         attempt: 1,
         key: key(7),
         first_incomplete: 7,
-        remaining: None,
+        deadline: Deadline::None,
         request: ADD,
     };
     assert_eq!(forwarded[0], send(1, expected));

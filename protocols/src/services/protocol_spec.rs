@@ -90,7 +90,7 @@ fn build(Named(mut services): Named<ServiceSettings>, reader: &dyn Reader) -> Sh
 }
 
 impl ProtocolSpec for ServicesSettings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Services",
         description: "graph of services with retries, pools, caches and databases",

@@ -29,7 +29,12 @@ pub(super) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
     if f.is_describing() || path.is_empty() {
         return None;
     }
-    let (names, delays) = match parse_matrix(&table.text, unit, round_trip) {
+    let is_used = |name: &str| {
+        placement
+            .iter()
+            .all(|names| names.is_empty() || names.iter().any(|(_, used)| used == name))
+    };
+    let (names, delays) = match parse_matrix(&table.text, unit, round_trip, is_used) {
         Ok(parsed) => parsed,
         Err((line, error)) => {
             let title = format!("`{}`, line {line}: {error}", sanitize_input(path));
@@ -91,10 +96,13 @@ pub(super) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
 type Matrix = (Vec<String>, Vec<Option<SimDuration>>);
 
 /// Parses a latency table. An error is a line number and a message.
+///
+/// A region for which `is_used` returns `false` may lack its row or its column, and its cells may be invalid.
 fn parse_matrix(
     text: &str,
     unit: SimDuration,
     round_trip: bool,
+    is_used: impl Fn(&str) -> bool,
 ) -> Result<Matrix, (usize, String)> {
     let text = text.trim_start_matches('\u{feff}');
     let lines = (1..)
@@ -152,6 +160,7 @@ fn parse_matrix(
         let (from, cells) = match indexes.get(&*row[0]) {
             _ if !has_labels => (position, &row[..]),
             Some(from) => (*from, &row[1..]),
+            None if !is_used(&row[0]) => continue,
             None => {
                 return Err((
                     *line,
@@ -175,8 +184,8 @@ fn parse_matrix(
                 format!("region `{}` has two rows", sanitize_input(&names[from])),
             ));
         }
-        for cell in cells {
-            if !is_latency(cell) {
+        for (cell, to) in cells.iter().zip(&names) {
+            if !is_latency(cell) && is_used(&names[from]) && is_used(to) {
                 return Err((
                     *line,
                     format!("`{}` is not a non-negative duration", sanitize_input(cell)),
@@ -185,14 +194,26 @@ fn parse_matrix(
             delays[from].push(parse_latency(cell, unit, round_trip));
         }
     }
-    if let Some(missing) = delays.iter().position(Vec::is_empty) {
+    let is_missing = |index: &usize| delays[*index].is_empty() && is_used(&names[*index]);
+    if let Some(missing) = (0..names.len()).find(is_missing) {
         let error = format!(
             "the row for `{}` is missing",
             sanitize_input(&names[missing])
         );
         return Err((text.lines().count(), error));
     }
-    Ok((names, delays.concat()))
+    // Drop the columns that have no row.
+    let kept: Vec<usize> = (0..names.len())
+        .filter(|index| !delays[*index].is_empty())
+        .collect();
+    let delays = &delays;
+    let cells = kept
+        .iter()
+        .flat_map(|from| kept.iter().map(move |to| delays[*from][*to]));
+    Ok((
+        kept.iter().map(|index| names[*index].clone()).collect(),
+        cells.collect(),
+    ))
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a unit is far below 2^53 ns")]
@@ -212,14 +233,15 @@ mod tests {
     fn parses_latency_matrix() {
         let text = ",a,b\na,0.4,92.1\nb,91.8,1s\n";
         let us = SimDuration::from_micros;
-        let (names, delays) = parse_matrix(text, SimDuration::from_millis(1), true).unwrap();
+        let (names, delays) =
+            parse_matrix(text, SimDuration::from_millis(1), true, |_| true).unwrap();
         assert_eq!(names, ["a", "b"]);
         assert_eq!(
             delays,
             [us(200), us(46_050), us(45_900), us(500_000)].map(Some)
         );
         let parse_error =
-            |text| parse_matrix(text, SimDuration::from_millis(1), false).unwrap_err();
+            |text| parse_matrix(text, SimDuration::from_millis(1), false, |_| true).unwrap_err();
         assert_eq!(
             parse_error(",a,b\na,1,2"),
             (2, "the row for `b` is missing".to_owned())
@@ -230,7 +252,7 @@ mod tests {
         );
         assert_eq!(parse_error(",a,b\na,0,1\na,0,2").0, 3);
         let names = |text| {
-            parse_matrix(text, SimDuration::from_millis(1), false)
+            parse_matrix(text, SimDuration::from_millis(1), false, |_| true)
                 .unwrap()
                 .0
         };
@@ -248,14 +270,15 @@ mod tests {
     #[test]
     fn a_wide_header_does_not_allocate_the_matrix() {
         let header: String = (0..500_000).map(|index| format!(",r{index}")).collect();
-        let error = parse_matrix(&header, SimDuration::from_millis(1), false).unwrap_err();
+        let error =
+            parse_matrix(&header, SimDuration::from_millis(1), false, |_| true).unwrap_err();
         assert_eq!(error, (1, "the row for `r0` is missing".to_owned()));
     }
 
     #[test]
     fn a_table_without_regions_is_rejected() {
         let (line, error) =
-            parse_matrix("\nregions\n", SimDuration::from_millis(1), false).unwrap_err();
+            parse_matrix("\nregions\n", SimDuration::from_millis(1), false, |_| true).unwrap_err();
         assert_eq!(line, 2);
         assert!(error.starts_with("expected a square table"));
     }

@@ -15,7 +15,7 @@ use std::ops::Range;
 
 pub use sim_core::kernel::property::MetricUnit;
 pub use sim_core::kernel::protocol_spec::{
-    FaultTolerance, MessageComplexity, MessageCost, ProtocolInfo, Template,
+    FaultModel, FaultTolerance, MessageComplexity, MessageCost, ProtocolInfo, Template,
 };
 pub use sim_core::kernel::settings::MarkInfo;
 
@@ -108,6 +108,10 @@ pub trait RegistryEntry: Sync {
     fn info(&self) -> &ProtocolInfo;
     /// Returns the link guarantee that the protocol requires.
     fn required_links(&self) -> LinkGuarantee;
+    /// Returns the node failures that the protocol tolerates.
+    fn fault_model(&self) -> FaultModel {
+        FaultModel::CrashStop
+    }
     /// Returns the properties that can be checked for the protocol.
     fn properties(&self) -> Vec<property::PropertyInfo>;
     /// Returns whether the protocol guarantees the named property within its fault model.
@@ -144,6 +148,10 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     fn cross_node_properties(&self) -> &'static [&'static str] {
         &[]
     }
+    /// Returns the names of the properties that a forged message would violate.
+    fn authenticity_properties(&self) -> &'static [&'static str] {
+        &[]
+    }
     /// Returns the names of the properties whose verdict depends on the time between events.
     fn timed_properties(&self) -> &'static [&'static str] {
         &[]
@@ -168,9 +176,9 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
         LinkGuarantee::FairLoss
     }
 
-    /// Returns whether the fault model is crash-recovery rather than crash-stop.
-    fn tolerates_restarts(&self) -> bool {
-        false
+    /// Returns the node failures that the protocol tolerates.
+    fn fault_model(&self) -> FaultModel {
+        FaultModel::CrashStop
     }
     /// Returns the reason why the given fault family is outside the protocol's fault model. Returns `None` if the
     /// protocol does not exclude the family.

@@ -76,6 +76,16 @@ pub enum AssumedGuarantee {
 }
 
 impl LinkSpec {
+    /// Returns whether the links reject a message with a forged sender.
+    pub(crate) const fn is_authenticated(&self) -> bool {
+        matches!(
+            self,
+            LinkSpec::Assumed(AssumedGuarantee::Authenticated)
+                | LinkSpec::Simulated(LinkLayerSpec::Authenticated(_))
+                | LinkSpec::Encrypted(_)
+        )
+    }
+
     /// Returns the guarantee that these links provide.
     #[must_use]
     pub const fn guarantee(&self) -> LinkGuarantee {

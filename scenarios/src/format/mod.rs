@@ -77,8 +77,8 @@ pub(crate) use declare_faults::is_fault_end_field;
 pub(crate) use declare_names::name_fault_targets;
 pub use declare_partitions::Flap;
 pub use entry::{
-    ConfiguredProtocol, FaultTolerance, LinkGuarantee, MarkInfo, MessageComplexity, MessageCost,
-    MetricInfo, MetricKind, MetricUnit, ProtocolInfo, RegistryEntry, Template,
+    ConfiguredProtocol, FaultModel, FaultTolerance, LinkGuarantee, MarkInfo, MessageComplexity,
+    MessageCost, MetricInfo, MetricKind, MetricUnit, ProtocolInfo, RegistryEntry, Template,
 };
 pub use examples::examples;
 pub use expect::{

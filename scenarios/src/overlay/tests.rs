@@ -905,3 +905,24 @@ fn graphml_attributes_namespaces_and_entities_are_limited() {
         "<!DOCTYPE graphml [<!ENTITY a 'aa'><!ENTITY b '&a;&a;'>]><graphml>&b;</graphml>";
     assert!(file_error(entities).contains("DTD"));
 }
+
+#[test]
+fn every_format_reports_ignored_attributes() {
+    let graphml = r#"<graphml><key id="l" for="edge" attr.name="latency"/><key id="p" for="edge" attr.name="loss"/>
+        <key id="b" for="node" attr.name="bandwidth"/><graph><node id="0"/><node id="1"/><edge source="0" target="1"/></graph></graphml>"#;
+    for text in [
+        r#"graph [ node [ id 0 label "a" bandwidth 9 ] node [ id 1 ] edge [ source 0 target 1 latency "8ms" loss 0.2 ] ]"#,
+        r#"graph { 0 [bandwidth=9, color=red]; 0 -- 1 [latency="8ms", loss=0.2] }"#,
+        "source,target,latency_ms,loss,bandwidth\n0,1,8,0.2,9",
+        "0 1 {'latency_ms': 8, 'loss': 0.2, 'bandwidth': 9}",
+        graphml,
+    ] {
+        let notes = super::read_file(text, None)
+            .expect("the graph should be valid")
+            .notes;
+        assert!(
+            matches!(&notes[..], [note] if note.starts_with("ignored attributes: `bandwidth`, `loss`;")),
+            "{text}: {notes:?}"
+        );
+    }
+}

@@ -14,6 +14,7 @@ type Unclocked = Multicast<Text, BestEffort>;
 impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
     const OPERATIONS: &'static [&'static str] = Unclocked::OPERATIONS;
     const SAMPLE_OPERATIONS: &'static [Variation] = Unclocked::SAMPLE_OPERATIONS;
+    const AUTHENTICITY_PROPERTIES: &'static [&'static str] = Unclocked::AUTHENTICITY_PROPERTIES;
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &[
         "consistent_with_causality",
         "characterizes_causality",

@@ -14,6 +14,7 @@ impl<Q: Guarantees> PortSpec for Link<Text, Q> {
         r#"Send({node}, "extra {n}")"#,
         r#"SendToAll("extra {n}")"#,
     ])];
+    const AUTHENTICITY_PROPERTIES: &'static [&'static str] = &["no_creation", "authenticity"];
     const HAS_DELIVERY_METRIC: bool = true;
 
     fn read(operation: &mut Fields<'_>) -> Option<Transmit<Text>> {

@@ -12,6 +12,7 @@ impl<G: Guarantees> PortSpec for Multicast<Text, G> {
     const OPERATIONS: &'static [&'static str] = &["Multicast"];
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&[r#"Multicast("extra {n}")"#])];
+    const AUTHENTICITY_PROPERTIES: &'static [&'static str] = &["no_creation", "integrity"];
     const HAS_DELIVERY_METRIC: bool = true;
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["total_order", "consistency"];
 

@@ -11,8 +11,8 @@ use super::time_series::TimeSeries;
 use super::{Verdict, format_instant};
 use crate::confidentiality;
 use crate::format::{
-    Assertion, AssertionKind, Comparison, MetricExpr, Scenario, SourceSpan, Statistic, StopWhen,
-    Threshold, Timing,
+    Assertion, AssertionKind, BehaviorSpec, Comparison, FaultKind, FaultSpec, MetricExpr, Scenario,
+    SourceSpan, Statistic, StopWhen, Threshold, Timing,
 };
 use crate::metrics::{self, MetricValue, Metrics};
 
@@ -424,6 +424,16 @@ fn empty_result(assertion: &Assertion, kind: &'static str, subject: &str) -> Ass
     }
 }
 
+/// Returns whether a node forged the sender of a message on links that reject forgeries.
+fn has_blocked_forgery(scenario: &Scenario, outcome: &SimOutcome) -> bool {
+    let is_forge = |behavior: &BehaviorSpec| matches!(behavior, BehaviorSpec::Forge { .. });
+    // Links that verify a MAC do not report to the engine. A fault that only forges has then forged if it has fired.
+    let only_forges = |fault: &FaultSpec| matches!(&fault.kind, FaultKind::Byzantine { behavior, .. } if behavior.iter().all(is_forge));
+    let mut faults = scenario.faults.iter().zip(&outcome.faults);
+    let has_forged = faults.any(|(fault, count)| count.fired > 0 && only_forges(fault));
+    outcome.counters.forgeries_rejected > 0 || has_forged && scenario.links.is_authenticated()
+}
+
 fn check_property(
     scenario: &Scenario,
     assertion: &Assertion,
@@ -444,7 +454,19 @@ fn check_property(
     let Some(verdict) = verdict else {
         return result;
     };
-    (result.status, result.detail) = match &verdict.result {
+    let blocked_forgery;
+    let check_result = match &verdict.result {
+        property::CheckResult::NotExercised
+            if scenario.protocol.authenticity_properties().contains(&name)
+                && has_blocked_forgery(scenario, outcome) =>
+        {
+            blocked_forgery =
+                property::CheckResult::Held("no forged message was delivered".to_owned());
+            &blocked_forgery
+        }
+        result => result,
+    };
+    (result.status, result.detail) = match check_result {
         property::CheckResult::Held(detail) => {
             let elapsed = verdict.recovery_time.zip(outcome.last_repair);
             let elapsed = elapsed.map(|(elapsed, repair)| {

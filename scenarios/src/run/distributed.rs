@@ -154,6 +154,7 @@ pub fn merge_parts(
         );
         for (sum, fault) in merged.faults.iter_mut().zip(&outcome.faults) {
             sum.fired += fault.fired;
+            sum.has_begun |= fault.has_begun;
             sum.first = sum.first.into_iter().chain(fault.first.map(renumber)).min();
         }
     }

@@ -11,6 +11,7 @@ mod cluster;
 mod counterfactual;
 mod distributed;
 mod explain;
+mod fault_notes;
 mod limitations;
 mod plan;
 mod playback;
@@ -76,6 +77,8 @@ pub struct RunOptions {
     pub record: bool,
     /// Records all events, including timers and disk writes.
     pub record_all: bool,
+    /// Records messages without a limit on their number. Use it only with [`run_into`].
+    pub no_recording_limit: bool,
     /// A handle through which a profiler can observe the simulator's current activity.
     pub activity: Option<CurrentActivity>,
     /// Takes metric snapshots at regular intervals, for time series charts.
@@ -116,7 +119,7 @@ impl Verdict {
 }
 
 /// A fault of the scenario and the number of times it fired.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FaultReport {
     /// The path of the fault in the scenario, such as `faults[0]` or `network.loss`.
     pub id: String,
@@ -128,6 +131,11 @@ pub struct FaultReport {
     pub is_optional: bool,
     /// The location of the fault in the scenario file.
     pub span: Option<SourceSpan>,
+    /// The reason why the fault never fired, if it [is vacuous](FaultReport::is_vacuous).
+    pub why_never_fired: Option<String>,
+    /// The reason why the protocol may not tolerate the fault, if the fault fired and is outside the protocol's fault
+    /// model. Not set if the scenario expects a violation.
+    pub outside_model: Option<&'static str>,
 }
 
 impl FaultReport {
@@ -279,7 +287,10 @@ fn run_on<'s>(
         Level::Off | Level::Summary if !options.record => None,
         Level::Off | Level::Summary | Level::Messages => Some(RecordingOptions {
             details: false,
-            limit: RECORDED_MAX,
+            limit: match options.no_recording_limit {
+                true => usize::MAX,
+                false => RECORDED_MAX,
+            },
         }),
         Level::Full => Some(RecordingOptions {
             details: true,
@@ -408,7 +419,8 @@ impl Evaluation {
             divergence,
         } = self;
         substitute_names(scenario, &mut assertions, panicked.as_mut());
-        let faults = plan::fault_reports(scenario, &outcome.faults);
+        let mut faults = plan::fault_reports(scenario, &outcome.faults);
+        fault_notes::annotate(scenario, &outcome, &mut faults);
         let too_many_faulty = too_many_faulty(scenario, &outcome);
         let vacuous = options.strict && faults.iter().any(FaultReport::is_vacuous);
         let verdict = match (&divergence, &panicked) {

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use crate::format::LinkGuarantee;
 use sim_core::kernel::message_kinds::message_kinds;
+use sim_core::kernel::protocol_spec::FaultModel;
 use sim_core::kernel::time::SimDuration;
 use spec::link::tcp::Segment;
 
 use super::baseline::Baseline;
 use crate::format::{
-    AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, FaultTolerance, LinkLayerSpec,
-    LinkSpec, Scenario,
+    AssertionKind, ChaosSettings, FaultFamily, FaultTolerance, LinkSpec, Scenario,
 };
 use crate::run::{Run, RunOptions, run_into};
 use crate::syntax::resolved::RonValue;
@@ -97,12 +97,7 @@ impl Chaos {
         };
         let baseline = run_into(scenario, options, &mut profile);
         let counters = &baseline.metrics.counters;
-        let is_authenticated = matches!(
-            scenario.links,
-            LinkSpec::Assumed(AssumedGuarantee::Authenticated)
-                | LinkSpec::Simulated(LinkLayerSpec::Authenticated(_))
-                | LinkSpec::Encrypted(_)
-        );
+        let is_authenticated = scenario.links.is_authenticated();
         // A protocol guarantees nothing under message loss if its links are weaker than it requires.
         let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));
         let tolerance = scenario.protocol.fault_tolerance(scenario.nodes);
@@ -116,7 +111,8 @@ impl Chaos {
         let overrides_tolerance = faulty.is_some();
         // A protocol that persists state is assumed to support restarts, even if it does not declare the
         // crash-recovery model.
-        let recovers = scenario.protocol.tolerates_restarts() || counters.writes > 0;
+        let recovers =
+            scenario.protocol.fault_model() == FaultModel::CrashRecovery || counters.writes > 0;
         let loses_messages_at_restart = scenario.links.is_tcp()
             && scenario.protocol.required_links() != LinkGuarantee::FairLoss;
         let skip_reason = |family: FaultFamily| match family {

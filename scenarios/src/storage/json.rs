@@ -49,7 +49,7 @@ pub fn run_to_json(
     let faults: Vec<Value> = run
         .faults
         .iter()
-        .map(|fault| json!({ "id": fault.id, "description": fault.description, "fired": fault.fired, "line": fault.span.map(|span| sources.line(span)) }))
+        .map(|fault| json!({ "id": fault.id, "description": fault.description, "fired": fault.fired, "why_never_fired": fault.why_never_fired, "outside_model": fault.outside_model, "line": fault.span.map(|span| sources.line(span)) }))
         .collect();
     let marks: Map<String, Value> = run
         .marks

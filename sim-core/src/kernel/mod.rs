@@ -66,8 +66,8 @@ pub mod prelude {
     };
     pub use super::protocol::{Effect, Effects, Emit, Event, Node, Protocol};
     pub use super::protocol_spec::{
-        FaultFamily, FaultTolerance, Layers, MessageComplexity, MessageCost, ProtocolInfo,
-        ProtocolSpec, Template,
+        FaultFamily, FaultModel, FaultTolerance, Layers, MessageComplexity, MessageCost,
+        ProtocolInfo, ProtocolSpec, Template,
     };
     pub use super::random::Probability;
     pub use super::roles::EitherPort;

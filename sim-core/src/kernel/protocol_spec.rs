@@ -30,9 +30,9 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     /// truncated log. If the description of such a mark names a setting in backticks, a minimized scenario shows that
     /// setting.
     const WARNING_MARKS: &'static [&'static str] = &[];
-    /// Whether the protocol's fault model is crash-recovery. If so, `check --chaos` restarts nodes even if they persist
-    /// nothing.
-    const CRASH_RECOVERY: bool = false;
+    /// The node failures that the protocol tolerates. A run reports a fault outside this model. With
+    /// [`FaultModel::CrashRecovery`], `check --chaos` restarts nodes even if they persist nothing.
+    const FAULT_MODEL: FaultModel = FaultModel::CrashStop;
     /// The port's properties that this protocol does not guarantee. They can still be asserted, but generated scenarios
     /// omit them.
     const NOT_GUARANTEED: &'static [&'static str] = &[];
@@ -256,6 +256,29 @@ impl fmt::Display for MessageComplexity {
                 }
                 Ok(())
             }
+        }
+    }
+}
+
+/// The ways in which the nodes of a protocol may fail (Cachin, Guerraoui and Rodrigues, §2.2).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultModel {
+    /// A node may crash, and then never restarts.
+    CrashStop,
+    /// A node may crash and restart. Its stable storage survives the crash.
+    CrashRecovery,
+    /// A faulty node may behave arbitrarily. A correct node never restarts.
+    Byzantine,
+}
+
+impl FaultModel {
+    /// Returns the model's name in the literature, such as `crash-stop`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            FaultModel::CrashStop => "crash-stop",
+            FaultModel::CrashRecovery => "crash-recovery",
+            FaultModel::Byzantine => "Byzantine",
         }
     }
 }

@@ -209,6 +209,13 @@ impl<'s> EventLog<'s> {
         }
     }
 
+    /// Records that a fault has begun.
+    pub(super) fn begin_fault(&mut self, fault: u32) {
+        if let Some(count) = self.faults.get_mut(fault as usize) {
+            count.has_begun = true;
+        }
+    }
+
     /// Counts a mark emitted by `node`.
     pub(super) fn count_mark(&mut self, name: &'static str, node: NodeId, moment: Moment) {
         let count = self.marks.entry(name).or_insert(MarkCount {

@@ -230,6 +230,8 @@ impl KindCounts {
 /// Statistics on the effects of one fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FaultCount {
+    /// Whether the fault's trigger occurred. A fault that has begun may still have no effect.
+    pub has_begun: bool,
     /// Number of times that the fault had an effect.
     pub fired: u64,
     /// The first event in which the fault had an effect.

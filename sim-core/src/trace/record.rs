@@ -104,7 +104,8 @@ pub enum TraceEventKind {
     Crash(u32),
     /// The node recovered from the given crash fault.
     Recover(u32),
-    /// A fault other than a crash fired. For a cluster-wide fault, the node is [`NodeId::ALL`].
+    /// A fault other than a crash fired. For a partition, the node is [`NodeId::ALL`], or the node that a mark
+    /// selected.
     Fault(u32),
     /// The given fault ended.
     FaultEnd(u32),

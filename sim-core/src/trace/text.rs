@@ -3,21 +3,47 @@
 use std::fmt::{self, Display};
 
 use super::{DropReason, Trace, TraceEvent, TraceEventKind};
+use crate::kernel::id::NodeId;
 
 /// Formats one event without its ID: the time in milliseconds, the node, the kind and the details.
 #[must_use]
 pub fn line<'a>(trace: &'a Trace, event: &'a TraceEvent) -> impl Display + 'a {
-    Line { trace, event }
+    let send = match event.kind {
+        TraceEventKind::Recv { .. } => trace.get(event.cause),
+        _ => None,
+    };
+    let send = send.filter(|send| matches!(send.kind, TraceEventKind::Send { .. }));
+    line_with_sender(trace, event, send.map(|send| send.node))
+}
+
+/// Like [`line()`], for an event whose causes are not in `trace`. `sender` is the node that sent the event's message.
+/// The line of a received message names that node if the message claims another sender.
+#[must_use]
+pub fn line_with_sender<'a>(
+    trace: &'a Trace,
+    event: &'a TraceEvent,
+    sender: Option<NodeId>,
+) -> impl Display + 'a {
+    Line {
+        trace,
+        event,
+        sender,
+    }
 }
 
 struct Line<'a> {
     trace: &'a Trace,
     event: &'a TraceEvent,
+    sender: Option<NodeId>,
 }
 
 impl Display for Line<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Line { trace, event } = *self;
+        let Line {
+            trace,
+            event,
+            sender,
+        } = *self;
         let kind = match event.kind {
             TraceEventKind::Crash(_) => "CRASH",
             TraceEventKind::Recover(_) => "RECOVER",
@@ -51,7 +77,7 @@ impl Display for Line<'_> {
             }
             TraceEventKind::Recv {
                 msg, from, text, ..
-            } if from == event.node => {
+            } if from == event.node && sender.is_none_or(|sender| sender == from) => {
                 write!(f, "#{msg} <- itself  {}", trace.string(text))
             }
             TraceEventKind::Recv {
@@ -61,9 +87,13 @@ impl Display for Line<'_> {
                 text,
             } => {
                 let latency = event.at.since(sent).as_nanos();
+                match sender.filter(|sender| *sender != from) {
+                    Some(forger) => write!(f, "#{msg} <- {forger} posing as {from}")?,
+                    None => write!(f, "#{msg} <- {from}")?,
+                }
                 write!(
                     f,
-                    "#{msg} <- {from}  {}   (+{}.{:03})",
+                    "  {}   (+{}.{:03})",
                     trace.string(text),
                     latency / 1_000_000,
                     latency / 1_000 % 1_000

@@ -66,6 +66,13 @@ macro_rules! any {
                     _ => false,
                 }
             }
+
+            fn is_too_far_ahead(&self, remote: &AnyTime, wall: impl FnOnce() -> LocalTime) -> bool {
+                match (self, remote) {
+                    $((AnyClock::$kind(clock), AnyTime::$kind(remote)) => clock.is_too_far_ahead(remote, wall),)+
+                    _ => false,
+                }
+            }
         }
 
         impl Timestamp for AnyTime {

@@ -6,7 +6,7 @@
 //! * Source: Kulkarni, Demirbas, Madappa, Avva and Leone, *Logical Physical Clocks* (2014), figure 5.
 //! * Cost: one physical time and one small counter per message.
 //! * Limitations: timestamps cannot distinguish causally ordered events from concurrent ones. One fast wall clock
-//!   advances the clocks of all processes.
+//!   advances the clocks of all processes, unless they have a [maximum offset](HybridClock::with_max_offset).
 
 use core::cmp::Ordering;
 
@@ -23,6 +23,7 @@ pub struct HybridClock {
     time_ns: i64,
     /// The counter that orders events with the same physical time (`c` in the paper).
     count: u32,
+    max_offset: Option<SimDuration>,
 }
 
 /// A hybrid logical clock timestamp. [`Ord`] compares the physical time, then the counter, then the node ID.
@@ -50,7 +51,16 @@ impl HybridClock {
         HybridClock {
             time_ns: i64::MIN,
             count: 0,
+            max_offset: None,
         }
+    }
+
+    /// Makes the clock reject a timestamp that is more than `max_offset` ahead of the local wall clock (Δ in section 4.1
+    /// of the paper). `None` accepts every timestamp.
+    #[must_use]
+    pub const fn with_max_offset(mut self, max_offset: Option<SimDuration>) -> Self {
+        self.max_offset = max_offset;
+        self
     }
 
     /// Sets the physical component to the maximum of its current value, the remote value and the wall clock. Resets the
@@ -98,6 +108,11 @@ impl Clock for HybridClock {
     fn is_valid_timestamp(&self, _: &HybridTime, _: u32) -> bool {
         true
     }
+
+    fn is_too_far_ahead(&self, remote: &HybridTime, wall: impl FnOnce() -> LocalTime) -> bool {
+        self.max_offset
+            .is_some_and(|offset| remote.time_ns > wall().after(offset).as_nanos())
+    }
 }
 
 impl Timestamp for HybridTime {
@@ -128,6 +143,7 @@ mod tests {
             let mut clock = HybridClock {
                 time_ns: 100,
                 count: 5,
+                max_offset: None,
             };
             let node = NodeId(1);
             let stamp = clock.receive(

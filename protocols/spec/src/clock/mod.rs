@@ -50,6 +50,11 @@ pub trait Clock: Clone + Eq + Hash + Debug + 'static {
     /// Returns whether a correct process in a cluster of `nodes` processes could have created this timestamp. Do not
     /// pass invalid timestamps to [`Clock::receive`].
     fn is_valid_timestamp(&self, remote: &Self::Time, nodes: u32) -> bool;
+
+    /// Returns whether a timestamp is further ahead of the process's wall clock than this clock accepts.
+    fn is_too_far_ahead(&self, _remote: &Self::Time, _wall: impl FnOnce() -> LocalTime) -> bool {
+        false
+    }
 }
 
 /// The timestamp of an event. [`Ord`] is a total order for map keys and tie-breaking, and does not imply causality.

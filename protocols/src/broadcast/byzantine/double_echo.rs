@@ -184,6 +184,7 @@ impl ProtocolSpec for DoubleEchoSettings {
         source: "CGR 3.18; Bracha 1987",
         layers: &["DoubleEcho"],
     };
+    const FAULT_MODEL: FaultModel = FaultModel::Byzantine;
     type Port = Multicast<Text, ByzantineReliable>;
     type Message = DoubleEchoMessage<Text>;
     type Links = Authenticated;

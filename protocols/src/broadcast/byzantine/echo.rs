@@ -125,6 +125,7 @@ impl ProtocolSpec for EchoSettings {
         source: "CGR 3.16",
         layers: &["AuthenticatedEcho"],
     };
+    const FAULT_MODEL: FaultModel = FaultModel::Byzantine;
     type Port = Multicast<Text, Consistent>;
     type Message = EchoMessage<Text>;
     type Links = Authenticated;

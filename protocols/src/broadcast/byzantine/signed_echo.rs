@@ -257,6 +257,7 @@ impl ProtocolSpec for SignedEchoSettings {
         source: "CGR 3.17",
         layers: &["SignedEcho"],
     };
+    const FAULT_MODEL: FaultModel = FaultModel::Byzantine;
     type Port = Multicast<Text, Consistent>;
     type Message = SignedEchoMessage<Text>;
     type Links = Authenticated;

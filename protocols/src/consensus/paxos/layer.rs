@@ -352,7 +352,7 @@ fn random_duration<P: Protocol>(
 }
 
 impl ProtocolSpec for Settings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Paxos",
         description: "single-decree consensus with majority quorums",

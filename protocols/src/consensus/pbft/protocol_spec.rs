@@ -36,6 +36,7 @@ impl ProtocolSpec for PbftSpec {
         source: "Castro, Liskov 1999",
         layers: &["Pbft"],
     };
+    const FAULT_MODEL: FaultModel = FaultModel::Byzantine;
     type Port = ReplicatedLog<Text>;
     type Message = Message<CommandWithId<Text>>;
     type Links = Authenticated;

@@ -30,7 +30,7 @@ pub struct RaftSpec {
 }
 
 impl ProtocolSpec for RaftSpec {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Raft",
         description: "leader-based consensus on a replicated log",

@@ -316,7 +316,7 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
 }
 
 impl ProtocolSpec for TwoPhaseSettings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "TwoPhaseCommit",
         description: "atomic commit of a distributed transaction (2PC)",

@@ -479,7 +479,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
 }
 
 impl ProtocolSpec for Settings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "LeaseManager",
         description: "distributed lock with time-limited leases",

@@ -35,7 +35,7 @@ pub struct SagaSettings {
 }
 
 impl ProtocolSpec for SagaSettings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Saga",
         description: "distributed transaction with compensating actions",

@@ -686,6 +686,7 @@ impl ProtocolSpec for Settings {
         parameters: "suspicion_timeout: \"2s\", reconnect: \"1s\"",
         ..Template::LONG_DEADLINE
     };
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = Detector<EventuallyAccurate>;
     type Message = Message;
     type Links = FairLoss;

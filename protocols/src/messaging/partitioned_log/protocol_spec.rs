@@ -23,7 +23,7 @@ pub struct PartitionedLogSettings {
 }
 
 impl ProtocolSpec for PartitionedLogSettings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "PartitionedLog",
         description: "Kafka-style partitioned log with consumer groups",

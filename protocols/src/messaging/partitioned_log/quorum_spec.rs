@@ -33,7 +33,7 @@ pub struct QuorumLogSettings {
 }
 
 impl ProtocolSpec for QuorumLogSettings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "QuorumLog",
         description: "partitioned log replicated with Raft (Redpanda)",

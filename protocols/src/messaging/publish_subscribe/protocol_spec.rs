@@ -62,6 +62,7 @@ impl ProtocolSpec for TopicsSettings {
         parameters: "qos: ExactlyOnce",
         ..Template::LONG_DEADLINE
     };
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = PubSubCluster;
     type Message = Message;
     type Links = FairLoss;

@@ -148,7 +148,7 @@ pub struct QueueSpec {
 impl ProtocolSpec for QueueSpec {
     // After a visibility timeout, a consumer may still hold a message that the broker no longer counts.
     const FAULT_FREE_ONLY: &'static [&'static str] = &["bounded_buffer"];
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Queue",
         description: "message queue with competing consumers (RabbitMQ, SQS)",

@@ -145,7 +145,7 @@ impl ProtocolSpec for CrdtSettings {
         source: "Shapiro et al. 2011",
         layers: &["Replica"],
     };
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const NOT_GUARANTEED: &'static [&'static str] = &["quiescent"];
     type Port = Crdt;
     type Message = Message;

@@ -36,6 +36,8 @@ pub(crate) struct Edge {
     policies: Vec<Policy>,
     /// Whether calls inherit the deadline of the request that is being handled, and send the remaining time.
     propagates_deadline: bool,
+    /// See [`CallPolicy::absolute_deadline`].
+    has_absolute_deadline: bool,
     /// See [`CallPolicy::links_duplicate`].
     links_duplicate: bool,
     budget: Option<RetryBudget>,
@@ -60,6 +62,7 @@ impl Edge {
         Edge {
             policies,
             propagates_deadline: true,
+            has_absolute_deadline: false,
             links_duplicate,
             budget,
             breakers: BTreeMap::new(),
@@ -79,6 +82,7 @@ impl From<&CallPolicy> for Edge {
     fn from(policy: &CallPolicy) -> Edge {
         Edge {
             propagates_deadline: policy.propagate_deadline,
+            has_absolute_deadline: policy.absolute_deadline,
             ..Edge::new(policy.to_list(), policy.links_duplicate)
         }
     }
@@ -122,6 +126,7 @@ impl<S: Service> Caller<S> {
         for edge in &mut self.edges {
             *edge = Edge {
                 propagates_deadline: edge.propagates_deadline,
+                has_absolute_deadline: edge.has_absolute_deadline,
                 cursor: edge.cursor,
                 ..Edge::new(core::mem::take(&mut edge.policies), edge.links_duplicate)
             };

@@ -8,7 +8,7 @@ use super::{Caller, Edge, OnTimeout, Policy};
 use crate::rpc::breaker::CircuitBreaker;
 use crate::rpc::budget::RetryBudget;
 use crate::rpc::layer::RpcLayer;
-use crate::rpc::message::Message;
+use crate::rpc::message::{Deadline, Message};
 use crate::rpc::policy::LoadBalancing;
 
 /// The next step of a call. Steps run in a loop instead of recursively, because a call can have many retries.
@@ -118,14 +118,20 @@ impl<S: Service> Caller<S> {
         fx: &mut impl Effects<P>,
     ) -> Step<S::Reply> {
         let (index, parameters) = (call.attempts.len(), &call.parameters);
-        let deadline = route.deadline;
-        let deadline = deadline.filter(|_| self.edges[parameters.edge].propagates_deadline);
+        let edge = &self.edges[parameters.edge];
+        let deadline = match route.deadline.filter(|_| edge.propagates_deadline) {
+            None => Deadline::None,
+            Some(at) if edge.has_absolute_deadline => {
+                Deadline::Absolute(fx.now().after(at.since(now)))
+            }
+            Some(at) => Deadline::Relative(at.since(now)),
+        };
         let request = Message::Request {
             call_id: self.call_id(call.number),
             attempt: u32::try_from(index + 1).unwrap_or(u32::MAX),
             key: parameters.key,
             first_incomplete: parameters.first_incomplete.unwrap_or(self.calls.first()),
-            remaining: deadline.map(|deadline| deadline.since(now)),
+            deadline,
             request: parameters.request.clone(),
         };
         let mut host = route.host.expect("every edge should have a load balancer");

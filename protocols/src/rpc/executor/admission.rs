@@ -9,7 +9,7 @@ use spec::services::ServerStatus;
 
 use super::{Executor, Job, JobTiming, Span};
 use crate::rpc::layer::{MessageOf, ServerLayer};
-use crate::rpc::message::{CallId, CallResult, Message, Waiter};
+use crate::rpc::message::{CallId, CallResult, Deadline, Message, Waiter};
 use crate::rpc::server_state::{CallStatus, DedupRetention};
 
 /// A connection that the server has accepted.
@@ -62,7 +62,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
                 attempt,
                 key,
                 first_incomplete,
-                remaining,
+                deadline,
                 request,
             } => {
                 let waiter = Waiter {
@@ -86,7 +86,11 @@ impl<S: Service, T: Clone> Executor<S, T> {
                 let now = fx.monotonic();
                 let job = Job {
                     first_incomplete,
-                    deadline: remaining.map(|remaining| now.after(remaining)),
+                    deadline: match deadline {
+                        Deadline::None => None,
+                        Deadline::Relative(remaining) => Some(now.after(remaining)),
+                        Deadline::Absolute(at) => Some(now.after(at.since(fx.now()))),
+                    },
                     ..Job::new(task, key, request, now)
                 };
                 self.admit(job, waiter, fx);

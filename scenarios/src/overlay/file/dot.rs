@@ -61,6 +61,9 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             cursor += usize::from(tokens.get(cursor).is_some_and(|next| !next.is("{")));
         } else if token.is("graph") || token.is("node") || token.is("edge") {
             let defaults = parse_attributes(&tokens, &mut cursor)?;
+            if !token.is("graph") {
+                parsed.ignore(defaults.iter().map(|(name, _)| name.as_str()));
+            }
             if token.is("edge")
                 && defaults
                     .iter()
@@ -114,13 +117,16 @@ fn parse_statement(
         ));
     }
     let attrs = parse_attributes(tokens, cursor)?;
+    let names = attrs.iter().map(|(name, _)| name.as_str());
     match &chain[..] {
         [nodes] => {
+            parsed.ignore(names);
             for node in nodes {
                 parsed.add_node(node);
             }
         }
         chain => {
+            parsed.ignore_all_but_weight(names);
             let weight = edge_weight(&attrs, line)?;
             for ends in chain.windows(2) {
                 let (sources, targets) = (ends[0].len(), ends[1].len());

@@ -35,16 +35,19 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
                 .find(|(key, _)| key.eq_ignore_ascii_case(name))
                 .map(|(_, text)| text.clone())
         };
+        let names = fields.iter().map(|(name, _)| name.as_str());
         if token.is("directed") {
             parsed.directed = fields.first().is_some_and(|(_, text)| text == "1");
         } else if token.is("node") {
             let id = field("id").ok_or_else(|| line_error(token.line, "node is missing `id`"))?;
             parsed.add_node(&id);
+            parsed.ignore(names);
         } else if token.is("edge") {
             let endpoint = |name| {
                 field(name)
                     .ok_or_else(|| line_error(token.line, format!("edge is missing `{name}`")))
             };
+            parsed.ignore_all_but_weight(names);
             let weight = edge_weight(&fields, token.line)?;
             parsed.add_edge(&endpoint("source")?, &endpoint("target")?, weight);
         }

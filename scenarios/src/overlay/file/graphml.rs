@@ -69,6 +69,15 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     let names = root
         .children()
         .filter_map(|key| Some((key.attribute("id")?, key.attribute("attr.name")?)));
+    // A key applies to all elements of its kind, so the declarations show what is ignored.
+    let declared = |kind: &'static str| {
+        let keys =
+            children(root, "key").filter(move |key| key.attribute("for").unwrap_or("all") == kind);
+        keys.filter_map(|key| key.attribute("attr.name"))
+    };
+    parsed.ignore(declared("node"));
+    let edge_attributes: Vec<&str> = declared("edge").chain(declared("all")).collect();
+    parsed.ignore_all_but_weight(edge_attributes.into_iter());
     let weight_key = |name| Some((weight_rank(name)?, name, WeightFormat::from_name(name)));
     let keys: BTreeMap<_, _> = names.map(|(id, name)| (id, weight_key(name))).collect();
     for edge in children(graph, "edge") {

@@ -45,7 +45,12 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     let separator = first.and_then(separator_in);
     let (mut is_first, mut width) = (true, None);
     for (line, content) in (1..).zip(text.lines()) {
-        let (content, weight_field) = split_attributes(without_comment(content));
+        let (content, attributes) = split_attributes(without_comment(content));
+        parsed.ignore_all_but_weight(attributes.iter().map(|(name, _)| *name));
+        let weights = attributes
+            .into_iter()
+            .filter_map(|pair| Some((weight_rank(pair.0)?, pair)));
+        let weight_field = weights.min().map(|(_, pair)| pair);
         let separator = separator.or_else(|| separator_in(content));
         let cells =
             row::split_cells(content, separator).map_err(|message| line_error(line, message))?;
@@ -58,6 +63,16 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             && !mentions_any(text.lines().skip(line as usize), &cells)
         {
             (columns, width) = (header_columns, Some(cells.len()));
+            let used = [
+                Some(columns.from),
+                Some(columns.to),
+                columns.weight.map(|(index, _)| index),
+            ];
+            let unused = cells
+                .iter()
+                .enumerate()
+                .filter(|(index, _)| !used.contains(&Some(*index)));
+            parsed.ignore(unused.map(|(_, name)| *name));
             continue;
         }
         if cells
@@ -134,15 +149,15 @@ fn mentions_any<'t>(lines: impl Iterator<Item = &'t str>, first: &[&str]) -> boo
         .any(|cell| !cell.is_empty() && first.contains(cell))
 }
 
-/// Splits a NetworkX line such as `1 2 {'weight': 3}` into the text before the brace and the name and value of its
-/// weight attribute. If several attributes could be the weight, [`weight_rank`] selects one.
-fn split_attributes(line: &str) -> (&str, Option<(&str, &str)>) {
+/// Splits a NetworkX line such as `1 2 {'weight': 3}` into the text before the brace and the names and values of
+/// its attributes.
+fn split_attributes(line: &str) -> (&str, Vec<(&str, &str)>) {
     let inside = line
         .trim_end()
         .strip_suffix('}')
         .and_then(|line| line.split_once('{'));
     let Some((edge, attributes)) = inside else {
-        return (line, None);
+        return (line, Vec::new());
     };
     let pairs = attributes
         .split(',')
@@ -151,8 +166,7 @@ fn split_attributes(line: &str) -> (&str, Option<(&str, &str)>) {
         let quotes = [' ', '\'', '"'];
         (name.trim_matches(quotes), value.trim_matches(quotes))
     });
-    let candidates = pairs.filter_map(|(name, value)| Some((weight_rank(name)?, (name, value))));
-    (edge, candidates.min().map(|(_, pair)| pair))
+    (edge, pairs.collect())
 }
 
 fn strip_quotes(cell: &str) -> &str {

@@ -1,7 +1,7 @@
 //! Graph file parsers: edge lists, tables with a header, GraphML, GML and DOT.
 //!
 //! Each parser returns node names and edges. This module assigns node IDs, drops duplicate edges and self-loops, and
-//! adds a note about the dropped edges.
+//! adds notes about the dropped edges and the attributes that have no effect.
 
 mod dot;
 mod gml;
@@ -26,7 +26,7 @@ pub struct GraphFile {
     pub overlay: Overlay,
     /// The edge weights. An undirected edge has an entry for each direction.
     pub weights: BTreeMap<(NodeId, NodeId), Weight>,
-    /// Notes for the user about ignored edges.
+    /// Notes for the user about ignored edges and attributes.
     pub notes: Vec<String>,
 }
 
@@ -46,6 +46,8 @@ struct ParsedGraph {
     indices: BTreeMap<String, usize>,
     edges: Vec<Edge>,
     directed: bool,
+    /// The names of the node and edge attributes that have no effect on the simulation.
+    ignored: BTreeSet<String>,
 }
 
 /// An edge between two node indices. Edges store indices rather than names, because a short DOT file can use a long
@@ -106,6 +108,28 @@ impl ParsedGraph {
         let index = self.indices.len();
         self.indices.insert(name.to_owned(), index);
         index
+    }
+
+    /// Records the attributes of a node or an edge as ignored, except for those that only describe a drawing.
+    fn ignore<'a>(&mut self, attributes: impl IntoIterator<Item = &'a str>) {
+        for name in attributes {
+            let is_known = |known: &&str| known.eq_ignore_ascii_case(name);
+            if self.ignored.len() < IGNORED_MAX
+                && !name.is_empty()
+                && !COSMETIC_ATTRIBUTES.iter().any(is_known)
+            {
+                self.ignored.insert(sanitize(name));
+            }
+        }
+    }
+
+    /// Like [`ParsedGraph::ignore`], but also skips the attribute that is the edge's weight.
+    fn ignore_all_but_weight<'a>(&mut self, attributes: impl Iterator<Item = &'a str> + Clone) {
+        let ranked = attributes
+            .clone()
+            .filter_map(|name| Some((weight_rank(name)?, name)));
+        let weight = ranked.min().map(|(_, name)| name);
+        self.ignore(attributes.filter(|name| Some(*name) != weight));
     }
 
     fn add_edge(&mut self, from: &str, to: &str, weight: Option<Weight>) {
@@ -191,6 +215,13 @@ impl ParsedGraph {
                 "a duplicate edge",
                 "duplicate edges",
             ),
+            (!self.ignored.is_empty()).then(|| {
+                let names: Vec<&str> = self.ignored.iter().map(String::as_str).collect();
+                format!(
+                    "ignored attributes: `{}`; only latencies are imported, so set loss and bandwidth in `network.between`",
+                    names.join("`, `")
+                )
+            }),
         ];
         Ok(GraphFile {
             overlay,
@@ -356,6 +387,32 @@ pub(crate) fn duration_from_nanos(number: f64) -> Option<SimDuration> {
     };
     amount.to_u64().map(SimDuration::from_nanos)
 }
+
+/// Maximum number of ignored attributes that a note lists.
+const IGNORED_MAX: usize = 32;
+
+/// Attributes that identify or draw an element, and do not describe the network.
+const COSMETIC_ATTRIBUTES: [&str; 19] = [
+    "id",
+    "source",
+    "target",
+    "name",
+    "label",
+    "color",
+    "fillcolor",
+    "fontcolor",
+    "fontname",
+    "fontsize",
+    "shape",
+    "style",
+    "penwidth",
+    "pos",
+    "x",
+    "y",
+    "size",
+    "width",
+    "height",
+];
 
 /// Name prefixes of attributes that hold an edge weight, in order of preference.
 const WEIGHT_PREFIXES: [&str; 11] = [

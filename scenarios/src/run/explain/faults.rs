@@ -369,7 +369,8 @@ impl<'a> CausalHistory<'a> {
         let mut steps = Vec::new();
         for (fault, (first, last)) in spans {
             let is_partition_event = |record: &&TraceEvent| {
-                record.node == NodeId::ALL
+                let spec = self.index.scenario.faults.get(fault as usize);
+                spec.is_some_and(|spec| spec.kind.traits().is_partition)
                     && matches!(record.kind, TraceEventKind::Fault(it) | TraceEventKind::FaultEnd(it) if it == fault)
             };
             let all: Vec<&TraceEvent> = self

@@ -569,3 +569,55 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
     }
     text
 }
+
+/// Names the nodes that a fault selected at random: ` (selected n1, n4)`. Returns an empty string if the fault has no
+/// random node set.
+pub(super) fn describe_selection(scenario: &Scenario, index: usize) -> String {
+    const NAMED_MAX: usize = 8;
+    let sets: Vec<&NodeSet> = match &scenario.faults[index].kind {
+        FaultKind::Partition { groups, .. } => groups.iter().collect(),
+        FaultKind::OneWay { from, to, .. } | FaultKind::Eavesdrop { from, to } => vec![from, to],
+        FaultKind::Crash { node, .. }
+        | FaultKind::Leave { node }
+        | FaultKind::Join { node }
+        | FaultKind::Churn { node, .. }
+        | FaultKind::Pause { node, .. }
+        | FaultKind::Slow { node, .. }
+        | FaultKind::BrownOut { node, .. }
+        | FaultKind::Omission { node, .. }
+        | FaultKind::Byzantine { node, .. }
+        | FaultKind::SlowDisk { node, .. }
+        | FaultKind::LostWrites { node, .. }
+        | FaultKind::TornWrite { node }
+        | FaultKind::FullDisk { node, .. }
+        | FaultKind::FailingDisk { node, .. }
+        | FaultKind::Skew { node, .. }
+        | FaultKind::Drift { node, .. }
+        | FaultKind::Step { node, .. }
+        | FaultKind::Isolate { node, .. } => vec![node],
+        FaultKind::Bridge { .. } | FaultKind::MajorityRing { .. } | FaultKind::Chaos { .. } => {
+            Vec::new()
+        }
+    };
+    let describe = |(set_index, set)| {
+        let nodes = FaultPlanner::new(scenario, index).resolve(set, set_index);
+        let names: Vec<String> = nodes
+            .iter()
+            .take(NAMED_MAX)
+            .map(ToString::to_string)
+            .collect();
+        match nodes.len().saturating_sub(NAMED_MAX) {
+            _ if names.is_empty() => "no node".to_owned(),
+            0 => names.join(", "),
+            more => format!("{} and {more} more", names.join(", ")),
+        }
+    };
+    let is_random = |(_, set): &(u64, &NodeSet)| {
+        matches!(set, NodeSet::Count { .. } | NodeSet::Fraction { .. })
+    };
+    let selected: Vec<String> = (0..).zip(sets).filter(is_random).map(describe).collect();
+    match selected.is_empty() {
+        true => String::new(),
+        false => format!(" (selected {})", selected.join("; ")),
+    }
+}

@@ -138,13 +138,13 @@ fn count_equal<'a>(texts: impl Iterator<Item = &'a str>, text: &str) -> usize {
 
 /// Returns a report for each fault, indexed by fault number. The entry is `None` for a network fault that cannot fire.
 fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
-    let scenario_faults = scenario.faults.iter().map(|fault| {
+    let scenario_faults = scenario.faults.iter().enumerate().map(|(index, fault)| {
         Some(FaultReport {
             id: format!("faults[{}]", fault.index),
-            description: faults::describe(fault),
-            fired: 0,
+            description: faults::describe(fault) + &faults::describe_selection(scenario, index),
             is_optional: fault.kind.chaos().is_some(),
             span: Some(fault.span),
+            ..FaultReport::default()
         })
     });
     let interleaving = scenario.interleaving.as_ref().map(|interleaving| {
@@ -155,9 +155,9 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
             .then(|| FaultReport {
                 id: "interleaving".to_owned(),
                 description: "a listed step".to_owned(),
-                fired: 0,
                 is_optional: true,
                 span: scenario.spans.interleaving,
+                ..FaultReport::default()
             })
     });
     let mut all: Vec<_> = scenario_faults

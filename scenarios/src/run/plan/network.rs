@@ -243,9 +243,9 @@ pub(super) fn fault_reports(scenario: &Scenario) -> Vec<Option<FaultReport>> {
         all[0] = Some(FaultReport {
             id: "network.deliver".to_owned(),
             description: "delivers only the listed messages".to_owned(),
-            fired: 0,
             is_optional: true,
             span: None,
+            ..FaultReport::default()
         });
     }
     for (index, between) in network.overrides.iter().enumerate() {
@@ -272,9 +272,9 @@ pub(super) fn fault_reports(scenario: &Scenario) -> Vec<Option<FaultReport>> {
         all.push(Some(FaultReport {
             id: "network.late".to_owned(),
             description: "delays the listed messages".to_owned(),
-            fired: 0,
             is_optional: false,
             span: None,
+            ..FaultReport::default()
         }));
     }
     all
@@ -288,9 +288,9 @@ fn channel_faults(
     let fault = |field: &str, description: String| FaultReport {
         id: format!("{id}.{field}"),
         description,
-        fired: 0,
         is_optional: false,
         span: span_of(field),
+        ..FaultReport::default()
     };
     let with_probability =
         |description: &str, p: &dyn Display| format!("{description} with probability {p}");

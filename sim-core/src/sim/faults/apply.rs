@@ -93,9 +93,14 @@ impl AnyEngine<'_> {
             duration: fault_duration,
             trigger,
         } = self.faults.definitions[index as usize].clone();
+        let marked_node = match &action {
+            Action::Targeted { mark, .. } => self.faults.mark_targets.get(mark).copied().flatten(),
+            _ => None,
+        };
         let Some(action) = self.faults.resolve_target(index, action) else {
             return; // The fault selects its target by a mark that no node has emitted yet.
         };
+        self.event_log.begin_fault(number);
         // In real-time mode a fault can begin late, but it still ends at its scheduled time.
         let start = match trigger {
             Trigger::At(at) => SimTime::ZERO.after(at),
@@ -149,7 +154,7 @@ impl AnyEngine<'_> {
                 false
             }
             action => {
-                self.apply_fault(index, number, action, cause);
+                self.apply_fault(index, number, action, marked_node, cause);
                 true
             }
         };
@@ -160,8 +165,16 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Applies a fault that takes effect whether or not its target is up.
-    fn apply_fault(&mut self, index: u32, number: u32, action: Action, cause: u64) {
+    /// Applies a fault that takes effect whether or not its target is up. `marked_node` is the target, if a mark
+    /// selected it.
+    fn apply_fault(
+        &mut self,
+        index: u32,
+        number: u32,
+        action: Action,
+        marked_node: Option<NodeId>,
+        cause: u64,
+    ) {
         let now = self.scheduler.now();
         match action {
             Action::Crash { .. } | Action::Leave(_) | Action::Join(_) | Action::Pause(_) => {
@@ -262,7 +275,9 @@ impl AnyEngine<'_> {
             }
             Action::Partition { flap, .. } => {
                 self.faults.partitions.push((index, true));
-                self.register_fault_event(EventKind::Fault, NodeId::ALL, number, cause);
+                let event = self.event(EventKind::Fault, NodeId::ALL, u64::from(number));
+                let node = marked_node.unwrap_or(NodeId::ALL);
+                self.trace_event(event, cause, node, |_| TraceEventKind::Fault(number));
                 if let Some((is_blocking, _)) = flap {
                     self.schedule_fault_phase(
                         Phase::Flap(index),

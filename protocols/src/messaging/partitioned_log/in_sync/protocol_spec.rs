@@ -61,7 +61,7 @@ pub struct InSyncSettings {
 }
 
 impl ProtocolSpec for InSyncSettings {
-    const CRASH_RECOVERY: bool = true;
+    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "InSyncReplicas",
         description: "Kafka-style partitioned log with in-sync replicas (ISR)",

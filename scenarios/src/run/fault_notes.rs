@@ -1,0 +1,143 @@
+//! Warnings about the faults of a run: faults that never fired, and faults outside the protocol's fault model.
+
+use sim_core::kernel::protocol_spec::{FaultFamily, FaultModel};
+use sim_core::sim::{FaultDuration, SimOutcome};
+
+use super::{FaultReport, format_instant};
+use crate::format::{BehaviorSpec, DiskAfterCrash, FaultKind, FaultSpec, Scenario, TriggerSpec};
+
+/// Adds the notes to the reports of a run's faults. The reports of `scenario.faults` are the last ones.
+pub(super) fn annotate(scenario: &Scenario, outcome: &SimOutcome, reports: &mut [FaultReport]) {
+    let (network, listed) =
+        reports.split_at_mut(reports.len().saturating_sub(scenario.faults.len()));
+    for report in network.iter_mut().filter(|report| report.is_vacuous()) {
+        report.why_never_fired = Some("it affected no message".to_owned());
+    }
+    for ((report, fault), count) in listed.iter_mut().zip(&scenario.faults).zip(&outcome.faults) {
+        if report.is_vacuous() {
+            report.why_never_fired = Some(match count.has_begun {
+                true => why_no_effect(&fault.kind).to_owned(),
+                false => why_not_begun(fault, outcome),
+            });
+        } else if count.fired > 0 && scenario.expect_violation.is_empty() {
+            report.outside_model = why_outside_model(scenario, fault, outcome);
+        }
+    }
+}
+
+fn why_not_begun(fault: &FaultSpec, outcome: &SimOutcome) -> String {
+    let end = format_instant(outcome.end_time);
+    match (&fault.trigger, fault.kind.target_mark()) {
+        (Some(TriggerSpec::When(_)), None) => {
+            format!("its trigger had not occurred when the run ended at {end}")
+        }
+        (_, Some(mark)) => format!("it was never due after a node had emitted the mark `{mark}`"),
+        (_, None) => format!("the run ended at {end}, before it was due"),
+    }
+}
+
+const fn why_no_effect(kind: &FaultKind) -> &'static str {
+    match kind {
+        FaultKind::Crash { .. }
+        | FaultKind::Pause { .. }
+        | FaultKind::Leave { .. }
+        | FaultKind::Churn { .. } => "its target was already down",
+        FaultKind::Join { .. } => "its target was already a member",
+        FaultKind::Slow { .. } => "its target handled no event while it was active",
+        FaultKind::BrownOut { .. } => "its target sampled no service time while it was active",
+        FaultKind::Omission { .. } => "it selected no message while it was active",
+        FaultKind::Byzantine { .. } => "its target sent no message that the behavior changes",
+        FaultKind::Eavesdrop { .. } => "no message was sent on its channels while it was active",
+        FaultKind::SlowDisk { .. } | FaultKind::FullDisk { .. } | FaultKind::FailingDisk { .. } => {
+            "it affected no write of its target"
+        }
+        FaultKind::LostWrites { .. } | FaultKind::TornWrite { .. } => {
+            "its target did not crash after a write while it was active"
+        }
+        FaultKind::Skew { .. } | FaultKind::Drift { .. } | FaultKind::Step { .. } => {
+            "its target did not use an affected clock"
+        }
+        FaultKind::Partition { .. }
+        | FaultKind::OneWay { .. }
+        | FaultKind::Bridge { .. }
+        | FaultKind::MajorityRing { .. }
+        | FaultKind::Isolate { .. } => "no message was sent across it while it was active",
+        FaultKind::Chaos { .. } => "only `stormglass check` injects it",
+    }
+}
+
+/// Returns the reason why the protocol may not tolerate a fault that has fired, if there is one.
+fn why_outside_model(
+    scenario: &Scenario,
+    fault: &FaultSpec,
+    outcome: &SimOutcome,
+) -> Option<&'static str> {
+    const STABLE_STORAGE: &str =
+        "the crash-recovery model assumes that stable storage survives a crash";
+    let protocol = &scenario.protocol;
+    // A program does not declare its fault model.
+    if protocol.external_program().is_some() {
+        return None;
+    }
+    let (model, counters) = (protocol.fault_model(), &outcome.counters);
+    let restart = |loses_storage: bool| match model {
+        FaultModel::CrashStop => {
+            Some("its fault model is crash-stop, in which a node never restarts")
+        }
+        FaultModel::Byzantine => {
+            Some("in its fault model, a node that restarts counts as Byzantine")
+        }
+        FaultModel::CrashRecovery => {
+            (loses_storage && counters.writes > 0).then_some(STABLE_STORAGE)
+        }
+    };
+    let (family, reason) = match &fault.kind {
+        FaultKind::Crash { .. } if fault.end == FaultDuration::Forever => {
+            (FaultFamily::Crashes, None)
+        }
+        // The run ended before the restart.
+        FaultKind::Crash { .. } | FaultKind::Churn { .. } if counters.recoveries == 0 => {
+            return None;
+        }
+        FaultKind::Crash { disk, .. } => (
+            FaultFamily::Restarts,
+            restart(*disk == DiskAfterCrash::Lost),
+        ),
+        FaultKind::Churn { .. } => (FaultFamily::Restarts, restart(false)),
+        FaultKind::LostWrites { .. } => (FaultFamily::Disks, Some(STABLE_STORAGE)),
+        FaultKind::Byzantine { behavior, .. } => {
+            let is_tolerated = behavior.iter().all(|behavior| match behavior {
+                BehaviorSpec::Forge { .. } => scenario.links.is_authenticated(),
+                _ => model == FaultModel::Byzantine,
+            });
+            let reason = match model {
+                FaultModel::Byzantine => "its links are not authenticated",
+                _ => "its fault model has no Byzantine nodes",
+            };
+            (FaultFamily::Byzantine, (!is_tolerated).then_some(reason))
+        }
+        FaultKind::Pause { .. } | FaultKind::Slow { .. } | FaultKind::BrownOut { .. } => {
+            (FaultFamily::Pauses, None)
+        }
+        FaultKind::Skew { .. } | FaultKind::Drift { .. } | FaultKind::Step { .. } => {
+            (FaultFamily::Clocks, None)
+        }
+        FaultKind::Omission { .. } => (FaultFamily::Losses, None),
+        FaultKind::SlowDisk { .. }
+        | FaultKind::TornWrite { .. }
+        | FaultKind::FullDisk { .. }
+        | FaultKind::FailingDisk { .. } => (FaultFamily::Disks, None),
+        FaultKind::Partition { .. }
+        | FaultKind::OneWay { .. }
+        | FaultKind::Bridge { .. }
+        | FaultKind::MajorityRing { .. }
+        | FaultKind::Isolate { .. } => (FaultFamily::Partitions, None),
+        FaultKind::Leave { .. }
+        | FaultKind::Join { .. }
+        | FaultKind::Eavesdrop { .. }
+        | FaultKind::Chaos { .. } => {
+            return None;
+        }
+    };
+    protocol.exclusion_reason(family).or(reason)
+}
